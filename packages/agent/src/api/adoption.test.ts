@@ -57,7 +57,7 @@ t.test('another host answers for what is on it', async (t) => {
   t.match(await adopt(), { status: 502, json: { error: { code: 'N3X_UNREACHABLE', message: /host n2/ } } });
   one.host.tunnels = async () => {
     const [here, there] = tunnelPair();
-    two.host.server?.acceptTunnel(there);
+    two.host.server?.accept(there, { via: 'tunnel', hostId: 1 });
     return here;
   };
   t.match(await call(one.socket, 'GET', '/v1/hosts/n2/found'), { json: { host: 'n2', items: [FOREIGN] } });

@@ -10,11 +10,13 @@ import type { LocalStatus } from '@n3x/core/api/schemas';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Permit } from '@n3x/core/model/actor';
 import type { HostRole } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
+import type { AccessHost } from '../access/access-host.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { Sight } from './sight.ts';
 
@@ -23,6 +25,8 @@ export interface RequestOptions {
   readonly requestId: string;
   /** The requesting user. Absent when a host asks on its own account. */
   readonly principal?: string;
+  /** How the request was allowed. */
+  readonly permit?: Permit;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -92,7 +96,7 @@ export interface HostSystems {
 }
 
 /** The daemon from the API server's point of view. Methods reject with `N3xError`. */
-export interface ApiBackend {
+export interface ApiBackend extends AccessHost {
   local(): LocalStatus;
   /** This host's own view. Null while it knows a leader, whose view counts for all. */
   sight(): Sight | null;

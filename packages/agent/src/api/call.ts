@@ -3,18 +3,24 @@ import type { OperationId, RouteBody, RouteParams, RouteQuery, RouteResult } fro
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
+import { isOutdated } from '@n3x/core/machine/permit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Caller } from '../access/caller.ts';
+import { callerOf } from '../access/gate.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
 import { abortWhenGone, requestIdOf, timeoutOf } from './request-options.ts';
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
 
+/** Most attempts of a change whose permissions keep changing. */
+const ATTEMPTS_MAX = 4;
+
 /** One request. */
 export class Call<Id extends OperationId = OperationId> {
   readonly backend: ApiBackend;
+  readonly caller: Caller;
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   readonly params: RouteParams<Id>;
@@ -23,6 +29,8 @@ export class Call<Id extends OperationId = OperationId> {
   /** Time limit for the answer, in ms. */
   readonly timeoutMs: number;
   #signal: AbortSignal | undefined;
+  /** Whether the gate's read barrier can still stand for the first one of this request. */
+  #isCurrent: boolean;
 
   constructor(
     backend: ApiBackend,
@@ -31,6 +39,8 @@ export class Call<Id extends OperationId = OperationId> {
     input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id> },
   ) {
     this.backend = backend;
+    this.caller = callerOf(request.raw);
+    this.#isCurrent = this.caller.arrival.isCurrent === true;
     this.request = request;
     this.reply = reply;
     this.params = input.params;
@@ -49,7 +59,14 @@ export class Call<Id extends OperationId = OperationId> {
   options(): RequestOptions {
     const requestId = requestIdOf(this.request.headers);
     this.reply.header('n3x-request-id', requestId);
-    return { requestId, principal: SOCKET_PRINCIPAL, timeoutMs: this.timeoutMs, signal: this.signal };
+    const { caller, timeoutMs, signal } = this;
+    return {
+      requestId: caller.requestId(requestId),
+      principal: caller.name,
+      permit: caller.permit(),
+      timeoutMs,
+      signal,
+    };
   }
 
   /** The current applied state of this host. Throws `N3X_NOT_INITIALISED` when there is none. */
@@ -73,7 +90,12 @@ export class Call<Id extends OperationId = OperationId> {
       const seen = sight === null ? now : seenState(now, sight);
       return hasCluster(seen) ? seen : now;
     }
+    if (this.#isCurrent) {
+      this.#isCurrent = false;
+      return now;
+    }
     await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: this.signal });
+    this.caller.recheck();
     // While waiting for the barrier, the host may have left its cluster, or its state may have been replaced.
     return this.stateNow();
   }
@@ -90,7 +112,15 @@ export class Call<Id extends OperationId = OperationId> {
   /** Makes a command take effect. For an unknown name, the error suggests the nearest existing one. */
   async command(command: Command): Promise<CommandResult & { ok: true }> {
     this.stateNow();
-    return await this.suggesting(this.backend.command(command, this.options()));
+    const options = this.options();
+    for (let attempt = 1; ; attempt++) {
+      const permit = this.caller.permit(command);
+      try {
+        return await this.suggesting(this.backend.command(command, { ...options, permit }));
+      } catch (error) {
+        if (attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error)) throw error;
+      }
+    }
   }
 
   /**

@@ -5,7 +5,8 @@ import { pipeline } from 'node:stream/promises';
 import { errorResponseSchema, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { FORWARDED_HEADER } from './request-options.ts';
+import { callerOf } from '../access/gate.ts';
+import { withDeadline } from './request-options.ts';
 
 /**
  * Sends the same request, which has no body, through `tunnel` and streams the answer back. Rejects with
@@ -54,15 +55,7 @@ export async function askHost(
 ): Promise<unknown> {
   try {
     const answer = await firstAnswer(tunnel, request, timeoutMs, JSON.stringify(request.body ?? {}));
-    let text = '';
-    for await (const chunk of answer.setEncoding('utf8')) {
-      text += String(chunk);
-      if (text.length > ANSWER_BYTES_MAX) throw new Error('the answer is too long');
-    }
-    const document: unknown = JSON.parse(text);
-    if ((answer.statusCode ?? 500) < 400) return document;
-    const { error } = errorResponseSchema.parse(document);
-    throw new N3xError(error.code, error.message, error.details === undefined ? {} : { details: error.details });
+    return await documentOf(answer);
   } catch (cause) {
     if (cause instanceof N3xError) throw cause;
     throw new N3xError('N3X_UNREACHABLE', `lost the connection to host ${hostName}`, {
@@ -71,6 +64,57 @@ export async function askHost(
     });
   } finally {
     tunnel.destroy();
+  }
+}
+
+/** The JSON document of an answer. Rejects with the error in it, if it is one. */
+async function documentOf(answer: IncomingMessage): Promise<unknown> {
+  let text = '';
+  for await (const chunk of answer.setEncoding('utf8')) {
+    text += String(chunk);
+    if (text.length > ANSWER_BYTES_MAX) throw new Error('the answer is too long');
+  }
+  const document: unknown = JSON.parse(text);
+  if ((answer.statusCode ?? 500) < 400) return document;
+  const { error } = errorResponseSchema.parse(document);
+  throw new N3xError(error.code, error.message, error.details === undefined ? {} : { details: error.details });
+}
+
+/**
+ * Sends an upgrade through `tunnel`, waits for the status 101, and returns the `n3x-` headers of the answer. After any
+ * other answer it closes the tunnel, and rejects like {@link askHost}.
+ */
+export async function upgradeThrough(
+  tunnel: Duplex,
+  request: IncomingMessage,
+  protocol: string,
+  timeoutMs: number,
+  hostName: string,
+): Promise<Record<string, string>> {
+  const switching = new Promise<IncomingMessage>((resolve, reject) => {
+    const own = { host: 'n3x', connection: 'Upgrade', upgrade: protocol, [TIMEOUT_HEADER]: String(timeoutMs) };
+    const headers = { ...own, ...callerOf(request).forwarding() };
+    const outgoing = httpRequest({ createConnection: () => tunnel, path: request.url, headers });
+    outgoing.once('upgrade', (answer, _socket, head) => {
+      tunnel.on('error', () => tunnel.destroy());
+      if (head.length > 0) tunnel.unshift(head);
+      resolve(answer);
+    });
+    outgoing.once('response', (answer) => {
+      documentOf(answer).then(() => reject(new Error('the host did not switch protocols')), reject);
+    });
+    outgoing.on('error', reject);
+    outgoing.end();
+  });
+  try {
+    const { headers } = await withDeadline(switching, timeoutMs, `reaching host ${hostName}`, () => undefined);
+    const ours = Object.entries(headers).filter(([name]) => name.startsWith('n3x-'));
+    return Object.fromEntries(ours.map(([name, value]) => [name, String(value)]));
+  } catch (cause) {
+    tunnel.destroy();
+    if (cause instanceof N3xError) throw cause;
+    const message = `lost the connection to host ${hostName}, which runs the VM`;
+    throw new N3xError('N3X_UNREACHABLE', message, { details: { host: hostName }, cause });
   }
 }
 
@@ -88,7 +132,7 @@ async function firstAnswer(
       headers: {
         host: 'n3x',
         connection: 'close',
-        [FORWARDED_HEADER]: '1',
+        ...callerOf(request.raw).forwarding(),
         [TIMEOUT_HEADER]: String(timeoutMs),
         ...(body === undefined || request.method === 'GET' ? {} : bodyHeaders(request, body)),
       },

@@ -1,10 +1,10 @@
 /** Requests that only the named host can answer. Any other host passes them on, once. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host';
+import { FORWARDED_HEADER } from '../access/entrance.ts';
 import type { Call } from './call.ts';
 import { askHost } from './forward.ts';
 import { openTunnel } from './handlers/vm-streams.ts';
-import { FORWARDED_HEADER } from './request-options.ts';
 import { unknownObject } from './unknown-object.ts';
 
 /** The parts of a request that do not depend on its route. */

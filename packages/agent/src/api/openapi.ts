@@ -1,4 +1,6 @@
 /** Creates the OpenAPI document from the route table and the schemas. */
+
+import { actionName } from '@n3x/core/access/actions';
 import { COMMON_ERRORS, type Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import {
@@ -40,7 +42,7 @@ export interface Operation {
   readonly operationId: string;
   readonly tags: readonly string[];
   readonly summary: string;
-  /** The permission that a caller needs, such as `vm.operate`. */
+  /** The permission that a caller needs, such as `vm.stop`. */
   readonly 'x-n3x-access': string;
   readonly description?: string;
   readonly parameters?: readonly (Parameter | Reference)[];
@@ -70,6 +72,7 @@ const TAGS: Readonly<Record<string, string>> = {
   service: 'The answering daemon',
   cluster: 'The cluster and its members',
   tokens: 'Join tokens',
+  access: 'Users, keys, roles and policies',
   hosts: 'Hosts',
   projects: 'Projects and their quotas',
   vms: 'Virtual machines',
@@ -155,7 +158,7 @@ function operation(id: string, route: Route): Operation {
     operationId: id,
     tags: [route.tag],
     summary: route.summary,
-    'x-n3x-access': `${route.access.resource}.${route.access.action}`,
+    'x-n3x-access': actionName(route.access),
     ...(route.description === undefined ? {} : { description: route.description }),
     parameters,
     ...(route.body === undefined ? {} : { requestBody: requestBody(route.body) }),

@@ -1,11 +1,8 @@
-/** Reads options from a request's headers: its id, its time limit, and whether another host forwarded it. */
+/** Reads options from a request's headers: its id and its time limit. */
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import { DEFAULT_TIMEOUT_MS, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-
-/** Marks a request that another host has forwarded. It is never forwarded again. */
-export const FORWARDED_HEADER = 'n3x-forwarded';
 
 /** Minimum and maximum time limit of a request, in ms. */
 export const TIMEOUT_MS_RANGE: readonly [number, number] = [100, 600_000];

@@ -7,6 +7,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { callerOf } from '../access/gate.ts';
 import type { ApiBackend } from './backend.ts';
 import { Call, type JsonHandler, type StreamHandler } from './call.ts';
 import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
@@ -15,11 +16,13 @@ import { getBackup } from './handlers/backup.ts';
 import { HOST_NETWORK_HANDLERS } from './handlers/host-networks.ts';
 import { HOST_SYSTEM_HANDLERS } from './handlers/host-systems.ts';
 import { HOST_HANDLERS } from './handlers/hosts.ts';
+import { KEY_HANDLERS } from './handlers/keys.ts';
 import { LOCK_HANDLERS } from './handlers/locks.ts';
 import { MEMBERSHIP_HANDLERS } from './handlers/membership.ts';
 import { MOVE_HANDLERS } from './handlers/moves.ts';
 import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
+import { POLICY_HANDLERS } from './handlers/policies.ts';
 import { PROJECT_HANDLERS } from './handlers/projects.ts';
 import { REVISION_HANDLERS } from './handlers/revisions.ts';
 import { getRolloutLog } from './handlers/rollout-log.ts';
@@ -27,6 +30,7 @@ import { ROLLOUT_HANDLERS } from './handlers/rollouts.ts';
 import { SERVICE_HANDLERS } from './handlers/service.ts';
 import { SET_PLACEMENT_HANDLERS } from './handlers/set-placement.ts';
 import { SET_HANDLERS } from './handlers/sets.ts';
+import { USER_HANDLERS } from './handlers/users.ts';
 import { getVmLogs } from './handlers/vm-streams.ts';
 import { VM_HANDLERS } from './handlers/vms.ts';
 import { VOLUME_HANDLERS } from './handlers/volumes.ts';
@@ -66,9 +70,19 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...SERVICE_HANDLERS,
   ...SET_PLACEMENT_HANDLERS,
   ...SET_HANDLERS,
+  ...USER_HANDLERS,
+  ...KEY_HANDLERS,
+  ...POLICY_HANDLERS,
   ...VM_HANDLERS,
   ...VOLUME_HANDLERS,
 };
+
+const BY_PATH = new Map(Object.values<Route>(ROUTES).map((route) => [`${route.method} ${route.path}`, route]));
+
+/** The route that is registered under this method and pattern. */
+export function routeAt(method: string, pattern: string | undefined): Route | undefined {
+  return BY_PATH.get(`${method === 'HEAD' ? 'GET' : method} ${pattern}`);
+}
 
 /** Registers every route in the table. */
 export function registerRoutes(app: FastifyInstance, context: RouterContext): void {
@@ -108,7 +122,9 @@ function registerJson<Id extends JsonId>(app: FastifyInstance, backend: ApiBacke
     method: route.method === 'GET' ? ['GET', 'HEAD'] : route.method,
     url: route.path,
     handler: async (request, reply) => {
-      const result = await handler(readCall(backend, request, reply, id));
+      const call = readCall(backend, request, reply, id);
+      if (route.access.action === 'reveal') await call.caller.record();
+      const result = call.caller.shown(await handler(call));
       const body = isLargeList(result) ? listText(result) : JSON.stringify(result);
       return sendJson(reply, created && isChanged(result) ? 201 : 200, body);
     },
@@ -145,7 +161,9 @@ function registerStream<Id extends StreamId>(
         throw new N3xError('N3X_OVERLOADED', 'too many streams are open on this host: try again later');
       }
       try {
-        await handler(readCall(backend, request, reply, id));
+        const call = readCall(backend, request, reply, id);
+        if (route.access.action === 'reveal') await call.caller.record();
+        await handler(call);
       } catch (error) {
         if (!reply.raw.headersSent) throw error;
         // The answer broke off, or the client disconnected. Only cutting the connection tells the client.
@@ -165,7 +183,7 @@ function sendJson(reply: FastifyReply, status: number, body: string | Readable):
   return reply.code(status).header('content-type', 'application/json; charset=utf-8').send(body);
 }
 
-/** The request, with its input parsed by the route's schemas. */
+/** The request, with its input parsed by the route's schemas. Throws unless the caller may use the route. */
 function readCall<Id extends OperationId>(
   backend: ApiBackend,
   request: FastifyRequest,
@@ -176,6 +194,7 @@ function readCall<Id extends OperationId>(
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
   const query = route.query === undefined ? noQuery(request) : readInput(route.query, request.query);
   const body = route.body === undefined ? noBody(request) : readInput(route.body, request.body ?? {});
+  callerOf(request.raw).admit(route.access, { params, query, body });
   return new Call<Id>(backend, request, reply, {
     // The route's own schemas have just produced these values. The table guarantees that, but the compiler cannot see
     // it.
@@ -197,7 +216,7 @@ function noBody(request: FastifyRequest): undefined {
   throw new N3xError('N3X_INVALID', 'this request takes no body');
 }
 
-/** Answers with a stream that is cut when the server closes. */
+/** Answers with a stream that is cut when the server closes, or when the caller loses the permission. */
 async function ending<Id extends StreamId>(
   call: Call<Id>,
   { endings }: RouterContext,
@@ -207,6 +226,7 @@ async function ending<Id extends StreamId>(
   const end = (): void => void raw.destroy();
   endings.add(end);
   raw.once('close', () => endings.delete(end));
+  call.caller.guard(raw, end);
   await answer(call);
 }
 
@@ -214,7 +234,7 @@ async function watch(call: Call<'watch'>, { backend, endings, watch: limits }: R
   call.stateNow();
   const { raw } = call.reply;
   // If a watch cannot start, the error is an ordinary response. So take over the connection only afterwards.
-  const end = startWatch(backend, raw, call.query, limits);
+  const end = startWatch(backend, raw, call.query, limits, call.caller);
   call.reply.hijack();
   endings.add(end);
   await new Promise<void>((resolve) => {

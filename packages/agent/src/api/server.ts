@@ -1,16 +1,20 @@
 /** The HTTP API of one n3xd, on a Unix socket and, for other hosts, through tunnels. */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type FastifyInstance, fastify } from 'fastify';
+import type { Entrance } from '../access/entrance.ts';
+import { Gate, knownCaller } from '../access/gate.ts';
 import type { ApiBackend } from './backend.ts';
 import { CONSOLE } from './console.ts';
 import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './problems.ts';
-import { registerRoutes, STREAMS_MAX, unknownRoute } from './router.ts';
+import { registerRoutes, routeAt, STREAMS_MAX, unknownRoute } from './router.ts';
 import { listenAt } from './socket-path.ts';
 import { TUNNEL } from './tunnel.ts';
+import { errorFor } from './unknown-object.ts';
 import { answerUpgrade, upgradeOf } from './upgrade.ts';
 import { WATCH_LIMITS, type WatchLimits } from './watch.ts';
 
@@ -37,14 +41,16 @@ export interface ApiServerOptions {
   readonly socketGroup?: string | null;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly watch?: Partial<WatchLimits>;
+  /** Requests per second that one key may send. */
+  readonly requestsPerSecond?: number;
   /** Time in ms for which closing waits for pending requests. */
   readonly closeGraceMs?: number;
 }
 
 /** A running API server. */
 export interface ApiServer {
-  /** Serves HTTP on a byte stream from another host. */
-  acceptTunnel(stream: Duplex): void;
+  /** Serves HTTP on a byte stream from another host, a further socket, or the remote API. */
+  accept(stream: Duplex, entrance: Entrance): void;
   /** Accepts no more requests, waits for pending ones, ends streams, and removes the socket. May be called again. */
   close(): Promise<void>;
 }
@@ -54,6 +60,11 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   const { backend, journal } = options;
   const open = new Set<Duplex>();
   const endings = new Set<() => void>();
+  const gate = new Gate(backend, journal, options.requestsPerSecond);
+  // The HTTP server itself listens only on the main socket. All other connections come through `accept`.
+  const entrances = new WeakMap<Duplex, Entrance>();
+  const enter = (request: IncomingMessage, route: Route | undefined) =>
+    gate.enter(request, entrances.get(request.socket) ?? { via: 'socket' }, route);
   const app = fastify({
     logger: false,
     bodyLimit: BODY_BYTES_MAX,
@@ -76,14 +87,23 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     },
   });
   acceptJson(app);
-  app.setErrorHandler((error, request, reply) => {
+  app.addHook('onRequest', async ({ raw, method, routeOptions }) => {
+    await enter(raw, routeAt(method, routeOptions.url));
+  });
+  app.setErrorHandler((thrown, request, reply) => {
+    const caller = knownCaller(request.raw);
+    const error = errorFor(caller, backend.state(), thrown);
     const answer = errorAnswer(error, journal, `${request.method} ${request.routeOptions.url ?? request.url}`);
     if (reply.sent || reply.raw.headersSent) {
       // The stream broke off. Only cutting the connection tells the client.
       reply.raw.destroy();
       return;
     }
-    if (answer.status === 429) reply.header('retry-after', '1');
+    if (answer.status === 429)
+      reply.header('retry-after', String(answer.body.error.details?.['retryAfterSeconds'] ?? 1));
+    if (answer.status === 401) reply.header('www-authenticate', 'Bearer realm="n3x"');
+    // Do not read the body of a stranger.
+    if (caller === undefined) reply.header('connection', 'close');
     void reply.code(answer.status).send(answer.body);
   });
   app.setNotFoundHandler((request, reply) => {
@@ -107,18 +127,19 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     const end = (): void => void socket.destroy();
     endings.add(end);
     socket.once('close', () => endings.delete(end));
-    void answerUpgrade({ backend, journal }, kind, request, socket, head, endings.size > STREAMS_MAX);
+    void answerUpgrade({ backend, journal, enter }, kind, request, socket, head, endings.size > STREAMS_MAX);
   });
   await listenAt(server, options.socket, options.socketGroup ?? null);
   journal.log('info', 'api.listening', { socket: options.socket, routes: Object.keys(ROUTES).length });
 
   let closing: Promise<void> | null = null;
   return {
-    acceptTunnel: (stream) => {
+    accept: (stream, entrance) => {
       if (closing !== null || open.size >= CONNECTIONS_MAX) {
         stream.destroy();
         return;
       }
+      entrances.set(stream, entrance);
       server.emit('connection', stream);
     },
     close: () => {

@@ -13,11 +13,13 @@ import { BOOTSTRAP_POSITION, bootstrapRecords } from '@n3x/core/machine/bootstra
 import { COMMAND_FORMATS, type Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { ClusterState } from '@n3x/core/machine/state/state';
+import type { Stamp } from '@n3x/core/model/actor';
 import type { HostRole } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Neighbours } from '@n3x/core/ports/networks';
+import type { AccessNote } from '../access/access-host.ts';
 import type { ApiBackend, ChangeListener, HostAdoption, HostSystems, LogOptions, RequestOptions } from './backend.ts';
 import { type ApiServer, startApiServer } from './server.ts';
 import type { Sight } from './sight.ts';
@@ -43,6 +45,8 @@ export class TestCluster {
   forgottenUpTo = 0;
   readonly listeners = new Set<ChangeListener>();
   quorum = true;
+  /** The time in proposals. */
+  nowMs = (): number => 2000;
   readonly hosts = new Map<number, TestHost>();
 
   init(clusterName: string): string {
@@ -78,11 +82,11 @@ export class TestCluster {
   }
 
   /** Applies a command at the next index and tells the listeners. */
-  apply(command: Command, requestId = `test-${Math.random().toString(36).slice(2)}`): CommandResult {
+  apply(command: Command, requestId = `test-${Math.random().toString(36).slice(2)}`, by?: Stamp): CommandResult {
     const { state } = this;
     if (state === null) throw new Error('no cluster');
     const index = state.index + 1;
-    const outcome = applyProposal(state, { index, term: 1 }, { format: 2, requestId, atMs: 2000, command });
+    const outcome = applyProposal(state, { index, term: 1 }, { format: 2, requestId, atMs: this.nowMs(), command, by });
     if (outcome.type !== 'applied') throw new Error('unsupported');
     this.history.push(...outcome.objectChanges);
     for (const listener of [...this.listeners]) listener.changed(outcome.objectChanges);
@@ -138,7 +142,7 @@ export class TestHost implements ApiBackend {
     cluster.hosts.set(hostId, this);
     this.tunnels = async (to) => {
       const [near, far] = tunnelPair();
-      cluster.hosts.get(to)?.server?.acceptTunnel(far);
+      cluster.hosts.get(to)?.server?.accept(far, { via: 'tunnel', hostId });
       return near;
     };
   }
@@ -174,6 +178,18 @@ export class TestHost implements ApiBackend {
     return this.cluster.state;
   }
 
+  /** For how long the quorum has been missing, while it is. */
+  missingMs = 1;
+  readonly notes: AccessNote[] = [];
+
+  withoutQuorumMs(): number {
+    return this.cluster.quorum ? 0 : this.missingMs;
+  }
+
+  async note(note: AccessNote): Promise<void> {
+    this.notes.push(note);
+  }
+
   async readBarrier(): Promise<number> {
     if (!this.cluster.quorum) throw new N3xError('N3X_NO_QUORUM', 'no leader with a quorum was found in time');
     return this.cluster.state?.index ?? 0;
@@ -184,7 +200,9 @@ export class TestHost implements ApiBackend {
     if (this.gate !== null) await this.gate;
     if (this.failWith !== null) throw this.failWith;
     await this.readBarrier();
-    const result = this.cluster.apply(command, options.requestId);
+    const { principal, permit } = options;
+    const by = principal === undefined ? undefined : { ...permit, principal, host: `n${this.hostId}` };
+    const result = this.cluster.apply(command, options.requestId, by);
     if (result.ok) return { ...result, index: this.afterCommand?.(result.index) ?? result.index };
     throw new N3xError(result.error.code, result.error.message, { details: { ...result.error.details } });
   }

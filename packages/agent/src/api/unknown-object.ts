@@ -5,6 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS, type SubjectKind } from '@n3x/core/model/object-kinds';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { Caller } from '../access/caller.ts';
 
 /**
  * Maximum number of names to compare. Comparing all names of a large cluster would cost more than the hint is worth.
@@ -36,9 +37,12 @@ function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
   }
 }
 
-/** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name. */
-export function unknownObject(state: ClusterState, kind: SubjectKind, name: string): N3xError {
-  const suggestion = nearest(name, namesOf(state, kind));
+/** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name that `caller` sees. */
+export function unknownObject(state: ClusterState, kind: SubjectKind, name: string, caller?: Caller): N3xError {
+  const suggestion = nearest(
+    name,
+    [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false),
+  );
   const word = wordFor(kind);
   const otherwise = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
   const hint = suggestion === undefined ? otherwise : `did you mean ${suggestion}?`;
@@ -59,4 +63,15 @@ export function suggesting(state: ClusterState | null, error: unknown): unknown 
   if (suggestion === undefined) return error;
   const details = { ...error.details, suggestion };
   return new N3xError(error.code, `${error.message}; did you mean ${suggestion}?`, { details, cause: error.cause });
+}
+
+/** Returns `error` without the names that the caller does not see. Every error passes here on its way out. */
+export function errorFor(caller: Caller | undefined, state: ClusterState | null, error: unknown): unknown {
+  if (caller === undefined || caller.isSocket || state === null || !(error instanceof N3xError)) return error;
+  if (error.code === 'N3X_INTERNAL') return error;
+  const { kind: told, name, suggestion } = error.details ?? {};
+  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
+  if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
+  const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };
+  return new N3xError(error.code, String(caller.shown(error.message)), details);
 }

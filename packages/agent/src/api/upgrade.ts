@@ -5,17 +5,23 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex, Readable, Writable } from 'node:stream';
+import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
-import { TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Vm } from '@n3x/core/model/vm';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { FORWARDED_HEADER } from '../access/entrance.ts';
+import { callerOf, knownCaller } from '../access/gate.ts';
 import type { ApiBackend } from './backend.ts';
+import { upgradeThrough } from './forward.ts';
 import { cutLater, openTunnel, placeOf } from './handlers/vm-streams.ts';
 import { errorAnswer, rawErrorAnswer, readInput } from './problems.ts';
-import { FORWARDED_HEADER, timeoutOf, withDeadline } from './request-options.ts';
-import { unknownObject } from './unknown-object.ts';
+import { timeoutOf, withDeadline } from './request-options.ts';
+import { errorFor, unknownObject } from './unknown-object.ts';
 import { whenVmLeaves } from './vm-leaving.ts';
+
+/** Time in ms for a refused client to read its answer. */
+const LINGER_MS = 1_000;
 
 /** The two directions of a connection to a guest. `input` is null when it is read-only. */
 export interface GuestStreams {
@@ -40,6 +46,8 @@ export interface GuestUpgrade {
 export interface UpgradeContext {
   readonly backend: ApiBackend;
   readonly journal: Pick<JournalPort, 'log'>;
+  /** Identifies the caller, or rejects. */
+  enter(request: IncomingMessage, route: Route): Promise<unknown>;
 }
 
 /** The kind that a request asks for. Undefined when the request must be answered as plain HTTP. */
@@ -76,11 +84,19 @@ export async function answerUpgrade(
   // An error ends the connection, and 'close' reports that.
   socket.on('error', () => socket.destroy());
   try {
+    await context.enter(request, ROUTES[kind.operation]);
     if (full) throw new N3xError('N3X_OVERLOADED', 'too many streams are open on this host: try again later');
     await connect(context.backend, kind, request, socket, head, gone.signal);
   } catch (error) {
-    const answer = errorAnswer(error, context.journal, kind.operation);
-    socket.end(rawErrorAnswer(answer));
+    const answer = errorAnswer(
+      errorFor(knownCaller(request), context.backend.state(), error),
+      context.journal,
+      kind.operation,
+    );
+    // Nothing that the client has sent after its request is ever read as a request.
+    socket.resume().end(rawErrorAnswer(answer));
+    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
+    socket.once('close', () => clearTimeout(timer));
   }
 }
 
@@ -93,8 +109,11 @@ async function connect(
   signal: AbortSignal,
 ): Promise<void> {
   const timeoutMs = timeoutOf(request.headers);
-  const { params, answer } = ROUTES[kind.operation];
+  const { params, answer, access } = ROUTES[kind.operation];
   const { name } = readInput(params, { name: decode(encodedName(request, kind.operation) ?? '') });
+  const caller = callerOf(request);
+  caller.admit(access, { params: { name }, query: undefined, body: undefined });
+  caller.guard(socket, () => socket.destroy());
   const state = backend.state();
   if (state?.cluster === undefined) {
     throw new N3xError('N3X_NOT_INITIALISED', 'this host belongs to no cluster yet, so it has no VM');
@@ -102,46 +121,35 @@ async function connect(
   const vm = state.vm(name);
   if (vm === undefined) throw unknownObject(state, 'vm', name);
   const place = placeOf(state, vm, backend.local().hostId, request.headers[FORWARDED_HEADER] !== undefined);
+  await caller.record();
+  if (signal.aborted) return;
   const left = new AbortController();
   signal.addEventListener(
     'abort',
     whenVmLeaves(backend, vm, place.hostId, () => left.abort()),
     { once: true },
   );
+  let opened: GuestStreams;
   if (place.type === 'there') {
     const tunnel = await openTunnel(backend, place, timeoutMs);
     cutLater(tunnel, left.signal);
-    tunnel.write(requestText(request.url ?? '', answer.protocol, timeoutMs));
-    if (head.length > 0) tunnel.write(head);
-    // Forward the other host's answer unchanged, whether it is 101 or an error.
-    join(socket, tunnel, tunnel, kind.halfOpen);
-    return;
+    // The client's bytes go into the tunnel only after the other host has stopped reading it as HTTP.
+    const headers = await upgradeThrough(tunnel, request, answer.protocol, timeoutMs, place.hostName);
+    opened = { output: tunnel, input: tunnel, headers };
+  } else {
+    const query = new URLSearchParams(request.url?.split('?')[1]);
+    const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]));
+    opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
+      late.output.destroy();
+      late.input?.destroy();
+    });
   }
-  const query = new URLSearchParams(request.url?.split('?')[1]);
-  const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]));
-  const opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
-    late.output.destroy();
-    late.input?.destroy();
-  });
   const headers = Object.entries(opened.headers ?? {}).map(([key, value]) => `${key}: ${value}\r\n`);
   socket.write(
     `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${answer.protocol}\r\n${headers.join('')}\r\n`,
   );
   if (head.length > 0) opened.input?.write(head);
   join(socket, opened.output, opened.input, kind.halfOpen);
-}
-
-function requestText(url: string, protocol: string, timeoutMs: number): string {
-  return [
-    `GET ${url} HTTP/1.1`,
-    'host: n3x',
-    'connection: Upgrade',
-    `upgrade: ${protocol}`,
-    `${FORWARDED_HEADER}: 1`,
-    `${TIMEOUT_HEADER}: ${timeoutMs}`,
-    '',
-    '',
-  ].join('\r\n');
 }
 
 /**

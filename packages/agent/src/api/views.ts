@@ -3,6 +3,7 @@ import type { LockView } from '@n3x/core/api/lock-schemas';
 import type { NetworkView } from '@n3x/core/api/network-schemas';
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n3x/core/api/schemas';
+import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
@@ -15,6 +16,7 @@ import { heldCount, type Network } from '@n3x/core/model/network';
 import type { ClusterObject } from '@n3x/core/model/object';
 import { poolCapacity, poolNames } from '@n3x/core/model/pool';
 import type { Project } from '@n3x/core/model/project';
+import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { rolloutView } from './rollout-view.ts';
@@ -102,6 +104,13 @@ export function tokenView(state: ClusterState, token: Token, nowMs: number): Tok
   return { ...shown, usedBy: { ...usedBy, ...(hostName === undefined ? {} : { hostName }) }, state: 'used' };
 }
 
+/** A key without the hash of its secret. */
+export function keyView(state: ClusterState, key: Key, nowMs: number): KeyView {
+  const isDisabled = state.table('user').get(key.user ?? '')?.disabled === true;
+  const unused = key.expiresAtMs <= nowMs ? 'expired' : isDisabled ? 'disabled' : 'valid';
+  return keyViewSchema.parse({ ...key, state: key.usedFor === undefined ? unused : 'used' });
+}
+
 /** A lock with its free slots. */
 export function lockView(lock: Lock): LockView {
   return { ...lock, free: lock.slots - lock.holders.length };
@@ -172,6 +181,8 @@ export function objectView(state: ClusterState, object: ClusterObject, leaderId:
       return hostView(state, object, leaderId);
     case 'token':
       return tokenView(state, object, nowMs);
+    case 'key':
+      return keyView(state, object, nowMs);
     case 'lock':
       return lockView(object);
     case 'network':

@@ -344,7 +344,7 @@ t.test('a close ends consoles, logs and tunnels', async (t) => {
   await two.host.server?.close();
   await ended;
   const [near, far] = tunnelPair();
-  two.host.server?.acceptTunnel(far);
+  two.host.server?.accept(far, { via: 'tunnel', hostId: 1 });
   near.resume();
   t.ok(far.destroyed, 'and no new tunnel is taken');
 });

@@ -3,6 +3,8 @@ import type { ServerResponse } from 'node:http';
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { Caller } from '../access/caller.ts';
 import type { ApiBackend } from './backend.ts';
 import { objectView } from './views.ts';
 
@@ -39,11 +41,14 @@ export function startWatch(
   response: ServerResponse,
   query: WatchQuery,
   limits: WatchLimits,
+  caller: Caller,
 ): () => void {
   const from = query.from ?? backend.state()?.index ?? 0;
   const backlog = backend.changesSince(from);
   if (backlog === null) throw compacted(`changes after index ${from} are no longer kept`);
-  const watch = new Watch(backend, response, query, limits, from, backlog);
+  const watch = new Watch(backend, response, query, limits, from, backlog, caller);
+  // The guard subscribes first, so that it sees a revocation before the watch sends anything that came with it.
+  caller.guard(response, (why) => watch.end(why.toBody()));
   watch.start();
   return () => watch.end(null);
 }
@@ -59,6 +64,9 @@ class Watch {
   readonly #kinds: ReadonlySet<string> | null;
   readonly #name: string | undefined;
   readonly #from: number;
+  readonly #caller: Caller;
+  /** Volumes that the caller sees. The removal of a volume does not tell its project. */
+  readonly #volumes = new Set<string>();
   /** Changes from before the start. They are sent at the reader's speed and not copied. */
   #backlog: Iterator<ObjectChange> | null;
   /** Later lines that have not been passed to the socket yet. */
@@ -76,7 +84,12 @@ class Watch {
     limits: WatchLimits,
     from: number,
     backlog: Iterable<ObjectChange>,
+    caller: Caller,
   ) {
+    this.#caller = caller;
+    for (const { uid } of caller.isSocket ? [] : (backend.state()?.table('volume').all() ?? [])) {
+      if (caller.sees('volume', uid)) this.#volumes.add(uid);
+    }
     this.#backend = backend;
     this.#response = response;
     this.#limits = limits;
@@ -172,12 +185,27 @@ class Watch {
 
   #wanted(change: ObjectChange): boolean {
     if (this.#kinds !== null && !this.#kinds.has(change.kind)) return false;
+    if (!this.#caller.isSocket && !this.#sees(change)) return false;
     if (this.#name === undefined) return true;
     // Events match by their subject, since nobody knows an event's name in advance.
     return (change.object?.kind === 'event' ? change.object.about.name : change.name) === this.#name;
   }
 
+  #sees({ kind, name, object }: ObjectChange): boolean {
+    const caller = this.#caller;
+    if (kind === 'event') return object?.kind === 'event' && caller.sees(object.about.kind, object.about.name);
+    if (object?.kind !== 'volume') return (kind === 'volume' && this.#volumes.delete(name)) || caller.sees(kind, name);
+    const sees = caller.seesIn(kind, projectOf(object.formerVm));
+    if (sees) this.#volumes.add(name);
+    return sees;
+  }
+
   #lineOf(change: ObjectChange): string {
+    const line = this.#wholeLineOf(change);
+    return this.#caller.seesAllVms ? line : `${JSON.stringify(this.#caller.shown(JSON.parse(line)))}\n`;
+  }
+
+  #wholeLineOf(change: ObjectChange): string {
     const made = madeLines.get(change);
     if (made !== undefined) return made;
     const { index, kind, name, object } = change;

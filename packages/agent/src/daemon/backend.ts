@@ -9,6 +9,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
+import type { AccessNote } from '../access/access-host.ts';
 import type {
   ApiBackend,
   ChangeListener,
@@ -28,6 +29,7 @@ import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import { hostAdoption } from './adoption.ts';
 import { createToken } from './joining.ts';
+import type { Journal } from './journal.ts';
 import { type Member, TAKEN_OUT } from './member.ts';
 import { hostSystems } from './systems.ts';
 import { N3X_VERSION } from './version.ts';
@@ -36,6 +38,7 @@ import { N3X_VERSION } from './version.ts';
 export interface BackendDaemon {
   readonly config: { readonly name: string; readonly raft: { readonly reads: 'quorum' | 'lease' } };
   readonly member: Member | null;
+  readonly journal: Journal;
   readonly driver: MicrovmDriver;
   readonly system: SystemDriver;
   readonly peerId: string;
@@ -91,6 +94,14 @@ export class DaemonBackend implements ApiBackend {
 
   state(): ClusterState | null {
     return this.#daemon.member?.shell.state ?? null;
+  }
+
+  withoutQuorumMs(): number {
+    return this.#daemon.member?.shell.withoutQuorumMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  async note(note: AccessNote): Promise<void> {
+    this.#daemon.journal.log('info', 'audit', { ...note });
   }
 
   async readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number> {

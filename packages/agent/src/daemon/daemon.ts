@@ -1,32 +1,20 @@
 /** n3xd: one host. Starts its parts in order, joins and leaves clusters, and stops without touching a VM. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { lchown } from 'node:fs/promises';
-import { join } from 'node:path';
-import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_ID } from '@n3x/core/machine/bootstrap';
-import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { HostFacts } from '@n3x/core/model/host';
 import type { JoinOptions, RequestOptions } from '../api/backend.ts';
 import { type ApiServer, startApiServer } from '../api/server.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type LoadedConfig, loadConfig, reloadable, takeOver, underName } from '../config/load.ts';
-import { keepBootWall } from '../drivers/boot-wall.ts';
-import { collectFacts, nixSystem } from '../drivers/facts.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { isShuttingDown } from '../drivers/host-shutdown.ts';
-import { probeKvm } from '../drivers/kvm.ts';
-import { findOwner } from '../drivers/microvm/layout.ts';
-import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
-import { hostPlaces } from '../drivers/system/places.ts';
-import { SystemDriver } from '../drivers/system/system-driver.ts';
+import type { MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
+import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import { Pace } from '../drivers/volumes/pace.ts';
-import { PoolMarks } from '../drivers/volumes/pool-marks.ts';
-import { measurePools } from '../drivers/volumes/pool-sizes.ts';
-import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
-import { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
+import type { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
 import { type FleetlockServer, startFleetlock } from '../fleetlock/server.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
@@ -36,7 +24,8 @@ import { AddressWatch } from './address-watch.ts';
 import { requireJoinable, requireNoCluster } from './already-member.ts';
 import { DaemonBackend } from './backend.ts';
 import { becomeConfiguredMember } from './configured-membership.ts';
-import { Fencing, openFenceDirectory } from './fencing.ts';
+import { buildOptions, createDrivers, type Drivers } from './drivers.ts';
+import { type Fencing, openFenceDirectory } from './fencing.ts';
 import { findAndJoin } from './find-and-join.ts';
 import { addressFinder, clusterExits } from './host-links.ts';
 import type { Journal } from './journal.ts';
@@ -47,19 +36,6 @@ import { N3X_VERSION } from './version.ts';
 /** Time limit in ms for another host's answer when this host joins or creates a cluster as configured. */
 const JOIN_TIMEOUT_MS = 15_000;
 const ASK_TIMEOUT_MS = 5_000;
-
-function buildOptions(config: AgentConfig): BuildSettings {
-  const { binary, user, extraConfig, buildTimeoutSeconds, maxBuilds, nixpkgs, microvm } = config.nix;
-  const nix = { binary, extraConfig, buildTimeoutMs: buildTimeoutSeconds * 1000, ...(user === null ? {} : { user }) };
-  return { nix, maxBuilds, nixpkgs, microvm };
-}
-
-/** A host to copy volumes from. Without a membership it is unreachable. */
-function sourceOf(member: Member | null | undefined, hostId: number): VolumeSource {
-  if (member !== null && member !== undefined) return member.volumeSource(hostId);
-  const gone = new N3xError(ERROR_CODES.notInitialised, 'this host no longer belongs to a cluster');
-  return { name: String(hostId), open: () => Promise.reject(gone) };
-}
 
 /** A running host. */
 export class Daemon {
@@ -83,17 +59,9 @@ export class Daemon {
   #stopping: Promise<void> | null = null;
   readonly #end = new AbortController();
 
-  private constructor(parts: {
-    loaded: LoadedConfig;
-    journal: Journal;
-    data: DataDirectory;
-    node: PeerNode;
-    driver: MicrovmDriver;
-    fencing: Fencing;
-    volumes: VolumeDriver;
-    system: SystemDriver;
-    facts: HostFacts;
-  }) {
+  private constructor(
+    parts: Drivers & { loaded: LoadedConfig; journal: Journal; data: DataDirectory; node: PeerNode },
+  ) {
     this.#loaded = parts.loaded;
     this.#pace = new Pace(parts.loaded.config.volumes.copyMibPerSecond);
     this.#journal = parts.journal;
@@ -130,65 +98,9 @@ export class Daemon {
         listen: config.listen.addresses,
         log: journal.log.bind(journal),
       });
-      const kvm = await probeKvm({
-        cacheFile: join(config.dataDir, 'kvm.json'),
-        stateDir: config.microvm.stateDir,
-      });
-      journal.log('info', 'daemon.kvm', { ...kvm });
-      const fence = await openFenceDirectory(config, known !== undefined);
-      const pools = config.settings.pools ?? [];
-      const owner = await findOwner();
-      const member = () => daemon?.member?.view;
-      const marks = new PoolMarks(join(config.dataDir, 'pools'));
-      const volumes = new VolumeDriver({
-        pools,
-        hostName: config.name,
-        marks,
-        member,
-        journal,
-        own: async (path) => {
-          if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
-        },
-        onDone: (token, outcome) => daemon?.member?.shell.handle({ type: 'volumeDone', token, outcome }),
-        onObserved: (found) => daemon?.member?.shell.handle({ type: 'volumesObserved', ...found }),
-        source: (hostId) => sourceOf(daemon?.member, hostId),
-      });
-      const driver = await MicrovmDriver.create({
-        storePeers: (vm) => daemon?.member?.storePeers(vm) ?? [],
-        ...{ volumes, marks, member },
-        bootedAtMs: await keepBootWall(join(config.dataDir, 'clock.json'), journal),
-        stateDir: config.microvm.stateDir,
-        gcrootsDir: config.microvm.gcrootsDir,
-        supervisor: config.microvm.supervisor,
-        get fence() {
-          return daemon?.fenceDirectory ?? fence;
-        },
-        system: nixSystem(),
-        kvm: kvm.works,
-        ...buildOptions(config),
-        journal,
-        onDone: (token, outcome) => daemon?.member?.shell.handle({ type: 'driverDone', token, outcome }),
-        onObserved: (vms) => daemon?.member?.observed(vms),
-      });
-      const system = await SystemDriver.create({
-        ...{ places: hostPlaces(config.dataDir), journal },
-        hostName: () => daemon?.config.name ?? config.name,
-        nix: () => buildOptions(daemon?.config ?? config).nix,
-        onDone: (token, outcome) => daemon?.member?.shell.handle({ type: 'systemDone', token, outcome }),
-        onObserved: (found) => daemon?.member?.shell.handle({ type: 'systemObserved', system: found }),
-      });
-      const facts = await collectFacts({
-        nixos: system.canChange,
-        pools: await measurePools(pools, journal),
-        n3xVersion: N3X_VERSION,
-        commandFormats: COMMAND_FORMATS,
-        kvm: kvm.works,
-        nixBinary: config.nix.binary,
-      });
-      const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
-        daemon?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
-      );
-      daemon = new Daemon({ loaded, journal, data, node, driver, volumes, system, fencing, facts });
+      const drivers = await createDrivers(config, journal, known !== undefined, () => daemon);
+      const { driver, volumes, system, fencing } = drivers;
+      daemon = new Daemon({ loaded, journal, data, node, ...drivers });
       await fencing.endFormer();
       if (known !== undefined) await daemon.#startMember(known, data.stored);
       driver.start();
@@ -216,6 +128,10 @@ export class Daemon {
 
   get config(): AgentConfig {
     return this.#loaded.config;
+  }
+
+  get journal(): Journal {
+    return this.#journal;
   }
 
   get member(): Member | null {
@@ -433,7 +349,7 @@ export class Daemon {
         system: this.#system,
         pace: this.#pace,
         journal: this.#journal,
-        onTunnel: (duplex: Duplex) => this.#api?.acceptTunnel(duplex),
+        onTunnel: (duplex, hostId) => this.#api?.accept(duplex, { via: 'tunnel', hostId }),
       },
       membership,
       stored,

@@ -48,6 +48,7 @@ export class LoopShell implements ClientPort {
   #timer: NodeJS.Timeout | null = null;
   #wake: NodeJS.Timeout | null = null;
   #stopped = false;
+  #quorumAtMs = Number.NEGATIVE_INFINITY;
 
   /** `ports` has all ports except the client's, which is this object. */
   constructor(options: LoopOptions, ports: Omit<Ports, 'client'>, stored: StoredState) {
@@ -73,6 +74,11 @@ export class LoopShell implements ClientPort {
   /** Progress of the longer lease that the input `restarting` requests. */
   get restartLease(): RestartLeaseState {
     return this.#loop.restartLease;
+  }
+
+  /** Time in ms since this host last knew a leader with a quorum. Infinite if it has known none since its start. */
+  get withoutQuorumMs(): number {
+    return this.#loop.status.hasQuorum ? 0 : monotonicMs() - this.#quorumAtMs;
   }
 
   /** Starts the clock. */
@@ -134,6 +140,7 @@ export class LoopShell implements ClientPort {
         requestId: options.requestId,
         command,
         ...(options.principal === undefined ? {} : { principal: options.principal }),
+        ...(options.permit === undefined ? {} : { permit: options.permit }),
         deadlineMs: deadline(options.timeoutMs),
       });
     });
@@ -194,6 +201,7 @@ export class LoopShell implements ClientPort {
 
   #tick(): void {
     this.handle({ type: 'tick', nowMs: monotonicMs(), wallMs: Date.now() });
+    if (this.#loop.status.hasQuorum) this.#quorumAtMs = monotonicMs();
   }
 
   /** Only one timer at a time, since a busy loop needs no separate wake-up for each deadline. */

@@ -65,7 +65,7 @@ export interface MemberComponents {
   readonly pace: Pace;
   readonly journal: Journal;
   /** Called when another member opens a tunnel to this host's API server. */
-  onTunnel(duplex: Duplex): void;
+  onTunnel(duplex: Duplex, hostId: number): void;
 }
 
 /** Information that a host reports about itself. */
@@ -152,7 +152,7 @@ export class Member {
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
       ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
-      onStream: (duplex) => components.onTunnel(duplex),
+      onStream: (duplex, from) => components.onTunnel(duplex, from),
     });
     this.#volumeServer = new VolumeServer({
       ...{ store: volumes.store, pace: components.pace, journal },

@@ -75,7 +75,7 @@ export const ADOPTION_ROUTES = {
     tag: 'hosts',
     summary: 'List microVMs on a host that n3x does not manage',
     changes: false,
-    access: { action: 'read', resource: 'host' },
+    access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: { type: 'json', schema: z.object({ host: z.string(), items: z.array(foundVmSchema) }) },
     errors: [...READ, ...ON_HOST],
@@ -88,7 +88,7 @@ export const ADOPTION_ROUTES = {
     description:
       'Finds processes, units, interfaces, GC roots, directories and images without an owner. Changes nothing.',
     changes: false,
-    access: { action: 'read', resource: 'host' },
+    access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: {
       type: 'json',
@@ -108,7 +108,7 @@ export const ADOPTION_ROUTES = {
     description:
       'Skips anything that has an owner by now, and anything that n3x did not make, unless `all` is set. Leftovers of another cluster or another host are removed only when `left` names them; such a request removes nothing else.',
     changes: true,
-    access: { action: 'govern', resource: 'host' },
+    access: { action: 'govern', resource: 'host', verb: 'clean' },
     params: nameParams,
     body: z.strictObject({
       all: z.boolean().default(false),
@@ -126,7 +126,7 @@ export const ADOPTION_ROUTES = {
     description:
       'The microVM becomes a VM that stays on this host. Its flake is read from its file `flake`. Repeat an interrupted request to continue it.',
     changes: true,
-    access: { action: 'govern', resource: 'host' },
+    access: { action: 'govern', resource: 'host', verb: 'adopt' },
     params: nameParams,
     body: z.strictObject({
       vm: vmNameSchema,
@@ -143,7 +143,7 @@ export const ADOPTION_ROUTES = {
     summary: 'Hand a VM back to its host, still running',
     description: 'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM.',
     changes: true,
-    access: { action: 'write', resource: 'vm' },
+    access: { action: 'govern', resource: 'vm', verb: 'release' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     answer: { type: 'json', schema: changeResponseSchema },

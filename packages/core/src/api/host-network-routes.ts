@@ -35,7 +35,7 @@ export const HOST_NETWORK_ROUTES = {
     description:
       'The host sends pings to the addresses that the other hosts have on the network. On a VLAN it also looks for the router, duplicate addresses and other DHCP servers.',
     changes: false,
-    access: { action: 'read', resource: 'host' },
+    access: { action: 'read', resource: 'host', verb: 'check' },
     params: z.strictObject({ name: nameSchema, network: nameSchema }),
     answer: { type: 'json', schema: networkCheckSchema },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_REFUSED'],

@@ -91,7 +91,7 @@ export const MOVE_ROUTES = {
       'Answers once the request is durable. The leader then moves VMs until the host is empty, the deadline passes or the ' +
       'drain is cancelled. A VM that fits nowhere else keeps running here and reports why.',
     changes: true,
-    access: { action: 'operate', resource: 'host' },
+    access: { action: 'operate', resource: 'host', verb: 'drain' },
     params: nameParams,
     body: drainRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -103,7 +103,7 @@ export const MOVE_ROUTES = {
     tag: 'hosts',
     summary: 'End the drain of a host and let it take VMs again',
     changes: true,
-    access: { action: 'operate', resource: 'host' },
+    access: { action: 'operate', resource: 'host', verb: 'drain' },
     params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
@@ -114,7 +114,7 @@ export const MOVE_ROUTES = {
     tag: 'hosts',
     summary: 'Show the progress of a drain, VM by VM',
     changes: false,
-    access: { action: 'read', resource: 'host' },
+    access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: drainViewSchema },
@@ -129,7 +129,7 @@ export const MOVE_ROUTES = {
       'This is a cold migration. The new host builds the VM while it still runs on the old one. The VM is then stopped, ' +
       'removed from the old host and started on the new one. The hard placement rules apply.',
     changes: true,
-    access: { action: 'operate', resource: 'vm' },
+    access: { action: 'operate', resource: 'vm', verb: 'migrate' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     body: z.strictObject({
@@ -153,7 +153,7 @@ export const MOVE_ROUTES = {
       'The VM keeps running where it is, or is started there again if it has already stopped. Changes nothing when the ' +
       'migration has ended. Refused while the host is being drained, and for a VM that was preempted.',
     changes: true,
-    access: { action: 'operate', resource: 'vm' },
+    access: { action: 'operate', resource: 'vm', verb: 'migrate' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     answer: { type: 'json', schema: vmChangeResponseSchema },
@@ -166,7 +166,7 @@ export const MOVE_ROUTES = {
     summary: 'Plan moves that would balance the hosts',
     description: 'Returns a plan based on the state as of `index`. Changes nothing.',
     changes: false,
-    access: { action: 'read', resource: 'cluster' },
+    access: { action: 'read', resource: 'cluster', verb: 'plan' },
     query: readQuerySchema.extend({ max: z.coerce.number().int().min(1).max(PLAN_MAX).default(10) }),
     answer: { type: 'json', schema: rebalancePlanSchema },
     errors: READ,
@@ -178,7 +178,7 @@ export const MOVE_ROUTES = {
     summary: 'Carry out a rebalancing plan, or part of one',
     description: 'Skips VMs that have moved since the plan was made, and moves that no longer fit.',
     changes: true,
-    access: { action: 'operate', resource: 'cluster' },
+    access: { action: 'operate', resource: 'cluster', verb: 'rebalance' },
     body: rebalanceRequestSchema,
     answer: {
       type: 'json',

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { strategySchema } from '../model/placement.ts';
-import { projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
+import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
 import { projectNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
 import { CHANGE, READ } from './route-errors.ts';
@@ -32,7 +32,13 @@ export const projectCreateRequestSchema = z.strictObject({
 
 /** Body of `POST /v1/projects/:name/settings`: only the named settings change; null removes one. */
 export const projectSetRequestSchema = z
-  .strictObject({ quotas: quotaChangesSchema.optional(), strategy: strategySchema.nullable().optional() })
+  .strictObject({
+    quotas: quotaChangesSchema.optional(),
+    strategy: strategySchema.nullable().optional(),
+    /** Adds flakes and networks that its members may use. Whoever can change such a flake can become root on the hosts. */
+    approve: approvedSchema.optional(),
+    withdraw: approvedSchema.optional(),
+  })
   .refine((settings) => Object.keys(settings).length > 0, 'name a quota or a strategy');
 
 /** Response to a change of a project. */
@@ -52,7 +58,7 @@ export const PROJECT_ROUTES = {
     tag: 'projects',
     summary: 'List projects with their quotas and usage',
     changes: false,
-    access: { action: 'read', resource: 'project' },
+    access: { action: 'read', resource: 'project', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(projectViewSchema) },
     errors: READ,
@@ -63,7 +69,7 @@ export const PROJECT_ROUTES = {
     tag: 'projects',
     summary: 'Show one project',
     changes: false,
-    access: { action: 'read', resource: 'project' },
+    access: { action: 'read', resource: 'project', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: projectViewSchema },
@@ -78,7 +84,7 @@ export const PROJECT_ROUTES = {
       'Answers 201 for a new project, 200 when it exists with the same settings, and a conflict when the settings differ. ' +
       'The hosts must have enough resources for the guarantees of all projects together.',
     changes: true,
-    access: { action: 'govern', resource: 'project' },
+    access: { action: 'govern', resource: 'project', verb: 'create' },
     body: projectCreateRequestSchema,
     answer: { type: 'json', schema: projectChangeResponseSchema, created: true },
     errors: CHANGE,
@@ -90,7 +96,7 @@ export const PROJECT_ROUTES = {
     summary: 'Set the quotas and the placement strategy of a project',
     description: 'Changes only the settings in the body. A maximum below the current usage is refused.',
     changes: true,
-    access: { action: 'govern', resource: 'project' },
+    access: { action: 'govern', resource: 'project', verb: 'set' },
     params: nameParams,
     query: changeQuerySchema,
     body: projectSetRequestSchema,
@@ -103,7 +109,7 @@ export const PROJECT_ROUTES = {
     tag: 'projects',
     summary: 'Delete a project that has no VMs',
     changes: true,
-    access: { action: 'govern', resource: 'project' },
+    access: { action: 'govern', resource: 'project', verb: 'delete' },
     params: nameParams,
     query: changeQuerySchema,
     answer: { type: 'json', schema: changeResponseSchema },

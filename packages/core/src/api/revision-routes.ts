@@ -60,7 +60,7 @@ export const REVISION_ROUTES = {
       'If the change needs a new build, n3x builds it while the VM runs and then restarts the VM into it. If the guest is not ' +
       'ready in time, the VM returns to its previous build automatically. Other changes take effect without a restart.',
     changes: true,
-    access: { action: 'write', resource: 'vm' },
+    access: { action: 'write', resource: 'vm', verb: 'update' },
     params: nameParams,
     query: changeQuerySchema,
     body: vmUpdateRequestSchema,
@@ -75,7 +75,7 @@ export const REVISION_ROUTES = {
     description:
       'Without `to`, returns to the last build that was ready. Its runner is reused if the host still has it.',
     changes: true,
-    access: { action: 'write', resource: 'vm' },
+    access: { action: 'write', resource: 'vm', verb: 'rollback' },
     params: nameParams,
     query: changeQuerySchema,
     body: z.strictObject({ to: z.int().min(1).optional() }),
@@ -88,7 +88,7 @@ export const REVISION_ROUTES = {
     tag: 'vms',
     summary: 'List the builds of a VM and their outcomes',
     changes: false,
-    access: { action: 'read', resource: 'vm' },
+    access: { action: 'read', resource: 'vm', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: vmHistorySchema },

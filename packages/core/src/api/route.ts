@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import type { SubjectKind } from '../model/object-kinds.ts';
+import type { ActionGroup } from '../model/role.ts';
 
 /** The response of a successful request. */
 export type RouteAnswer =
@@ -16,19 +17,19 @@ export type RouteAnswer =
   /** The connection switches to raw bytes in both directions (HTTP `Upgrade`). */
   | { readonly type: 'upgrade'; readonly protocol: string };
 
-/**
- * The permission that a caller needs. `read` looks; `operate` starts, stops, moves and logs in; `write` creates,
- * changes and deletes objects; `reveal` shows secrets; `govern` decides for other users. Users of the socket itself may
- * do everything.
- */
+/** The permission that a caller needs. Its action is called `RESOURCE.VERB`. Users of the socket itself need none. */
 export interface Access {
-  readonly action: 'read' | 'operate' | 'write' | 'reveal' | 'govern';
+  /** The group of the action. `self` needs a key but no role, and `open` needs nothing. */
+  readonly action: ActionGroup | 'self' | 'open';
   readonly resource: SubjectKind;
+  readonly verb: string;
+  /** Set if the permission in any one project is enough. The handler then leaves out all other projects. */
+  readonly anywhere?: true;
 }
 
 /** One route. */
 export interface Route {
-  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Parameters are written `:name`. */
   readonly path: `/${string}`;
   readonly tag: string;
@@ -45,5 +46,10 @@ export interface Route {
   readonly errors: readonly ErrorCode[];
 }
 
-/** Error codes that any route may answer: the request is malformed, or n3xd has a bug. */
-export const COMMON_ERRORS: readonly ErrorCode[] = ['N3X_INVALID', 'N3X_INTERNAL'];
+/** Error codes that any route may answer: the request is malformed or not allowed, or n3xd has a bug. */
+export const COMMON_ERRORS: readonly ErrorCode[] = [
+  'N3X_INVALID',
+  'N3X_UNAUTHENTICATED',
+  'N3X_FORBIDDEN',
+  'N3X_INTERNAL',
+];

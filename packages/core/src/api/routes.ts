@@ -19,6 +19,7 @@ import type { Route } from './route.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
+import { USER_ROUTES } from './user-routes.ts';
 import { VM_ROUTES } from './vm-routes.ts';
 import { VOLUME_ROUTES } from './volume-routes.ts';
 
@@ -27,6 +28,7 @@ export const ROUTES = {
   ...SERVICE_ROUTES,
   ...CLUSTER_ROUTES,
   ...TOKEN_ROUTES,
+  ...USER_ROUTES,
   ...HOST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,

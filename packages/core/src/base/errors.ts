@@ -13,6 +13,10 @@ export const ERROR_CODES = {
   conflict: 'N3X_CONFLICT',
   /** A cluster rule forbids it. The message names the rule and what to do instead. */
   refused: 'N3X_REFUSED',
+  /** The request has no key that the cluster accepts. */
+  unauthenticated: 'N3X_UNAUTHENTICATED',
+  /** The caller may not do this. `details` names the action, the object and a role that would allow it. */
+  forbidden: 'N3X_FORBIDDEN',
   /** The lock is held by others; `details.holders` names them. */
   locked: 'N3X_LOCKED',
   /** The claim on a lock has expired, was broken or was released. */

@@ -371,8 +371,8 @@ export class HostLoop {
       consensus: this.#consensus,
       own: this.#own,
       commands: this.#commands,
-      encode: (requestId, command, principal) =>
-        this.#replica.encode({ requestId, command, principal, atMs: this.#wallMs }),
+      encode: (requestId, command, principal, permit) =>
+        this.#replica.encode({ requestId, command, principal, permit, atMs: this.#wallMs }),
       unreadable: (command) => this.#replica.unreadable(command),
       nowMs: this.#nowMs,
     });

@@ -1,5 +1,6 @@
 /** All inputs of a loop. The daemon and the simulator use nothing else. */
 import type { Command } from '../machine/command.ts';
+import type { Permit } from '../model/actor.ts';
 import type { HostFacts, HostSettings } from '../model/host.ts';
 import type { DriverOutcome, ObservedVm } from '../ports/driver.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
@@ -43,6 +44,8 @@ export type LoopInput =
       readonly command: Command;
       /** The user behind the request. */
       readonly principal?: string;
+      /** How the request was allowed. */
+      readonly permit?: Permit;
       /** Monotonic time by which it must be answered. */
       readonly deadlineMs: number;
     }

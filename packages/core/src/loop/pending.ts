@@ -5,6 +5,7 @@
 import type { Command } from '../machine/command.ts';
 import { digestOf, usedTwice } from '../machine/command-digest.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import type { Permit } from '../model/actor.ts';
 import type { ClientFailure, ClientPort, ReadOutcome } from '../ports/client.ts';
 
 /** A command that waits for its result. */
@@ -13,6 +14,7 @@ export interface PendingCommand {
   readonly requestId: string;
   readonly command: Command;
   readonly principal?: string;
+  readonly permit?: Permit;
   readonly deadlineMs: number;
   readonly receivedAtMs: number;
   /** When it was last passed to Raft; null before the first time. */

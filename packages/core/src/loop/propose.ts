@@ -1,6 +1,7 @@
 /** Proposes waiting commands of the loop itself and of this host's clients. */
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import type { Permit } from '../model/actor.ts';
 import type { Consensus } from './consensus.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { PendingCommands } from './pending.ts';
@@ -13,7 +14,7 @@ export interface Proposing {
   readonly consensus: Pick<Consensus, 'propose' | 'isLeader' | 'isBusy'>;
   readonly own: OwnProposals;
   readonly commands: PendingCommands;
-  readonly encode: (requestId: string, command: Command, principal?: string) => Uint8Array;
+  readonly encode: (requestId: string, command: Command, principal?: string, permit?: Permit) => Uint8Array;
   /** Why a command cannot be written in the format in force; undefined when it can. */
   readonly unreadable: (command: Command) => CommandResult | undefined;
   readonly nowMs: number;
@@ -44,7 +45,7 @@ export function propose({ consensus, own, commands, encode, unreadable, nowMs }:
     for (; end < waiting.length && bytes < PROPOSAL_BATCH_BYTES; end++) {
       const pending = waiting[end];
       if (pending === undefined) break;
-      const payload = encode(pending.requestId, pending.command, pending.principal);
+      const payload = encode(pending.requestId, pending.command, pending.principal, pending.permit);
       payloads.push(payload);
       bytes += payload.length;
     }

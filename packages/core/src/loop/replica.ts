@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { applyConfState, applyEmpty, applyProposal } from '../machine/apply.ts';
-import { ACTOR_SINCE, type Command } from '../machine/command.ts';
+import { ACTOR_SINCE, type Command, PERMIT_SINCE } from '../machine/command.ts';
 import { unreadable } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { writtenIn } from '../machine/fields-since.ts';
@@ -16,6 +16,7 @@ import type { ObjectRecordChange } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Changes } from '../machine/state/transaction.ts';
 import type { StateCodec } from '../machine/state-codec.ts';
+import type { Permit } from '../model/actor.ts';
 import type { ObjectChange } from '../model/object.ts';
 import type { JournalPort } from '../ports/journal.ts';
 import type { ConfState, Entry } from '../raft/types.ts';
@@ -36,6 +37,7 @@ interface Asked {
   readonly command: Command;
   /** The user behind the command; absent when a host acts on its own. */
   readonly principal?: string | undefined;
+  readonly permit?: Permit | undefined;
   /** Wall clock of this host. */
   readonly atMs: number;
 }
@@ -113,11 +115,12 @@ export class Replica {
   }
 
   /** Encodes a command as the payload of an entry, in the format in force. */
-  encode({ principal, ...asked }: Asked): Uint8Array {
+  encode({ principal, permit, ...asked }: Asked): Uint8Array {
     const format = this.#formatInForce;
-    const host = this.#state.host(this.#parts.options.hostId)?.name;
-    const isTold = principal !== undefined && host !== undefined && format >= ACTOR_SINCE;
-    const by = isTold ? { by: { principal, host } } : {};
+    const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
+    const isTold = principal !== undefined && format >= ACTOR_SINCE;
+    // Users exist only from the format with permits on. So an earlier format loses no check, only facts for the audit log.
+    const by = isTold ? { by: { ...(format >= PERMIT_SINCE ? permit : {}), principal, host } } : {};
     return encodeProposal({ ...asked, ...by, format, command: writtenIn(format, asked.command) });
   }
 

@@ -16,6 +16,7 @@ import type { CommandResult } from './command-result.ts';
 import { type FormatRange, reads } from './format-range.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
+import { outdated, stillHolds } from './permit.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Transaction } from './state/transaction.ts';
 import { no, type Verdict } from './verdict.ts';
@@ -76,6 +77,10 @@ export function applyProposal(
       changes: [],
       objectChanges: [],
     };
+  }
+  // The result is not stored, so that the request can be checked again and proposed under the same id.
+  if (by !== undefined && !stillHolds(state, by, atMs, command)) {
+    return { type: 'applied', result: outdated(index), changes: [], objectChanges: [] };
   }
   const tx = new Transaction(state, index, atMs, by);
   const verdict = verdictOn(tx, position.term, command);

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
-import { actorSchema } from '../model/actor.ts';
+import { stampSchema } from '../model/actor.ts';
 import type { FormatRange } from './format-range.ts';
 import { KINDS } from './kinds.ts';
 
@@ -13,7 +13,7 @@ import { KINDS } from './kinds.ts';
  * moves, leases, volumes, sets, networks and projects. Its commands are applied differently now, so it is no longer
  * read. While format 2 is in force, this build applies commands exactly as the build of 66b8f75 does (`in-force.ts`).
  */
-export const COMMAND_FORMATS: FormatRange = [2, 3];
+export const COMMAND_FORMATS: FormatRange = [2, 4];
 
 type Schema = (typeof KINDS)[number]['commands'][number];
 
@@ -22,6 +22,8 @@ assert(first !== undefined, 'there are commands');
 
 /** The first format whose proposals name the user who made the request. */
 export const ACTOR_SINCE = 3;
+/** The first format whose proposals also say how the request was allowed. */
+export const PERMIT_SINCE = 4;
 
 /** The union of all commands. */
 export const commandSchema = z.discriminatedUnion('type', [first, ...others]);
@@ -34,10 +36,10 @@ export const proposalSchema = z.strictObject({
   format: z.int().min(1),
   /** Chosen by the client and reused for retries. Up to 64 printable characters. */
   requestId: z.string().regex(/^[A-Za-z0-9._:-]{1,64}$/),
-  /** Wall clock of the host that took the request, ms since 1970. For display and token expiry only. */
+  /** Wall clock of the host that took the request, ms since 1970. For display and for the expiry of tokens and keys. */
   atMs: z.number(),
   /** Since format 3. */
-  by: actorSchema.optional(),
+  by: stampSchema.optional(),
   command: commandSchema,
 });
 /** A command with everything it needs to take effect once. */

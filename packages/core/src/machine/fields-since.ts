@@ -60,6 +60,12 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   ...ofFormat3('networkCreate', 'spec', ['link', 'rules', 'open', 'shape'], 'refuse'),
   ...ofFormat3('networkSet', 'changes', ['rules', 'addRule', 'force', 'removeRule', 'default', 'shape'], 'refuse'),
   { command: 'lockAcquire', path: ['hostId'], since: 3, before: 'refuse' },
+  ...['api', 'policyLanguage'].flatMap((fact): FieldSince[] => [
+    { command: 'hostReport', path: ['facts', fact], since: 4, before: 'omit' },
+    { command: 'hostJoin', path: ['facts', fact], since: 4, before: 'omit' },
+  ]),
+  { command: 'projectSet', path: ['approve'], since: 4, before: 'refuse' },
+  { command: 'projectSet', path: ['withdraw'], since: 4, before: 'refuse' },
 ];
 
 type Fields = Readonly<Record<string, unknown>>;

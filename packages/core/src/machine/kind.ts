@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import type { Cluster } from '../model/cluster.ts';
 import type { ObjectChange } from '../model/object.ts';
+import type { ActionGroup } from '../model/role.ts';
 import type { Term } from '../raft/types.ts';
 import type { ClusterState } from './state/state.ts';
 import type { Transaction } from './state/transaction.ts';
@@ -18,10 +19,17 @@ export interface Entry {
   readonly term: Term;
 }
 
+/**
+ * Who may propose a command. `host`: every host, about itself (`hostId`). `server`: hosts that are no agents, on their own
+ * account. Otherwise a user, through a route of this group of actions or of a stronger one.
+ */
+export type Needs = 'host' | 'server' | 'self' | ActionGroup;
+
 /** The rule that applies one type of command. */
 export interface Rule<Command> {
   /** The first command format that has it. An older build would skip the command, and its state would diverge. */
   readonly since: number;
+  readonly needs: Needs;
   /** Applies a command, or refuses it. Depends on nothing but the arguments. */
   apply(tx: Transaction, command: Command, entry: Entry): Verdict;
 }

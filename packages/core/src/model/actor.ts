@@ -14,3 +14,32 @@ export const actorSchema = z.strictObject({
 });
 /** The requester of a change, and the host that took the request. */
 export type Actor = z.infer<typeof actorSchema>;
+
+/** The way by which a request reached the cluster. */
+export const viaSchema = z.enum(['socket', 'tls']);
+
+const word = z.string().max(128);
+
+/** The actor of a proposal, with the facts for the audit log and for `apply`. All optional fields need format 4. */
+export const stampSchema = actorSchema.extend({
+  /** The user whose grants limit the request. */
+  user: word.optional(),
+  /** The id of the key that came with the request. */
+  key: word.optional(),
+  via: viaSchema.optional(),
+  ip: word.optional(),
+  /** The action, such as `vm.create`, and the name and project of its object. */
+  action: word.optional(),
+  object: word.optional(),
+  project: word.optional(),
+  /** The roles and policies that allowed it. */
+  policies: z.array(word).max(8).optional(),
+  /** Index of the state by which it was allowed. Absent for the socket, which needs no permission. */
+  checkedAt: z.int().min(0).optional(),
+  /** The projects that the command's volumes belonged to in that state. */
+  volumesOf: z.array(word).max(16).optional(),
+});
+/** The actor of a proposal, with the facts for the audit log and for `apply`. */
+export type Stamp = z.infer<typeof stampSchema>;
+/** The part of a stamp that the API adds to the principal. */
+export type Permit = Omit<Stamp, keyof Actor>;

@@ -69,6 +69,8 @@ export const clusterSchema = z.strictObject({
   settings: clusterSettingsSchema,
   /** The longest time in ms that a leader ever had to wait for a lease to expire, if longer than the default. */
   longestLeaseMs: z.int().optional(),
+  /** Index of the last change to a policy, or to what a project approves. Absent before the first. */
+  accessIndex: z.int().optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
   /** Oldest first; absent when the cluster was never recovered. */

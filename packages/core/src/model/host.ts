@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { drainSchema } from './drain.ts';
+import { endpointSchema } from './endpoint.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
 import { restartingSchema } from './restarting.ts';
@@ -42,6 +43,10 @@ export const hostFactsSchema = z.strictObject({
   shaping: z.string().max(256).optional(),
   /** Absent if its configuration names none. */
   trunk: trunkSchema.optional(),
+  /** Its remote API. Absent if it does not listen. */
+  api: endpointSchema.optional(),
+  /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
+  policyLanguage: z.int().optional(),
 });
 /** The capability of a host whose system n3x can change. */
 export const NIXOS = 'nixos';

@@ -10,6 +10,7 @@ import { networkSchema } from './network.ts';
 import { projectSchema } from './project.ts';
 import { rolloutSchema } from './rollout.ts';
 import { rolloutHostName, rolloutHostSchema } from './rollout-host.ts';
+import { keySchema, policySchema, userSchema } from './user.ts';
 import { vmSchema } from './vm.ts';
 import { vmSetSchema } from './vm-set.ts';
 import { storedVolumeSchema } from './volume.ts';
@@ -19,19 +20,28 @@ export interface ObjectKind<Schema extends z.ZodType> {
   readonly schema: Schema;
   /** The object's name, which is unique within its kind. */
   nameOf(object: z.infer<Schema>): string;
+  /** Set if each object belongs to a project, and is named like a VM: `PROJECT.NAME`. */
+  readonly inProject?: true;
 }
 
 function named<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
   return { schema, nameOf: ({ name }) => name };
 }
 
+function ofProjects<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
+  return { ...named(schema), inProject: true };
+}
+
 /** Every kind except events, which are about the others. */
 export const OBJECT_KINDS = {
   cluster: named(clusterSchema),
   host: named(hostSchema),
-  vm: named(vmSchema),
-  vmset: named(vmSetSchema),
+  vm: ofProjects(vmSchema),
+  vmset: ofProjects(vmSetSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
+  user: named(userSchema),
+  key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,
+  policy: named(policySchema),
   lock: named(lockSchema),
   network: named(networkSchema),
   project: named(projectSchema),

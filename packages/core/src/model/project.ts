@@ -1,6 +1,6 @@
 /** Projects. A project groups VMs, has its own names for them, and sets quotas for them. */
 import { z } from 'zod';
-import { annotationsSchema } from './names.ts';
+import { annotationsSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { strategySchema } from './placement.ts';
 import { type Vm, type VmSpec, vmResources } from './vm.ts';
 import { DEFAULT_PROJECT, projectNameSchema } from './vm-name.ts';
@@ -58,6 +58,17 @@ export const quotaChangesSchema = z.strictObject({
 /** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 
+/** Most sources, and most networks, that a project approves. */
+export const APPROVED_MAX = 64;
+
+/** The flakes and networks that users may give to a project's VMs without the role `privileged`. */
+export const approvedSchema = z.strictObject({
+  sources: z.array(flakeRefSchema).max(APPROVED_MAX).default([]),
+  networks: z.array(nameSchema).max(APPROVED_MAX).default([]),
+});
+/** The flakes and networks that a project approves. */
+export type Approved = z.infer<typeof approvedSchema>;
+
 /** A project. The project `default` exists even without a record. */
 export const projectSchema = z.strictObject({
   kind: z.literal('project'),
@@ -67,6 +78,8 @@ export const projectSchema = z.strictObject({
   quotas: quotasSchema,
   /** Placement strategy of VMs that do not name one. Default: the cluster's strategy. */
   strategy: strategySchema.optional(),
+  /** Absent when it approves nothing. */
+  approved: approvedSchema.optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
 });

@@ -7,10 +7,11 @@ import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/st
 import type { Call } from '../call.ts';
 
 /**
- * Kinds that a backup leaves out. Tokens belong to a cluster that a restore replaces. Results of requests are only for
+ * Kinds that a backup leaves out. Tokens belong to a cluster that a restore replaces. Keys may have been revoked
+ * since. Results of requests are only for
  * retries, which nobody sends any more. So a backup never contains the hash of a secret.
  */
-const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set<RecordObject['kind']>(['token', 'request']);
+const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set<RecordObject['kind']>(['token', 'key', 'request']);
 
 /** `GET /v1/cluster/backup` */
 export async function getBackup(call: Call<'getBackup'>): Promise<void> {

@@ -66,7 +66,7 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
   for (const event of state.events()) {
     if (kind !== undefined && event.about.kind !== kind) continue;
     if (name !== undefined && event.about.name !== name) continue;
-    items.push(event);
+    if (call.caller.sees(event.about.kind, event.about.name)) items.push(event);
   }
   return { items: items.slice(-limit), index: state.index, stale: consistency === 'stale' };
 }

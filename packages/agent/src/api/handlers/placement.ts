@@ -1,5 +1,6 @@
 /** Placement of VMs: explanations, plans, and placement by hand. */
 
+import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { draftVm } from '@n3x/core/machine/vm/vm';
@@ -36,6 +37,7 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
   const state = await call.stateFor('linearizable');
   const { name, spec, power } = call.body;
   checkVmRequest(call.body, state.vm(name)?.spec);
+  for (const need of specNeeds(state, name, spec)) call.caller.require(need);
   const at = { index: state.index, atMs: Date.now() };
   const draft = draftVm(state, state.cluster, { name, uid: 'plan', spec, power }, at);
   if (draft.type !== 'refused') {

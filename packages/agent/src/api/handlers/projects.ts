@@ -21,7 +21,7 @@ function allProjects(state: ClusterState): ProjectView[] {
 
 /** `GET /v1/projects` */
 function listProjects(call: Call<'listProjects'>): Promise<RouteResult<'listProjects'>> {
-  return call.list(call.query, allProjects);
+  return call.list(call.query, (state) => allProjects(state).filter(({ name }) => call.caller.sees('project', name)));
 }
 
 /** `GET /v1/projects/:name` */
@@ -54,10 +54,12 @@ async function createProject(call: Call<'createProject'>): Promise<RouteResult<'
 /** `POST /v1/projects/:name/settings` */
 async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setProject'>> {
   const { name } = call.params;
-  const { quotas = {}, strategy } = call.body;
+  const { quotas = {}, strategy, approve, withdraw } = call.body;
   const { ifModifiedIndex } = call.query;
   const result = await call.command({
     ...{ type: 'projectSet', name, quotas },
+    ...(approve === undefined ? {} : { approve }),
+    ...(withdraw === undefined ? {} : { withdraw }),
     ...(strategy === undefined ? {} : { strategy }),
     ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
   });

@@ -1,5 +1,6 @@
 /** Placement of the VMs in sets, existing or planned. */
 
+import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { setQuotaExcess } from '@n3x/core/machine/project/quota';
@@ -65,6 +66,7 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
     const message = `a ${what} ${name} already exists: \`n3xctl vm explain ${name}\` shows where it runs`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
+  for (const need of specNeeds(state, name, template)) call.caller.require(need);
   const vms = draftMembers(state, state.cluster, body);
   const over = setQuotaExcess(state, name, template, replicas);
   const most = over?.allowed ?? replicas;

@@ -37,7 +37,11 @@ function condition({ body: { ifGeneration } }: ChangeCall): { ifGeneration?: num
 
 /** `GET /v1/sets` */
 function listSets(call: Call<'listSets'>): Promise<RouteResult<'listSets'>> {
-  return call.list(call.query, (state) => [...state.table('vmset').all()].map((set) => setView(state, set)));
+  return call.list(call.query, (state) =>
+    [...state.table('vmset').all()]
+      .filter(({ name }) => call.caller.sees('vmset', name))
+      .map((set) => setView(state, set)),
+  );
 }
 
 /** `GET /v1/sets/:name` */

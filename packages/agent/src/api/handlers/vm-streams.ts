@@ -5,10 +5,11 @@ import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
+import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import type { ApiBackend } from '../backend.ts';
 import type { Call } from '../call.ts';
 import { forwardRequest } from '../forward.ts';
-import { FORWARDED_HEADER, withDeadline } from '../request-options.ts';
+import { withDeadline } from '../request-options.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { LEFT_LINGER_MS, whenVmLeaves } from '../vm-leaving.ts';
 

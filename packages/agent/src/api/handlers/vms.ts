@@ -18,7 +18,7 @@ async function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'>> {
   if (project !== undefined && findProject(state, project) === undefined)
     throw unknownObject(state, 'project', project);
   const vms = project === undefined ? state.vms() : vmsOfProject(state, project);
-  const items = [...vms].map((vm) => vmView(state, vm));
+  const items = [...vms].filter(({ name }) => call.caller.sees('vm', name)).map((vm) => vmView(state, vm));
   return { items, index: state.index, stale: consistency === 'stale' };
 }
 

@@ -1,5 +1,6 @@
 /** Volumes: listing, deleting, moving, attaching and recreating them. */
 
+import { volumeNeed } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -7,6 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
+import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../call.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
@@ -55,13 +57,19 @@ function volumeView(state: ClusterState, owned: Owned): VolumeView {
   };
 }
 
-/** The volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
-function findVolume(state: ClusterState, ref: string): Owned {
+function isUid(ref: string): boolean {
+  return /^v\d+-\d+$/.test(ref);
+}
+
+/** The caller's volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
+function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
+  if (isUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return byUid;
   const at = ref.lastIndexOf('.');
   const [first, second] = at < 0 ? [ref, undefined] : [ref.slice(0, at), ref.slice(at + 1)];
   const found = [...allVolumes(state)].filter(({ volume, vm }) => {
+    if (!caller.sees('volume', volume.uid)) return false;
     if (second === undefined) return volume.name === first;
     return volume.name === second && (vm?.name ?? ('formerVm' in volume ? volume.formerVm : '')) === first;
   });
@@ -80,25 +88,26 @@ function findVolume(state: ClusterState, ref: string): Owned {
 async function listVolumes(call: Call<'listVolumes'>): Promise<RouteResult<'listVolumes'>> {
   const { consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const items = [...allVolumes(state)].map((owned) => volumeView(state, owned));
+  const items = [...allVolumes(state)]
+    .filter(({ volume }) => call.caller.sees('volume', volume.uid))
+    .map((owned) => volumeView(state, owned));
   return { items, index: state.index, stale: consistency === 'stale' };
 }
 
 /** `GET /v1/volumes/:ref` */
 async function getVolume(call: Call<'getVolume'>): Promise<RouteResult<'getVolume'>> {
   const state = await call.stateFor(call.query.consistency);
-  return volumeView(state, findVolume(state, call.params.ref));
+  const owned = findVolume(state, call.params.ref, call.caller);
+  call.caller.require(volumeNeed(state, 'volume.get', owned.volume.uid));
+  return volumeView(state, owned);
 }
 
 /**
  * The uid of the volume with the reference `ref`. A uid is not looked up, so that a repeated request concerns the same
  * volume.
  */
-async function uidOf(
-  call: { stateFor(consistency: 'linearizable'): Promise<ClusterState> },
-  ref: string,
-): Promise<string> {
-  return /^v\d+-\d+$/.test(ref) ? ref : findVolume(await call.stateFor('linearizable'), ref).volume.uid;
+async function uidOf(call: Pick<Call, 'stateFor' | 'caller'>, ref: string): Promise<string> {
+  return isUid(ref) ? ref : findVolume(await call.stateFor('linearizable'), ref, call.caller).volume.uid;
 }
 
 /** `DELETE /v1/volumes/:ref` */

@@ -10,11 +10,12 @@ import { CLUSTER_COMMANDS } from './commands.ts';
 export const CLUSTER = kind({
   commands: CLUSTER_COMMANDS,
   rules: {
-    clusterSet: { since: 1, apply: applyClusterSet },
-    commandFormatRaise: { since: 1, apply: applyCommandFormatRaise },
-    annotate: { since: 1, apply: applyAnnotate },
+    clusterSet: { since: 1, needs: 'govern', apply: applyClusterSet },
+    commandFormatRaise: { since: 1, needs: 'server', apply: applyCommandFormatRaise },
+    annotate: { since: 1, needs: 'write', apply: applyAnnotate },
     eventRecord: {
       since: 1,
+      needs: 'server',
       apply: (tx, { about, reason, message, severity }) => {
         tx.event(about, reason, message, severity);
         return done();

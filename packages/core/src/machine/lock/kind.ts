@@ -8,11 +8,11 @@ import { applyLockAcquire, applyLockBreak, applyLockExpire, applyLockRelease, ap
 export const LOCK = kind({
   commands: LOCK_COMMANDS,
   rules: {
-    lockAcquire: { since: 1, apply: applyLockAcquire },
-    lockRenew: { since: 1, apply: applyLockRenew },
-    lockRelease: { since: 1, apply: applyLockRelease },
-    lockBreak: { since: 1, apply: applyLockBreak },
-    lockExpire: { since: 1, apply: applyLockExpire },
+    lockAcquire: { since: 1, needs: 'operate', apply: applyLockAcquire },
+    lockRenew: { since: 1, needs: 'operate', apply: applyLockRenew },
+    lockRelease: { since: 1, needs: 'operate', apply: applyLockRelease },
+    lockBreak: { since: 1, needs: 'govern', apply: applyLockBreak },
+    lockExpire: { since: 1, needs: 'server', apply: applyLockExpire },
   },
   invariants: { all: checkLocks, step: checkLockStep },
 });

@@ -11,12 +11,12 @@ import { applyVmShape } from './shape.ts';
 export const NETWORK = kind({
   commands: NETWORK_COMMANDS,
   rules: {
-    networkCreate: { since: 2, apply: applyNetworkCreate },
-    networkSet: { since: 2, apply: applyNetworkSet },
-    networkDelete: { since: 2, apply: applyNetworkDelete },
-    networkHoldEnd: { since: 2, apply: applyNetworkHoldEnd },
-    networkHosts: { since: 3, apply: applyNetworkHosts },
-    vmShape: { since: 3, apply: applyVmShape },
+    networkCreate: { since: 2, needs: 'govern', apply: applyNetworkCreate },
+    networkSet: { since: 2, needs: 'govern', apply: applyNetworkSet },
+    networkDelete: { since: 2, needs: 'govern', apply: applyNetworkDelete },
+    networkHoldEnd: { since: 2, needs: 'server', apply: applyNetworkHoldEnd },
+    networkHosts: { since: 3, needs: 'server', apply: applyNetworkHosts },
+    vmShape: { since: 3, needs: 'operate', apply: applyVmShape },
   },
   invariants: { all: checkNetworks },
 });

@@ -1,7 +1,7 @@
 /** Commands about projects. */
 import { z } from 'zod';
 import { strategySchema } from '../../model/placement.ts';
-import { quotaChangesSchema, quotasSchema } from '../../model/project.ts';
+import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project.ts';
 import { projectNameSchema } from '../../model/vm-name.ts';
 
 /** Commands about projects. */
@@ -22,6 +22,8 @@ export const PROJECT_COMMANDS = [
     name: projectNameSchema,
     quotas: quotaChangesSchema,
     strategy: strategySchema.nullable().optional(),
+    approve: approvedSchema.optional(),
+    withdraw: approvedSchema.optional(),
     ifModifiedIndex: z.int().optional(),
   }),
   /** Refused while the project has VMs. */

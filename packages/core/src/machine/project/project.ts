@@ -3,6 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostCapacity } from '../../model/host.ts';
 import {
+  APPROVED_MAX,
   PROJECTS_MAX,
   type Project,
   QUOTA_RESOURCES,
@@ -15,7 +16,9 @@ import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { accessChanged, dropGrantsIn } from '../user/grants.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
 import { amountText, QUOTA_WORDS } from './quota.ts';
@@ -99,8 +102,9 @@ function quotasText(quotas: Quotas): string {
   return parts.join('; ');
 }
 
-function settingsText({ quotas, strategy }: Pick<Project, 'quotas' | 'strategy'>): string {
+function settingsText({ quotas, strategy, approved }: Project): string {
   const parts = [quotasText(quotas) || 'no quotas', ...(strategy === undefined ? [] : [`VMs go by ${strategy}`])];
+  if (approved !== undefined) parts.push(approvedText(approved));
   return parts.join('; ');
 }
 
@@ -163,11 +167,24 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
   const quotas = merged(project.quotas, command.quotas);
   const refusal = refusalOf(tx.state, project.name, project.quotas, quotas);
   if (refusal !== undefined) return refusal;
-  const { strategy: before, ...rest } = project;
+  const { strategy: before, approved: approvedBefore, ...rest } = project;
+  const approved = approvedAfter(approvedBefore, command);
+  if (Math.max(approved?.sources.length ?? 0, approved?.networks.length ?? 0) > APPROVED_MAX) {
+    const message = `a project approves at most ${APPROVED_MAX} sources and ${APPROVED_MAX} networks: remove one first`;
+    return no(ERROR_CODES.refused, message, { name: project.name });
+  }
+  const unknown = command.approve?.networks.find((name) => tx.state.table('network').get(name) === undefined);
+  if (unknown !== undefined) return notFound('network', unknown, 'create it first');
   const strategy = command.strategy === undefined ? before : (command.strategy ?? undefined);
-  const next: Project = { ...rest, quotas, ...(strategy === undefined ? {} : { strategy }) };
+  const next: Project = {
+    ...rest,
+    quotas,
+    ...(approved === undefined ? {} : { approved }),
+    ...(strategy === undefined ? {} : { strategy }),
+  };
   if (same(project, next)) return unchanged();
   tx.put(next);
+  if (command.withdraw !== undefined) accessChanged(tx);
   tx.event(about(project.name), 'Changed', `${settingsText(next)}; before: ${settingsText(project)}`);
   return done();
 }
@@ -193,6 +210,8 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     return no(ERROR_CODES.refused, message, { name, set: set.name });
   }
   tx.delete(found.project);
+  dropGrantsIn(tx, name);
+  if (found.project.approved !== undefined) accessChanged(tx);
   tx.event(about(name), 'Deleted', 'deleted');
   return done();
 }

@@ -9,10 +9,10 @@ import { applyRolloutCreate, applyRolloutSet } from './rollout.ts';
 export const ROLLOUT = kind({
   commands: ROLLOUT_COMMANDS,
   rules: {
-    rolloutCreate: { since: 3, apply: applyRolloutCreate },
-    rolloutSet: { since: 3, apply: applyRolloutSet },
-    rolloutReport: { since: 3, apply: applyRolloutReport },
-    rolloutControl: { since: 3, apply: applyRolloutControl },
+    rolloutCreate: { since: 3, needs: 'govern', apply: applyRolloutCreate },
+    rolloutSet: { since: 3, needs: 'govern', apply: applyRolloutSet },
+    rolloutReport: { since: 3, needs: 'host', apply: applyRolloutReport },
+    rolloutControl: { since: 3, needs: 'server', apply: applyRolloutControl },
   },
   invariants: { all: checkRollouts, step: checkRolloutStep },
 });

@@ -2,7 +2,7 @@
  * The changes of one log entry. They are written to the state immediately, so that later steps of the same entry see
  * them. `finish` returns the changes for the store and for watchers, each object once.
  */
-import type { Actor } from '../../model/actor.ts';
+import type { Stamp } from '../../model/actor.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import type { ReleasedAddress } from '../../model/network.ts';
 import { type ClusterObject, nameOf, type ObjectChange, type Subject } from '../../model/object.ts';
@@ -30,14 +30,14 @@ export class Transaction {
   readonly index: number;
   /** Wall clock of the request, for display and token expiry. */
   readonly atMs: number;
-  readonly #by: Actor | undefined;
+  /** The requester. Undefined when a host acts on its own. */
+  readonly by: Stamp | undefined;
   readonly #records = new Map<string, RecordObject | null>();
   readonly #objects = new Map<string, ObjectChange>();
   #events = 0;
 
-  /** `by` is the user who requested the entry. */
-  constructor(state: ClusterState, index: number, atMs: number, by?: Actor) {
-    this.#by = by;
+  constructor(state: ClusterState, index: number, atMs: number, by?: Stamp) {
+    this.by = by;
     this.state = state;
     this.index = index;
     this.atMs = atMs;
@@ -104,7 +104,7 @@ export class Transaction {
       ordinal: this.#events,
       reason: clip(reason, 64),
       severity,
-      ...(this.#by === undefined ? {} : { by: this.#by }),
+      ...(this.by === undefined ? {} : { by: { principal: this.by.principal, host: this.by.host } }),
     });
     this.#events += 1;
     const evicted = this.state.put(event);

@@ -1,0 +1,32 @@
+/** The parts of a host that decisions need. */
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Permit } from '@n3x/core/model/actor';
+import type { ObjectChange } from '@n3x/core/model/object';
+
+/** Something for the audit log that is not a command: a refusal, a console, a backup, a revealed secret. */
+export interface AccessNote extends Omit<Permit, 'checkedAt' | 'volumesOf'> {
+  /** `unknown` when the caller has proven no identity. */
+  readonly principal: string;
+  readonly decision: 'allowed' | 'refused';
+  /** The error code of a refusal. */
+  readonly code?: string;
+}
+
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The parts of a host that decisions need. */
+export interface AccessHost {
+  state(): ClusterState | null;
+  local(): { readonly hostId: number | null; readonly name: string };
+  /** Time in ms since this host last knew a leader with a quorum; 0 while it does. */
+  withoutQuorumMs(): number;
+  readBarrier(limits: Limits): Promise<number>;
+  command(command: Command, options: Limits & { readonly requestId: string }): Promise<unknown>;
+  subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;
+  /** Writes to the audit log. Rejects with `N3X_STORAGE` if it cannot record something allowed. Never rejects for a refusal. */
+  note(note: AccessNote): Promise<void>;
+}

@@ -1,0 +1,281 @@
+/** The caller of one request. Every way into the API leads here, and all decisions are made here. */
+import { createHash } from 'node:crypto';
+import { decide, findPrincipal, forbidden, type Identity, type Need, type Principal } from '@n3x/core/access/decide';
+import { hideNames } from '@n3x/core/access/hidden-names';
+import { commandNeeds, permitFor, projectOfObject, routeNeed } from '@n3x/core/access/needs';
+import type { Access } from '@n3x/core/api/route';
+import { assert } from '@n3x/core/base/assert';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Command } from '@n3x/core/machine/command';
+import { needsOf } from '@n3x/core/machine/command-needs';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Permit, SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
+import type { SubjectKind } from '@n3x/core/model/object-kinds';
+import { ACTION_GROUPS } from '@n3x/core/model/role';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { AccessHost } from './access-host.ts';
+import { CALLER_HEADER, FORWARDED_HEADER } from './entrance.ts';
+import type { Origin, Policies } from './policies.ts';
+
+/** Time in ms without a quorum after which a host refuses keys, because it may have missed a revocation. */
+export const TRUSTS_STATE_MS = 60_000;
+/** Time in ms between two checks whether the key of a stream has expired. */
+const EXPIRY_LOOK_MS = 500;
+/** Groups of actions, from the weakest to the strongest. */
+const STRENGTH: readonly string[] = ['open', 'self', ...ACTION_GROUPS];
+/** The action that shows all objects of a kind, if it is not `KIND.list`. */
+const SHOWN_BY: { readonly [K in SubjectKind]?: string } = {
+  cluster: 'cluster.get',
+  rollouthost: 'rollout.list',
+  key: 'user.get',
+};
+
+/** The same answer for every key that the cluster does not accept. */
+export function unauthenticated(): N3xError {
+  const message =
+    'the cluster does not accept this key: it is missing, wrong, expired or revoked, or its user is disabled. Ask for a new invitation or key';
+  return new N3xError('N3X_UNAUTHENTICATED', message);
+}
+
+/** Who has sent a request. */
+export interface Arrival extends Origin {
+  /** `socket` needs no permission. `nobody` has none. */
+  readonly identity: Identity | 'socket' | 'nobody';
+  /** Whether another host took the request first. */
+  readonly isForwarded?: boolean;
+  /** Whether the state has everything that was committed when the request arrived. */
+  readonly isCurrent?: boolean;
+}
+
+/** The caller of one request. Methods that refuse throw {@link N3xError} and write to the audit log. */
+export class Caller {
+  readonly arrival: Arrival;
+  readonly #host: AccessHost;
+  readonly #policies: Policies;
+  #route: { readonly access: Access; readonly need: Need } | undefined;
+  /** The further needs that the handler has named. */
+  readonly #needs: Need[] = [];
+  #allowedBy: readonly string[] = [];
+  #last: Principal | undefined;
+  /** Answers of {@link seesIn}, since the last check of the caller's rights. */
+  #seen: Map<string, boolean> | undefined;
+
+  constructor(host: AccessHost, policies: Policies, arrival: Arrival) {
+    this.#host = host;
+    this.#policies = policies;
+    this.arrival = arrival;
+  }
+
+  /** Whether it needs no permission. */
+  get isSocket(): boolean {
+    return this.arrival.identity === 'socket';
+  }
+
+  /** Its name in events and in the audit log. */
+  get name(): string {
+    return this.isSocket ? SOCKET_PRINCIPAL : (this.#last?.name ?? 'unknown');
+  }
+
+  /** Its rights in the current state; undefined for the socket. */
+  principal(): Principal | undefined {
+    return this.isSocket ? undefined : this.#now().principal;
+  }
+
+  #now(): { state: ClusterState; principal: Principal } {
+    const { identity } = this.arrival;
+    const state = this.#host.state();
+    if (state === null || typeof identity === 'string') throw unauthenticated();
+    const principal = findPrincipal(state, identity, Date.now());
+    if (principal === undefined) throw unauthenticated();
+    this.#last = principal;
+    if ('key' in identity && this.#host.withoutQuorumMs() > TRUSTS_STATE_MS) {
+      const message = `host ${this.#host.local().name} has no quorum, so it cannot know whether your key is still valid: ask another host, or use its socket`;
+      throw new N3xError('N3X_NO_QUORUM', message, { details: { outcome: 'none' } });
+    }
+    return { state, principal };
+  }
+
+  /** Checks the permission for a route. Call it first, with the validated input. */
+  admit(access: Access, input: Parameters<typeof routeNeed>[1]): void {
+    this.#route = { access, need: routeNeed(access, input) };
+    this.recheck();
+  }
+
+  /** Checks everything again, by the current state. */
+  recheck(): void {
+    assert(this.#route !== undefined, 'the request was admitted');
+    const { access, need } = this.#route;
+    if (this.isSocket || access.action === 'open') return;
+    this.#seen = undefined;
+    if (access.action === 'self') this.#refusing(need, () => this.#now());
+    else {
+      const isOpen = access.anywhere === true && need.project === undefined;
+      this.#allowedBy = this.#check(isOpen ? this.#refusing(need, () => this.#somewhere(need)) : need);
+    }
+    for (const further of this.#needs) this.#check(further);
+  }
+
+  /** The need in a project where the caller is allowed, or else where a policy forbids it. */
+  #somewhere(need: Need): Need {
+    const { state, principal } = this.#now();
+    const granted = principal.holders.flatMap(({ grants }) => grants.map(({ project }) => project));
+    const projects = new Set([undefined, ...granted]);
+    if (state.table('policy').size > 0) {
+      for (const { name } of [{ name: DEFAULT_PROJECT }, ...state.table('project').all()]) projects.add(name);
+    }
+    let refused = need;
+    for (const project of projects) {
+      const { allowed, policies } = this.decisionFor(principal, { ...need, project });
+      if (allowed) return { ...need, project };
+      if (policies.length > 0 && granted.includes(project)) refused = { ...need, project };
+    }
+    return refused;
+  }
+
+  /** The decision for any principal. */
+  decisionFor(principal: Principal, need: Need, origin: Origin = this.arrival): ReturnType<typeof decide> {
+    const state = this.#host.state();
+    if (state === null) throw unauthenticated();
+    return decide(principal, need, this.#policies.evaluator(state, origin));
+  }
+
+  #check(need: Need): readonly string[] {
+    return this.#refusing(need, () => {
+      const { principal } = this.#now();
+      const decision = this.decisionFor(principal, need);
+      if (!decision.allowed) throw forbidden(principal, need, decision);
+      return decision.policies;
+    });
+  }
+
+  #refusing<T>(need: Need, work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      if (!(error instanceof N3xError)) throw error;
+      const { policies } = error.details ?? {};
+      const facts = this.#facts(need, Array.isArray(policies) ? policies : []);
+      void this.#host.note({ ...facts, principal: this.name, decision: 'refused', code: error.code });
+      throw error;
+    }
+  }
+
+  /** Checks a further need of the request. */
+  require(need: Need): void {
+    if (this.isSocket) return;
+    this.#check(need);
+    this.#needs.push(need);
+  }
+
+  /** Whether the caller may do this. It never throws, and writes nothing to the audit log. */
+  allows(need: Need): boolean {
+    try {
+      return this.isSocket || this.decisionFor(this.#now().principal, need).allowed;
+    } catch (error) {
+      if (error instanceof N3xError) return false;
+      throw error;
+    }
+  }
+
+  /** Whether lists may show the objects of a kind in a project. */
+  seesIn(kind: SubjectKind, project: string | undefined): boolean {
+    if (this.isSocket) return true;
+    this.#seen ??= new Map();
+    const key = `${kind}/${project ?? ''}`;
+    const sees = this.#seen.get(key) ?? this.allows({ action: SHOWN_BY[kind] ?? `${kind}.list`, project });
+    this.#seen.set(key, sees);
+    return sees;
+  }
+
+  /** Whether lists, events and hints may show an object. */
+  sees(kind: SubjectKind, name: string): boolean {
+    return this.isSocket || this.seesIn(kind, projectOfObject(this.#host.state(), kind, name));
+  }
+
+  /** Whether nothing needs to be hidden in texts. */
+  get seesAllVms(): boolean {
+    return this.isSocket || (this.#host.state()?.table('policy').size === 0 && this.seesIn('vm', undefined));
+  }
+
+  /** A JSON value without the names of VMs that the caller does not see. */
+  shown(value: unknown): unknown {
+    return this.seesAllVms ? value : hideNames(value, (vm) => this.sees('vm', vm));
+  }
+
+  /** Checks the request and its command by the current state, and returns the permit for the proposal. */
+  permit(command?: Command): Permit {
+    assert(this.#route !== undefined, 'the request was admitted');
+    const { access, need } = this.#route;
+    if (command !== undefined) {
+      const strength = STRENGTH.indexOf(needsOf(command));
+      assert(
+        strength >= 0 && strength <= STRENGTH.indexOf(access.action),
+        `${need.action} is too weak for its command`,
+      );
+    }
+    if (this.isSocket) return this.#facts(need, []);
+    this.recheck();
+    const { state, principal } = this.#now();
+    if (command !== undefined) for (const one of commandNeeds(state, need.action, command)) this.#check(one);
+    return { ...this.#facts(need, this.#allowedBy), ...permitFor(state, principal, command) };
+  }
+
+  #facts({ action, name, project }: Need, policies: readonly string[]): Permit {
+    const { via, ip } = this.arrival;
+    const { user, key } = this.#last ?? {};
+    const listed = policies.length === 0 ? undefined : policies.slice(0, 8);
+    const facts = { action, object: name?.slice(0, 128), project, via, ip, user, key, policies: listed };
+    return Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));
+  }
+
+  /** Records an allowed request in the audit log of the host that took it. Rejects if that is not possible. */
+  async record(): Promise<void> {
+    assert(this.#route !== undefined, 'the request was admitted');
+    if (this.arrival.isForwarded === true) return;
+    const facts = this.#facts(this.#route.need, this.#allowedBy);
+    await this.#host.note({ ...facts, principal: this.name, decision: 'allowed' });
+  }
+
+  /** The id of a request in the log. Each principal has its own ids, so nobody gets or blocks another's result. */
+  requestId(given: string): string {
+    if (this.isSocket) return given;
+    const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
+    const whose = this.name.startsWith('key:') ? `key:${this.#last?.key}` : this.name;
+    return `${digest(whose).slice(0, 16)}:${given.length <= 47 ? given : digest(given).slice(0, 47)}`;
+  }
+
+  /** Headers that let another host check the request again. They contain no secret. */
+  forwarding(): Record<string, string> {
+    const { identity, via, ip } = this.arrival;
+    const named = this.isSocket ? {} : { [CALLER_HEADER]: JSON.stringify({ identity, via, ip }) };
+    return { [FORWARDED_HEADER]: '1', ...named };
+  }
+
+  /** Calls `end` once, when the caller loses the permission while `stream` is open. */
+  guard(
+    stream: { readonly destroyed: boolean; once(event: 'close', then: () => void): unknown },
+    end: (why: N3xError) => void,
+  ): void {
+    if (this.isSocket || stream.destroyed) return;
+    const look = (): void => {
+      try {
+        this.recheck();
+      } catch (error) {
+        stop();
+        end(error instanceof N3xError ? error : unauthenticated());
+      }
+    };
+    const unsubscribe = this.#host.subscribe({
+      changed: (changes) => {
+        if (changes.some(({ kind }) => kind === 'user' || kind === 'key' || kind === 'policy')) look();
+      },
+      reset: look,
+    });
+    const timer = setInterval(look, EXPIRY_LOOK_MS).unref();
+    const stop = (): void => {
+      unsubscribe();
+      clearInterval(timer);
+    };
+    stream.once('close', stop);
+  }
+}

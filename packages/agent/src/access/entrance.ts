@@ -1,0 +1,22 @@
+/** The ways into the API. */
+import type { IncomingMessage } from 'node:http';
+
+/** How a connection reached the API. */
+export type Entrance =
+  /** A Unix socket. Without `user` it is the main one, whose callers need no permission. */
+  | { readonly via: 'socket'; readonly user?: string }
+  /** A tunnel from another member. */
+  | { readonly via: 'tunnel'; readonly hostId: number }
+  /** The remote API. Each request needs a key. */
+  | {
+      readonly via: 'tls';
+      /** The IP address of the client, also behind a trusted proxy. */
+      addressOf(request: IncomingMessage): string;
+      /** Called for each request with a valid key. */
+      proven(): void;
+    };
+
+/** Marks a request that another host has forwarded. It is never forwarded again. */
+export const FORWARDED_HEADER = 'n3x-forwarded';
+/** Names the caller of a forwarded request. */
+export const CALLER_HEADER = 'n3x-caller';

@@ -1,0 +1,197 @@
+/** Finds out who has sent a request, before its body is read. */
+import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { actionName } from '@n3x/core/access/actions';
+import { findPrincipal } from '@n3x/core/access/decide';
+import { type KeyParts, parseKey } from '@n3x/core/api/key-text';
+import type { Route } from '@n3x/core/api/route';
+import { ROUTES } from '@n3x/core/api/routes';
+import { assert } from '@n3x/core/base/assert';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { isConfined } from '@n3x/core/machine/user/guarded';
+import { viaSchema } from '@n3x/core/model/actor';
+import { DAY_MS, type Key } from '@n3x/core/model/user';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { z } from 'zod';
+import { RateLimit } from '../transport/rate-limit.ts';
+import type { AccessHost, AccessNote } from './access-host.ts';
+import { type Arrival, Caller, unauthenticated } from './caller.ts';
+import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
+import { Policies } from './policies.ts';
+
+/** Requests per second that one key may send, on average over {@link BURST_SECONDS}. */
+export const REQUESTS_PER_SECOND = 50;
+const BURST_SECONDS = 5;
+/** Requests with a bad key that one address may send per minute. Valid keys from it keep working. */
+const FAILURES_PER_MINUTE = 10;
+/** Time limit in ms for catching up with the leader, and for recording the use of a key. */
+const CLUSTER_MS = 2_000;
+const NO_HASH = '0'.repeat(64);
+
+const forwardedSchema = z.strictObject({
+  identity: z.union([z.strictObject({ key: z.string().max(16) }), z.strictObject({ user: z.string().max(64) })]),
+  via: viaSchema,
+  ip: z.string().max(64).optional(),
+});
+
+const callers = new WeakMap<IncomingMessage, Caller>();
+
+/** The caller of a request; undefined if the gate has not let it in. */
+export function knownCaller(request: IncomingMessage): Caller | undefined {
+  return callers.get(request);
+}
+
+/** The caller of a request that the gate has let in. */
+export function callerOf(request: IncomingMessage): Caller {
+  const caller = callers.get(request);
+  assert(caller !== undefined, 'the request has passed the gate');
+  return caller;
+}
+
+function overloaded(what: string, retryAfterSeconds: number): N3xError {
+  const details = { retryAfterSeconds, outcome: 'none' };
+  return new N3xError('N3X_OVERLOADED', `${what}: try again in ${retryAfterSeconds} s`, { details });
+}
+
+/** The gate of one host. */
+export class Gate {
+  readonly #host: AccessHost;
+  readonly #journal: Pick<JournalPort, 'log'>;
+  readonly #policies = new Policies();
+  readonly #failures = new RateLimit(FAILURES_PER_MINUTE, 60_000);
+  readonly #requests: RateLimit;
+  /** Keys whose use is being recorded. */
+  readonly #noting = new Set<string>();
+
+  constructor(host: AccessHost, journal: Pick<JournalPort, 'log'>, requestsPerSecond = REQUESTS_PER_SECOND) {
+    this.#host = host;
+    this.#journal = journal;
+    this.#requests = new RateLimit(requestsPerSecond * BURST_SECONDS, BURST_SECONDS * 1000, 16_384);
+  }
+
+  /** Identifies the caller, or rejects. `route` is undefined for an unknown path. */
+  async enter(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Promise<Caller> {
+    const caller = new Caller(this.#host, this.#policies, await this.#identify(request, entrance, route));
+    callers.set(request, caller);
+    return caller;
+  }
+
+  #identify(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Arrival | Promise<Arrival> {
+    if (entrance.via === 'tunnel') return this.#fromMember(request, entrance.hostId, route);
+    const claimed = [FORWARDED_HEADER, CALLER_HEADER].find((name) => request.headers[name] !== undefined);
+    if (claimed !== undefined)
+      throw new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${claimed}: leave it out`);
+    if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
+    // A key limits its bearer on a socket too. Nobody should get more than they asked for.
+    if (/^bearer +n3xk_/i.test(request.headers.authorization ?? '')) return this.#withKey(request, entrance, route);
+    const { user } = entrance;
+    return user === undefined ? { via: 'socket', identity: 'socket' } : this.#asUser(request, user, route);
+  }
+
+  async #asUser(request: IncomingMessage, user: string, route: Route | undefined): Promise<Arrival> {
+    const isCurrent = await this.#catchUp(request);
+    if (this.#host.state()?.table('user').get(user)?.disabled === false) {
+      return { via: 'socket', identity: { user }, isCurrent };
+    }
+    const message = `this socket acts as user ${user}, who is disabled or does not exist: see \`n3xctl user list\` as root`;
+    throw this.#refused(new N3xError('N3X_UNAUTHENTICATED', message), route, { principal: user, via: 'socket' });
+  }
+
+  async #fromMember(request: IncomingMessage, hostId: number, route: Route | undefined): Promise<Arrival> {
+    const state = this.#host.state();
+    // A leaving host asks whether it is still a member.
+    if (state !== null && isConfined(state, hostId) && route !== ROUTES.getHost) {
+      const name = state.host(hostId)?.name ?? String(hostId);
+      const message = `host ${name} is an agent, and may only do what concerns itself: run this on a server`;
+      throw this.#refused(new N3xError('N3X_FORBIDDEN', message), route, { principal: `host:${name}` });
+    }
+    const named = request.headers[CALLER_HEADER];
+    const isTrusted = state === null || !isConfined(state, hostId);
+    if (named === undefined || !isTrusted) return { via: 'socket', identity: 'socket', isForwarded: true };
+    const told = forwardedSchema.parse(JSON.parse(String(named)));
+    return { ...told, isForwarded: true, isCurrent: await this.#catchUp(request) };
+  }
+
+  async #withKey(
+    request: IncomingMessage,
+    entrance: Exclude<Entrance, { via: 'tunnel' }>,
+    route: Route | undefined,
+  ): Promise<Arrival> {
+    const origin = { via: entrance.via, ...(entrance.via === 'tls' ? { ip: entrance.addressOf(request) } : {}) };
+    if (route?.access.action === 'open') return { ...origin, identity: 'nobody' };
+    const parts = parseKey(/^bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
+    const before = this.#accepted(parts, route);
+    if (before === undefined && !this.#failures.take(origin.ip ?? 'socket', performance.now())) {
+      throw overloaded('too many requests from this address had a key that the cluster does not accept', 60);
+    }
+    if (before !== undefined && !this.#requests.take(before.id, performance.now())) {
+      throw overloaded('this key sends too many requests', BURST_SECONDS);
+    }
+    // The key may have been created or revoked a moment ago, through another host.
+    const isCurrent = parts !== undefined && (await this.#catchUp(request));
+    const key = this.#accepted(parts, route);
+    if (key === undefined) {
+      const facts = { ...origin, principal: 'unknown', ...(parts === undefined ? {} : { key: parts.id }) };
+      throw this.#refused(this.#whyNot(parts, route), route, facts);
+    }
+    if (entrance.via === 'tls') entrance.proven();
+    this.#noteUse(key);
+    return { ...origin, identity: { key: key.id }, isCurrent };
+  }
+
+  /** The stored key with this secret. It does the same work whether or not the id exists. */
+  #matching(parts: KeyParts | undefined): Key | undefined {
+    if (parts === undefined) return undefined;
+    const key = this.#host.state()?.table('key').get(parts.id);
+    const hash = createHash('sha256').update(parts.secret, 'hex').digest();
+    return timingSafeEqual(hash, Buffer.from(key?.secretHash ?? NO_HASH, 'hex')) ? key : undefined;
+  }
+
+  #accepted(parts: KeyParts | undefined, route: Route | undefined): Key | undefined {
+    const key = this.#matching(parts);
+    const state = this.#host.state();
+    if (key === undefined || state === null || (key.type === 'invitation' && route !== ROUTES.login)) return undefined;
+    return findPrincipal(state, { key: key.id }, Date.now()) === undefined ? undefined : key;
+  }
+
+  #whyNot(parts: KeyParts | undefined, route: Route | undefined): N3xError {
+    const key = this.#matching(parts);
+    if (route !== ROUTES.login || key?.type !== 'invitation' || key.expiresAtMs > Date.now()) return unauthenticated();
+    const when = new Date(key.expiresAtMs).toISOString();
+    return new N3xError('N3X_TOKEN_EXPIRED', `the invitation expired at ${when}: ask for a new one`);
+  }
+
+  #refused(error: N3xError, route: Route | undefined, facts: Omit<AccessNote, 'decision'>): N3xError {
+    const action = route === undefined ? {} : { action: actionName(route.access) };
+    void this.#host.note({ ...facts, ...action, decision: 'refused', code: error.code });
+    return error;
+  }
+
+  /** Waits for everything that is committed. Without a quorum, and for stale reads, the host's own state decides. */
+  async #catchUp({ url = '' }: IncomingMessage): Promise<boolean> {
+    if (this.#host.withoutQuorumMs() > 0 || /[?&]consistency=stale(?:&|$)/.test(url)) return false;
+    try {
+      await this.#host.readBarrier({ timeoutMs: CLUSTER_MS, signal: new AbortController().signal });
+      return true;
+    } catch (error) {
+      if (error instanceof N3xError) return false;
+      throw error;
+    }
+  }
+
+  /** Records the first use of a key on this host, and then one use per day. The request does not wait for that. */
+  #noteUse({ id, type, hostIds, usedAtMs = 0 }: Key): void {
+    const { hostId } = this.#host.local();
+    const state = this.#host.state();
+    if (type === 'invitation' || hostId === null || state === null || isConfined(state, hostId)) return;
+    if (this.#noting.has(id) || (hostIds.includes(hostId) && Date.now() - usedAtMs < DAY_MS)) return;
+    this.#noting.add(id);
+    const options = { requestId: `used.${randomUUID()}`, timeoutMs: CLUSTER_MS, signal: new AbortController().signal };
+    void this.#host
+      .command({ type: 'keyUsed', id, hostId }, options)
+      .catch((error: unknown) =>
+        this.#journal.log('warn', 'access.useNotRecorded', { id, error: describeError(error) }),
+      )
+      .finally(() => this.#noting.delete(id));
+  }
+}

@@ -1,0 +1,119 @@
+/** Evaluates roles and policies together, with Cedar. Every failure refuses the request. */
+import type { StatefulAuthorizationCall } from '@cedar-policy/cedar-wasm/nodejs';
+import { ACTIONS } from '@n3x/core/access/actions';
+import { cedarSchema, entityType, rolePolicies } from '@n3x/core/access/cedar-text';
+import { byRoles, type Decision, type Evaluate } from '@n3x/core/access/decide';
+import { N3xError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Table } from '@n3x/core/machine/state/tables';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user';
+import { type Cedar, loadCedar } from './cedar-module.ts';
+
+/** Where a request comes from. Sockets have no address. */
+export interface Origin {
+  readonly via: 'socket' | 'tls';
+  readonly ip?: string | undefined;
+}
+
+/** The name under which Cedar keeps the parsed schema and policies. */
+const PARSED = 'n3x';
+/** Time in ms between two attempts to load policies that have failed. */
+const RETRY_MS = 5_000;
+/** Most decisions that are remembered. */
+const KNOWN_MAX = 4096;
+
+type Question = Pick<StatefulAuthorizationCall, 'principal' | 'action' | 'resource' | 'context' | 'entities'>;
+
+function question(origin: Origin, ...[holder, roles, need]: Parameters<Evaluate>): Question | undefined {
+  const kind = ACTIONS.get(need.action)?.resource;
+  if (kind === undefined) return undefined;
+  const principal = { type: holder.type, id: holder.name };
+  const resource = { type: entityType(kind), id: (kind === 'project' ? need.project : need.name) ?? '*' };
+  const projects = need.project === undefined || kind === 'project' ? [] : [{ type: 'Project', id: need.project }];
+  return {
+    principal,
+    action: { type: 'Action', id: need.action },
+    resource,
+    context: { via: origin.via, ip: { __extn: { fn: 'ip', arg: origin.ip ?? '127.0.0.1' } } },
+    entities: [
+      { uid: principal, attrs: {}, parents: roles.map((id) => ({ type: 'Role', id })) },
+      { uid: resource, attrs: { name: resource.id }, parents: projects },
+    ],
+  };
+}
+
+/** The policies of one host's state. */
+export class Policies {
+  readonly #load: () => Cedar;
+  #cedar: Cedar | undefined;
+  #parsed: { readonly table: Table<'policy'>; readonly version: number } | undefined;
+  #failure: { readonly error: N3xError; readonly atMs: number } | undefined;
+  /** Decisions under the parsed policies, by their whole question. */
+  readonly #known = new Map<string, Decision>();
+
+  constructor(load = loadCedar) {
+    this.#load = load;
+  }
+
+  /** The evaluation for requests from `origin`. It throws `N3X_VERSION` if this host cannot apply all policies. */
+  evaluator(state: ClusterState, origin: Origin): Evaluate {
+    const table = state.table('policy');
+    if (table.size === 0) return byRoles;
+    return (...asked) => {
+      const one = question(origin, ...asked);
+      return one === undefined ? { allowed: false, policies: [] } : this.#guarded(table, one);
+    };
+  }
+
+  #guarded(table: Table<'policy'>, asked: Question): Decision {
+    const isSame = this.#parsed?.table === table && this.#parsed.version === table.version;
+    const failure = this.#failure;
+    if (isSame && failure !== undefined && performance.now() - failure.atMs < RETRY_MS) throw failure.error;
+    try {
+      return this.#decide(isSame && this.#cedar !== undefined ? this.#cedar : this.#parse(table), asked);
+    } catch (cause) {
+      const why = cause instanceof N3xError ? cause.message : 'Cedar has failed';
+      const message = `this host cannot apply the policies, so it refuses all users: ${why}. Root on a server can change them with \`n3xctl policy\``;
+      const error = new N3xError('N3X_VERSION', message, { cause });
+      this.#cedar = undefined;
+      this.#failure = { error, atMs: performance.now() };
+      throw error;
+    }
+  }
+
+  /** Parses all policies or none. A single missing one could be the `forbid`. */
+  #parse(table: Table<'policy'>): Cedar {
+    this.#parsed = { table, version: table.version };
+    this.#failure = undefined;
+    this.#known.clear();
+    const cedar = this.#cedar ?? this.#load();
+    const staticPolicies = rolePolicies();
+    for (const { name, text, language } of table.all()) {
+      const parts = language > POLICY_LANGUAGE ? undefined : cedar.policySetTextToParts(text);
+      if (parts?.type !== 'success') throw new N3xError('N3X_VERSION', `it cannot read policy ${name}`);
+      for (const [at, statement] of parts.policies.entries()) staticPolicies[`${name}/${at}`] = statement;
+    }
+    const answers = [cedar.preparseSchema(PARSED, cedarSchema()), cedar.preparsePolicySet(PARSED, { staticPolicies })];
+    for (const answer of answers) if (answer.type === 'failure') throw new Error(answer.errors[0]?.message);
+    this.#cedar = cedar;
+    return cedar;
+  }
+
+  #decide(cedar: Cedar, asked: Question): Decision {
+    const key = JSON.stringify(asked);
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    const answer = cedar.statefulIsAuthorized({ ...asked, preparsedSchemaName: PARSED, preparsedPolicySetId: PARSED });
+    if (answer.type === 'failure') return { allowed: false, policies: [] };
+    const { reason, errors } = answer.response.diagnostics;
+    // Cedar skips a statement that fails, even a `forbid`.
+    const ids = errors.length > 0 ? errors.map(({ policyId }) => policyId) : reason;
+    const decision = {
+      allowed: answer.response.decision === 'allow' && errors.length === 0,
+      policies: [...new Set(ids.map((id) => id.replace(/\/\d+$/, '')))].sort(),
+    };
+    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+    this.#known.set(key, decision);
+    return decision;
+  }
+}

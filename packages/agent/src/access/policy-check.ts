@@ -1,0 +1,60 @@
+/** Validates a policy before it is stored. */
+import type { DetailedError } from '@cedar-policy/cedar-wasm/nodejs';
+import { cedarSchema } from '@n3x/core/access/cedar-text';
+import { N3xError } from '@n3x/core/base/errors';
+import { loadCedar } from './cedar-module.ts';
+
+/** Most open brackets, and most operators of one statement. Cedar's stack overflows at some 150 levels. */
+const DEPTH_MAX = 16;
+const OPERATORS_MAX = 64;
+
+function isTooComplex(text: string): boolean {
+  const code = text.replace(/"(?:[^"\\]|\\.)*"|\/\/.*/g, '');
+  let depth = 0;
+  for (const character of code) {
+    if ('([{'.includes(character) && ++depth > DEPTH_MAX) return true;
+    if (')]}'.includes(character)) depth--;
+  }
+  const operators = /&&|\|\||[-+*.!]|\b(?:if|when|unless)\b/g;
+  return code.split(';').some((statement) => (statement.match(operators)?.length ?? 0) > OPERATORS_MAX);
+}
+
+function describe(text: string, { message, help, sourceLocations }: DetailedError): string {
+  const [place] = sourceLocations ?? [];
+  const what = message.replace(/^(?:failed to parse policies from string: |for policy `\w+`, )/, '');
+  const words = [what, help ?? place?.label ?? ''].filter((one) => one !== '').join(': ');
+  const line = words.replace(/\s+/g, ' ').slice(0, 300);
+  if (place === undefined) return line;
+  // Cedar counts bytes.
+  const before = Buffer.from(text).subarray(0, place.start).toString().split('\n');
+  return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}: ${line}`;
+}
+
+function problemOf(text: string): string | undefined {
+  if (isTooComplex(text)) {
+    return `a statement has more than ${DEPTH_MAX} levels or ${OPERATORS_MAX} operators: split it, or use a set`;
+  }
+  // Use a separate instance, so that a bad text cannot break the instance that decides.
+  const cedar = loadCedar();
+  const answer = cedar.validate({ schema: cedarSchema(), policies: { staticPolicies: text } });
+  // Warnings count too: a `forbid` that can never apply protects nothing.
+  const [error] =
+    answer.type === 'failure'
+      ? answer.errors
+      : [...answer.validationErrors, ...answer.validationWarnings].map((one) => one.error);
+  if (error !== undefined) return describe(text, error);
+  const parts = cedar.policySetTextToParts(text);
+  return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';
+}
+
+/** Throws `N3X_INVALID`, with line and column, unless the text fits the schema. */
+export function checkPolicy(name: string, text: string): void {
+  let problem: string | undefined;
+  try {
+    problem = problemOf(text);
+  } catch (cause) {
+    if (!(cause instanceof RangeError) && !(cause instanceof Error && cause.name === 'RuntimeError')) throw cause;
+    problem = 'it is too complex for Cedar: split it';
+  }
+  if (problem !== undefined) throw new N3xError('N3X_INVALID', `policy ${name}: ${problem}`, { details: { name } });
+}

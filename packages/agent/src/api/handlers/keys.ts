@@ -1,0 +1,134 @@
+/** Invitations, logins, and keys of machines. */
+
+import { findPrincipal, type Principal } from '@n3x/core/access/decide';
+import type { RouteResult } from '@n3x/core/api/routes';
+import type { Reach, Whoami } from '@n3x/core/api/user-schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import type { UserCommand } from '@n3x/core/machine/user/commands';
+import { isConfined } from '@n3x/core/machine/user/guarded';
+import { machineKey } from '@n3x/core/machine/user/key';
+import { type Key, keyIdOf, keyIdSchema } from '@n3x/core/model/user';
+import { type Caller, unauthenticated } from '../../access/caller.ts';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { keyView } from '../views.ts';
+import { grantNotes } from './users.ts';
+
+type AnyCall = Pick<Call, 'backend' | 'caller' | 'command' | 'stateNow' | 'stateAt'>;
+
+const NOBODY_LISTENS = 'no server has the remote API turned on: set api.listen in the configuration of one';
+
+/** The hosts that clients may give their keys to. Agents and hosts on their way out are not among them. */
+function reachOf(call: AnyCall): Reach {
+  const state = call.stateNow();
+  const { hostId } = call.backend.local();
+  const endpoints = [...state.hosts()]
+    .filter(
+      ({ settings, membership }) => settings.role !== 'agent' && (membership === 'voter' || membership === 'learner'),
+    )
+    .sort((a, b) => Number(b.id === hostId) - Number(a.id === hostId) || Number(b.reachable) - Number(a.reachable))
+    .flatMap(({ name, facts }) => (facts?.api === undefined ? [] : [{ host: name, ...facts.api }]));
+  return { id: state.cluster.id, name: state.cluster.name, endpoints };
+}
+
+function describe(call: AnyCall, principal: Principal | undefined): Whoami {
+  const state = call.stateNow();
+  const key = state.table('key').get(principal?.key ?? '');
+  const role = isConfined(state, call.backend.local().hostId ?? 0) ? 'viewer' : 'admin';
+  return {
+    principal: principal?.name ?? call.caller.name,
+    via: call.caller.arrival.via,
+    key: key === undefined ? null : keyView(state, key, Date.now()),
+    grants: principal === undefined ? [{ role }] : [...(principal.holders[0]?.grants ?? [])],
+    cluster: reachOf(call),
+  };
+}
+
+/** The id of the key that came with the request. */
+function bearer({ caller }: AnyCall): string {
+  const key = caller.principal()?.key;
+  if (key !== undefined) return key;
+  throw new N3xError('N3X_INVALID', 'this request has no key: callers on a socket do not log in or out');
+}
+
+/** Which keys belong to the caller. A machine key owns only itself. */
+function ownedBy(caller: Caller): (key: Key) => boolean {
+  const principal = caller.principal();
+  return ({ id, user }) => principal !== undefined && (id === principal.key || user === principal.name);
+}
+
+async function create(
+  call: AnyCall,
+  command: UserCommand<'userInvite' | 'keyCreate'>,
+): Promise<RouteResult<'createKey'>> {
+  const { changed, index } = await call.command(command);
+  const state = await call.stateAt(index);
+  const key = state.table('key').get(keyIdOf(command.secretHash));
+  if (key === undefined) throw new N3xError('N3X_CONFLICT', 'the key was created, and has been revoked since');
+  const cluster = reachOf(call);
+  const notes = [...grantNotes(command.name, command.grant), ...(cluster.endpoints.length > 0 ? [] : [NOBODY_LISTENS])];
+  return { key: keyView(state, key, Date.now()), cluster, notes, changed, index };
+}
+
+/** `GET /v1/whoami` */
+function whoami(call: Call<'whoami'>): RouteResult<'whoami'> {
+  return describe(call, call.caller.principal());
+}
+
+/** `POST /v1/users/:name/invite` */
+async function inviteUser(call: Call<'inviteUser'>): Promise<RouteResult<'inviteUser'>> {
+  await call.stateFor('linearizable');
+  if (reachOf(call).endpoints.length === 0) {
+    const message = `nobody could use the invitation, because ${NOBODY_LISTENS}. Or use ssh: \`n3xctl context add NAME ssh://root@HOST\``;
+    throw new N3xError('N3X_REFUSED', message);
+  }
+  return await create(call, { type: 'userInvite', name: call.params.name, ...call.body });
+}
+
+/** `POST /v1/login` */
+async function login(call: Call<'login'>): Promise<RouteResult<'login'>> {
+  const { index } = await call.command({ type: 'keyLogin', invitation: bearer(call), ...call.body });
+  const principal = findPrincipal(await call.stateAt(index), { key: keyIdOf(call.body.secretHash) }, Date.now());
+  if (principal === undefined) throw unauthenticated();
+  return describe(call, principal);
+}
+
+/** `POST /v1/logout` */
+async function logout(call: Call<'logout'>): Promise<RouteResult<'logout'>> {
+  const { changed, index } = await call.command({ type: 'keyRevoke', id: bearer(call) });
+  return { changed, index };
+}
+
+/** `GET /v1/keys` */
+async function listKeys(call: Call<'listKeys'>): Promise<RouteResult<'listKeys'>> {
+  const { caller } = call;
+  const isOwn = ownedBy(caller);
+  return await call.list(call.query, (state) =>
+    [...state.table('key').all()]
+      .filter((key) => isOwn(key) || caller.sees('key', key.id))
+      .map((key) => keyView(state, key, Date.now())),
+  );
+}
+
+/** `POST /v1/keys` */
+async function createKey(call: Call<'createKey'>): Promise<RouteResult<'createKey'>> {
+  return await create(call, { type: 'keyCreate', ...call.body });
+}
+
+/** `DELETE /v1/keys/:name` */
+async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKey'>> {
+  const { name } = call.params;
+  const state = await call.stateFor('linearizable');
+  const key = state.table('key').get(name) ?? machineKey(state, name);
+  if (key === undefined || !ownedBy(call.caller)(key)) {
+    call.caller.require({ action: 'user.set', because: `You have no key ${name}` });
+  }
+  // An id needs no key here, so that a repeated request gets its first answer.
+  const id = key?.id ?? keyIdSchema.safeParse(name).data;
+  if (id === undefined) throw unknownObject(state, 'key', name);
+  const { changed, index } = await call.command({ type: 'keyRevoke', id });
+  return { changed, index };
+}
+
+/** Handlers for keys, by operation id. */
+export const KEY_HANDLERS = { whoami, inviteUser, login, logout, listKeys, createKey, revokeKey };

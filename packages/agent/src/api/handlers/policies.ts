@@ -1,0 +1,110 @@
+/** Roles and policies, and questions about what they allow. */
+
+import { ACTIONS, roleAllows } from '@n3x/core/access/actions';
+import { cedarSchema, rolePolicies } from '@n3x/core/access/cedar-text';
+import { findPrincipal, forbidden, type Identity, type Need, needText } from '@n3x/core/access/decide';
+import { projectOfObject } from '@n3x/core/access/needs';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { nearest } from '@n3x/core/base/near-miss';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { machineKey } from '@n3x/core/machine/user/key';
+import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
+import { ROLE_NAMES, ROLES } from '@n3x/core/model/role';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user';
+import { checkPolicy } from '../../access/policy-check.ts';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+
+function identityOf(state: ClusterState, name: string): Identity {
+  if (!name.startsWith('key:')) {
+    if (state.table('user').get(name) === undefined) throw unknownObject(state, 'user', name);
+    return { user: name };
+  }
+  const key = machineKey(state, name.slice('key:'.length));
+  if (key === undefined) throw unknownObject(state, 'key', name.slice('key:'.length));
+  return { key: key.id };
+}
+
+/** The need that a real request for this action would have. */
+function askedNeed({ action, project, name }: Call<'can'>['query']): Need {
+  const known = ACTIONS.get(action);
+  if (known === undefined) {
+    const near = nearest(action, ACTIONS.keys());
+    const hint = near === undefined ? '`n3xctl role show admin` lists all' : `did you mean ${near}?`;
+    throw new N3xError('N3X_INVALID', `${action} is not an action: ${hint}`);
+  }
+  if (!known.inProject) return { action, name };
+  return {
+    action,
+    name,
+    project: (name === undefined ? undefined : projectOfObject(null, known.resource, name)) ?? project,
+  };
+}
+
+/** `GET /v1/can` */
+async function can(call: Call<'can'>): Promise<RouteResult<'can'>> {
+  const { caller, query } = call;
+  const need = askedNeed(query);
+  const state = await call.stateFor('linearizable');
+  const name = query.principal ?? caller.name;
+  if (name !== caller.name) caller.require({ action: 'user.list', project: need.project });
+  if (name === SOCKET_PRINCIPAL)
+    return { allowed: true, message: 'the socket of a server may do everything', policies: [] };
+  const principal = findPrincipal(state, identityOf(state, name), Date.now());
+  if (principal === undefined) return { allowed: false, message: `${name} is disabled or has expired`, policies: [] };
+  const via = name === caller.name ? caller.arrival.via : 'tls';
+  const decision = caller.decisionFor(principal, need, { via, ip: query.ip ?? caller.arrival.ip });
+  const policies = [...decision.policies];
+  const by = policies.map((one) => (one.startsWith('role:') ? one.replace(':', ' ') : `policy ${one}`)).join(', ');
+  const message = decision.allowed
+    ? `${name} may do ${needText(need)}: ${by} allows it`
+    : forbidden(principal, need, decision).message;
+  return { allowed: decision.allowed, message, policies };
+}
+
+/** `GET /v1/roles` */
+function listRoles(): RouteResult<'listRoles'> {
+  const actions = [...ACTIONS.keys()];
+  return {
+    roles: ROLE_NAMES.map((name) => ({
+      name,
+      summary: ROLES[name].summary,
+      actions: actions.filter((action) => roleAllows(name, action)),
+    })),
+    actions: [...ACTIONS].map(([name, { group }]) => ({ name, group })),
+    cedar: { schema: cedarSchema(), policies: `${Object.values(rolePolicies()).join('\n')}\n` },
+  };
+}
+
+/** `GET /v1/policies` */
+async function listPolicies(call: Call<'listPolicies'>): Promise<RouteResult<'listPolicies'>> {
+  return await call.list(call.query, (state) => [...state.table('policy').all()]);
+}
+
+/** `GET /v1/policies/:name` */
+async function getPolicy(call: Call<'getPolicy'>): Promise<RouteResult<'getPolicy'>> {
+  const state = await call.stateFor(call.query.consistency);
+  const policy = state.table('policy').get(call.params.name);
+  if (policy === undefined) throw unknownObject(state, 'policy', call.params.name);
+  return policy;
+}
+
+/** `PUT /v1/policies/:name` */
+async function setPolicy(call: Call<'setPolicy'>): Promise<RouteResult<'setPolicy'>> {
+  const { name } = call.params;
+  const { text, check } = call.body;
+  checkPolicy(name, text);
+  if (check) return { changed: false, index: call.stateNow().index };
+  const { changed, index } = await call.command({ type: 'policySet', name, text, language: POLICY_LANGUAGE });
+  return { changed, index };
+}
+
+/** `DELETE /v1/policies/:name` */
+async function deletePolicy(call: Call<'deletePolicy'>): Promise<RouteResult<'deletePolicy'>> {
+  const { changed, index } = await call.command({ type: 'policyDelete', name: call.params.name });
+  return { changed, index };
+}
+
+/** Handlers for roles and policies, by operation id. */
+export const POLICY_HANDLERS = { can, listRoles, listPolicies, getPolicy, setPolicy, deletePolicy };

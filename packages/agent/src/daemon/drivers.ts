@@ -1,0 +1,120 @@
+import { lchown } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
+import type { HostFacts } from '@n3x/core/model/host';
+import type { AgentConfig } from '../config/config.ts';
+import { keepBootWall } from '../drivers/boot-wall.ts';
+import { collectFacts, nixSystem } from '../drivers/facts.ts';
+import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
+import { probeKvm } from '../drivers/kvm.ts';
+import { findOwner } from '../drivers/microvm/layout.ts';
+import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
+import { hostPlaces } from '../drivers/system/places.ts';
+import { SystemDriver } from '../drivers/system/system-driver.ts';
+import { PoolMarks } from '../drivers/volumes/pool-marks.ts';
+import { measurePools } from '../drivers/volumes/pool-sizes.ts';
+import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
+import { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
+import { Fencing, openFenceDirectory } from './fencing.ts';
+import type { Journal } from './journal.ts';
+import type { Member } from './member.ts';
+import { N3X_VERSION } from './version.ts';
+
+/** The drivers of a host, and what they found out about it. */
+export interface Drivers {
+  readonly driver: MicrovmDriver;
+  readonly fencing: Fencing;
+  readonly volumes: VolumeDriver;
+  readonly system: SystemDriver;
+  readonly facts: HostFacts;
+}
+
+/** The parts of a daemon that change while its drivers live. */
+interface Running {
+  readonly config: AgentConfig;
+  readonly member: Member | null;
+  readonly fenceDirectory: FenceDirectory;
+}
+
+/** The settings for builds, which a reload can change. */
+export function buildOptions(config: AgentConfig): BuildSettings {
+  const { binary, user, extraConfig, buildTimeoutSeconds, maxBuilds, nixpkgs, microvm } = config.nix;
+  const nix = { binary, extraConfig, buildTimeoutMs: buildTimeoutSeconds * 1000, ...(user === null ? {} : { user }) };
+  return { nix, maxBuilds, nixpkgs, microvm };
+}
+
+/** A host to copy volumes from. Without a membership it is unreachable. */
+function sourceOf(member: Member | null | undefined, hostId: number): VolumeSource {
+  if (member !== null && member !== undefined) return member.volumeSource(hostId);
+  const gone = new N3xError(ERROR_CODES.notInitialised, 'this host no longer belongs to a cluster');
+  return { name: String(hostId), open: () => Promise.reject(gone) };
+}
+
+/** Creates the drivers without starting them. `daemon` returns null until the daemon exists. */
+export async function createDrivers(
+  config: AgentConfig,
+  journal: Journal,
+  isMember: boolean,
+  daemon: () => Running | null,
+): Promise<Drivers> {
+  const kvm = await probeKvm({
+    cacheFile: join(config.dataDir, 'kvm.json'),
+    stateDir: config.microvm.stateDir,
+  });
+  journal.log('info', 'daemon.kvm', { ...kvm });
+  const fence = await openFenceDirectory(config, isMember);
+  const pools = config.settings.pools ?? [];
+  const owner = await findOwner();
+  const member = () => daemon()?.member?.view;
+  const marks = new PoolMarks(join(config.dataDir, 'pools'));
+  const volumes = new VolumeDriver({
+    pools,
+    hostName: config.name,
+    marks,
+    member,
+    journal,
+    own: async (path) => {
+      if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
+    },
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'volumeDone', token, outcome }),
+    onObserved: (found) => daemon()?.member?.shell.handle({ type: 'volumesObserved', ...found }),
+    source: (hostId) => sourceOf(daemon()?.member, hostId),
+  });
+  const driver = await MicrovmDriver.create({
+    storePeers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
+    ...{ volumes, marks, member },
+    bootedAtMs: await keepBootWall(join(config.dataDir, 'clock.json'), journal),
+    stateDir: config.microvm.stateDir,
+    gcrootsDir: config.microvm.gcrootsDir,
+    supervisor: config.microvm.supervisor,
+    get fence() {
+      return daemon()?.fenceDirectory ?? fence;
+    },
+    system: nixSystem(),
+    kvm: kvm.works,
+    ...buildOptions(config),
+    journal,
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'driverDone', token, outcome }),
+    onObserved: (vms) => daemon()?.member?.observed(vms),
+  });
+  const system = await SystemDriver.create({
+    ...{ places: hostPlaces(config.dataDir), journal },
+    hostName: () => daemon()?.config.name ?? config.name,
+    nix: () => buildOptions(daemon()?.config ?? config).nix,
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'systemDone', token, outcome }),
+    onObserved: (found) => daemon()?.member?.shell.handle({ type: 'systemObserved', system: found }),
+  });
+  const facts = await collectFacts({
+    nixos: system.canChange,
+    pools: await measurePools(pools, journal),
+    n3xVersion: N3X_VERSION,
+    commandFormats: COMMAND_FORMATS,
+    kvm: kvm.works,
+    nixBinary: config.nix.binary,
+  });
+  const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
+    daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
+  );
+  return { driver, volumes, system, fencing, facts };
+}

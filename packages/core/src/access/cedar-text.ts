@@ -1,0 +1,39 @@
+/** The actions and roles in the Cedar language. */
+import type { SubjectKind } from '../model/object-kinds.ts';
+import { ACTION_GROUPS, ROLE_NAMES, ROLES } from '../model/role.ts';
+import { ACTIONS } from './actions.ts';
+
+/** The entity type of a kind of resource. Users and keys as resources differ from users and keys as principals. */
+export function entityType(kind: SubjectKind): string {
+  if (kind === 'user' || kind === 'key') return 'Account';
+  return kind === 'vmset' ? 'VmSet' : kind.charAt(0).toUpperCase() + kind.slice(1);
+}
+
+/** The schema that policies must fit. */
+export function cedarSchema(): string {
+  const types = new Set([...ACTIONS.values()].map(({ resource }) => entityType(resource)));
+  types.delete('Project');
+  return [
+    `entity Role enum [${ROLE_NAMES.map((name) => `"${name}"`).join(', ')}];`,
+    'entity User, Key in [Role];',
+    'entity Project { name: String };',
+    `entity ${[...types].sort().join(', ')} in [Project] { name: String };`,
+    'type Request = { via: String, ip: ipaddr };',
+    `action ${ACTION_GROUPS.join(', ')};`,
+    ...[...ACTIONS].map(
+      ([name, { group, resource }]) =>
+        `action "${name}" in [${group}] appliesTo { principal: [User, Key], resource: ${entityType(resource)}, context: Request };`,
+    ),
+    '',
+  ].join('\n');
+}
+
+/** One statement per role, by its id. */
+export function rolePolicies(): Record<string, string> {
+  return Object.fromEntries(
+    ROLE_NAMES.map((name) => {
+      const actions = [...ROLES[name].groups, ...ROLES[name].actions].map((one) => `Action::"${one}"`).join(', ');
+      return [`role:${name}`, `permit(principal in Role::"${name}", action in [${actions}], resource);`];
+    }),
+  );
+}

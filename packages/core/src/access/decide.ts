@@ -1,0 +1,106 @@
+/** Decides whether a principal may do an action. */
+import { ERROR_CODES, N3xError } from '../base/errors.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { type Grant, grantText, ROLE_NAMES, type RoleName, rolesIn } from '../model/role.ts';
+import { principalOf } from '../model/user.ts';
+import { roleAllows } from './actions.ts';
+
+/** A proven identity: the id of a key, or the user of a further socket. */
+export type Identity = { readonly key: string } | { readonly user: string };
+
+/** A user or machine key, with its grants. */
+export interface Holder {
+  readonly type: 'User' | 'Key';
+  readonly name: string;
+  readonly grants: readonly Grant[];
+}
+
+/** An identity in one state. */
+export interface Principal {
+  /** A user, or `key:NAME`. */
+  readonly name: string;
+  readonly user?: string;
+  readonly key?: string;
+  /** Each of them must be allowed: a machine key, then its user. An invitation has no holder, and may do nothing. */
+  readonly holders: readonly Holder[];
+}
+
+/** An action on an object. Without a project it concerns the whole cluster; without a name, all objects of its kind. */
+export interface Need {
+  readonly action: string;
+  readonly project?: string | undefined;
+  readonly name?: string | undefined;
+  /** Why the request needs it, if that is not obvious. */
+  readonly because?: string;
+  /** Set if the project comes from a stored object. A refusal must not name it. */
+  readonly isLookedUp?: true;
+}
+
+/** A decision, with the roles (`role:NAME`) and policies behind it. */
+export interface Decision {
+  readonly allowed: boolean;
+  readonly policies: readonly string[];
+}
+
+/** Decides for one holder, whose `roles` apply to the object. */
+export type Evaluate = (holder: Holder, roles: readonly RoleName[], need: Need) => Decision;
+
+/** Decides by the roles alone. Cedar gives the same answers while the cluster has no policies. */
+export const byRoles: Evaluate = (_holder, roles, { action }) => {
+  const policies = roles.filter((role) => roleAllows(role, action)).map((role) => `role:${role}`);
+  return { allowed: policies.length > 0, policies };
+};
+
+/** Undefined when the key is revoked or expired, or the user is deleted or disabled. `nowMs` is the wall clock. */
+export function findPrincipal(state: ClusterState, identity: Identity, nowMs: number): Principal | undefined {
+  if ('user' in identity) {
+    const user = state.table('user').get(identity.user);
+    if (user === undefined || user.disabled) return undefined;
+    return { name: user.name, user: user.name, holders: [{ type: 'User', name: user.name, grants: user.grants }] };
+  }
+  const key = state.table('key').get(identity.key);
+  if (key === undefined || key.expiresAtMs <= nowMs) return undefined;
+  const owner = key.user === undefined ? { holders: [] } : findPrincipal(state, { user: key.user }, nowMs);
+  if (owner === undefined) return undefined;
+  const own: Holder[] = key.grant === undefined ? [] : [{ type: 'Key', name: key.name ?? '', grants: [key.grant] }];
+  const holders = key.type === 'invitation' ? [] : [...own, ...owner.holders];
+  return { ...owner, name: principalOf(key), key: key.id, holders };
+}
+
+/** The decision for a principal. `refused` is the holder that was not allowed. */
+export function decide({ holders }: Principal, need: Need, evaluate: Evaluate): Decision & { refused?: Holder } {
+  const policies = new Set<string>();
+  for (const holder of holders) {
+    const decision = evaluate(holder, rolesIn(holder.grants, need.project), need);
+    if (!decision.allowed) return { ...decision, refused: holder };
+    for (const policy of decision.policies) policies.add(policy);
+  }
+  return { allowed: holders.length > 0, policies: [...policies] };
+}
+
+/** A need as text, such as `vm.create on shop.web`. */
+export function needText({ action, name, project, isLookedUp }: Need): string {
+  if (name !== undefined) return `${action} on ${name}`;
+  return project === undefined || isLookedUp === true ? action : `${action} in project ${project}`;
+}
+
+/** The error for a refused need. It says nothing about the object that the caller has not said. */
+export function forbidden(principal: Principal, need: Need, decision: ReturnType<typeof decide>): N3xError {
+  const { action, name, because, isLookedUp } = need;
+  const { policies, refused } = decision;
+  const project = isLookedUp === true ? undefined : need.project;
+  const fits = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
+  const role = ROLE_NAMES.find((one) => fits(one) && roleAllows(one, action)) ?? 'admin';
+  const grant = role === 'admin' ? role : isLookedUp === true ? `${role} in its project` : grantText({ role, project });
+  const who = refused?.type === 'User' && refused.name !== principal.name ? `its user ${refused.name}` : 'that';
+  const why = policies.length > 0 ? `policy ${policies.join(', ')} forbids it` : `${who} needs the role ${grant}`;
+  const message = `${principal.name} may not do ${needText(need)}: ${why}${because === undefined ? '' : `. ${because}`}`;
+  const details = {
+    principal: principal.name,
+    action,
+    name,
+    project,
+    ...(policies.length > 0 ? { policies } : { role }),
+  };
+  return new N3xError(ERROR_CODES.forbidden, message, { details });
+}

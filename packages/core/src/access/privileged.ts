@@ -1,0 +1,54 @@
+/** Finds the parts of a spec that reach beyond the VM: into its host, or into other projects. */
+import { DEFAULT_READINESS, type Probe } from '../model/health.ts';
+import type { Approved } from '../model/project.ts';
+import type { VmSpec } from '../model/vm.ts';
+
+/** Whether a host port may belong to the host's own services, or to n3x. */
+function isReserved(port: number): boolean {
+  return port < 1024 || (port >= 7420 && port <= 7449);
+}
+
+function* ofProbe(probe: Probe | undefined): Generator<string> {
+  if (probe?.type === 'command') yield 'Its probe runs a program on the host';
+  if (probe?.type !== 'console') return;
+  if (DEFAULT_READINESS.type === 'console' && probe.pattern === DEFAULT_READINESS.pattern) return;
+  // Only repetitions and groups can make a match take long.
+  if (/[*+?{(]/.test(probe.pattern)) yield 'Its console pattern could keep the host busy: use plain text';
+}
+
+function* reasons(spec: VmSpec, project: string, approved: Approved | undefined): Generator<string> {
+  const { source } = spec;
+  const refs =
+    source.kind === 'flake'
+      ? [source.ref]
+      : [source.nixpkgs, source.microvm, ...source.modules.map((one) => (one.kind === 'flake' ? one.ref : undefined))];
+  for (const ref of refs) {
+    // Only the whole text counts. A longer reference can name a commit of a fork, or another server.
+    if (ref === undefined || approved?.sources.includes(ref) === true) continue;
+    yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${ref}\``;
+  }
+  for (const one of source.kind === 'flake' ? (source.networks ?? []) : source.interfaces) {
+    if ('type' in one && (one.type === 'bridge' || one.type === 'macvtap'))
+      yield 'It is attached to a link of the host';
+    if ('type' in one && one.type === 'user') continue;
+    if (one.network === undefined) yield 'It has a tap without a network';
+    else if (approved?.networks.includes(one.network) !== true) {
+      yield `Or an admin approves its network: \`n3xctl project set ${project} --network ${one.network}\``;
+    }
+  }
+  if (source.kind === 'inline') {
+    if (source.modules.some(({ kind }) => kind === 'text')) yield 'Its module could run programs as root on the host';
+    for (const { hostPort } of source.forwards) {
+      if (hostPort !== undefined && isReserved(hostPort)) yield `It takes port ${hostPort} of the host`;
+    }
+  }
+  yield* ofProbe(spec.readiness);
+  yield* ofProbe(spec.health?.probe);
+  if ((spec.priority ?? 0) > 0) yield 'Its priority lets it preempt the VMs of other projects';
+}
+
+/** One sentence that says why the spec needs `vm.privileged`; undefined when it does not. */
+export function whyPrivileged(spec: VmSpec, project: string, approved: Approved | undefined): string | undefined {
+  const [first] = reasons(spec, project, approved);
+  return first;
+}

@@ -1,0 +1,41 @@
+/** Rules for all commands that give or take rights. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { covers, type Grant, grantText } from '../../model/role.ts';
+import { findProject } from '../project/find.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { no, notFound, type Verdict } from '../verdict.ts';
+
+/** Refuses if the requester lacks one of these grants. Nobody gives or takes more than they have. */
+export function beyondRequester({ state, by }: Transaction, grants: readonly Grant[]): Verdict | undefined {
+  if (by?.checkedAt === undefined) return undefined;
+  const ofUser = state.table('user').get(by.user ?? '')?.grants;
+  const ofKey = state.table('key').get(by.key ?? '')?.grant;
+  const limits = [...(ofUser === undefined ? [] : [ofUser]), ...(ofKey === undefined ? [] : [[ofKey]])];
+  const missing = grants.find((grant) => limits.length === 0 || limits.some((held) => !covers(held, grant)));
+  if (missing === undefined) return undefined;
+  const message = `${by.principal} does not have the role ${grantText(missing)}, and so cannot give or take it: ask an admin`;
+  return no(ERROR_CODES.forbidden, message, { ...missing });
+}
+
+/** Why the requester cannot give this grant; undefined when they can. */
+export function cannotGive(tx: Transaction, grant: Grant): Verdict | undefined {
+  const { project } = grant;
+  const refusal = beyondRequester(tx, [grant]);
+  if (refusal !== undefined || project === undefined || findProject(tx.state, project) !== undefined) return refusal;
+  return notFound('project', project, `create it with \`n3xctl project create ${project}\``);
+}
+
+/** Makes all permits from before this entry outdated. */
+export function accessChanged(tx: Transaction): void {
+  const { cluster } = tx.state;
+  if (cluster !== undefined) tx.put({ ...cluster, accessIndex: tx.index });
+}
+
+/** Removes the grants and machine keys of a deleted project. */
+export function dropGrantsIn(tx: Transaction, project: string): void {
+  for (const user of [...tx.state.table('user').all()]) {
+    const grants = user.grants.filter((one) => one.project !== project);
+    if (grants.length < user.grants.length) tx.put({ ...user, grants });
+  }
+  for (const key of [...tx.state.table('key').all()]) if (key.grant?.project === project) tx.delete(key);
+}

@@ -1,0 +1,133 @@
+/** Keys: invitations, logins, and keys of machines. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { SOCKET_PRINCIPAL } from '../../model/actor.ts';
+import { grantText } from '../../model/role.ts';
+import { DAY_MS, KEYS_MAX, type Key, keyIdOf, LOGIN_LIFE_MS, principalOf, USER_KEYS_MAX } from '../../model/user.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { UserCommand } from './commands.ts';
+import { cannotGive } from './grants.ts';
+
+/** Time in ms for which an expired key stays in the list, so that people can see why a job has stopped. */
+const KEPT_MS = 30 * DAY_MS;
+
+/** The machine key with this name. The cost grows with the number of keys. */
+export function machineKey(state: ClusterState, name: string): Key | undefined {
+  for (const key of state.table('key').all()) if (key.type === 'machine' && key.name === name) return key;
+  return undefined;
+}
+
+function isOld(tx: Transaction, key: Key): boolean {
+  return key.expiresAtMs + KEPT_MS < tx.atMs;
+}
+
+/** Why a key cannot be added; undefined when it can. */
+export function cannotAddKey(tx: Transaction, secretHash: string, user: string | undefined): Verdict | undefined {
+  const keys = tx.state.table('key');
+  if (keys.get(keyIdOf(secretHash)) !== undefined) {
+    return no(ERROR_CODES.conflict, 'a key with this secret exists already: use a new secret');
+  }
+  const kept = [...keys.all()].filter((key) => !isOld(tx, key));
+  const wayOut = 'revoke one with `n3xctl key revoke`';
+  if (kept.length >= KEYS_MAX) return no(ERROR_CODES.refused, `the cluster has ${KEYS_MAX} keys: ${wayOut}`);
+  if (user === undefined || kept.filter((key) => key.user === user).length < USER_KEYS_MAX) return undefined;
+  return no(ERROR_CODES.refused, `user ${user} has ${USER_KEYS_MAX} keys, which is the limit: ${wayOut}`);
+}
+
+/** Adds a key, and drops the keys that expired long ago. */
+export function addKey(
+  tx: Transaction,
+  key: Pick<Key, 'type' | 'secretHash' | 'user' | 'name' | 'grant'>,
+  lifeMs: number,
+  hostIds: readonly number[] = [],
+): Key {
+  for (const old of [...tx.state.table('key').all()]) if (isOld(tx, old)) tx.delete(old);
+  const host = tx.state.hostByName(tx.by?.host ?? '');
+  return tx.put<Key>({
+    ...key,
+    kind: 'key',
+    id: keyIdOf(key.secretHash),
+    maker: tx.by?.user ?? tx.by?.principal ?? SOCKET_PRINCIPAL,
+    createdIndex: tx.index,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
+    expiresAtMs: tx.atMs + lifeMs,
+    hostIds: [...new Set([...hostIds, ...(host === undefined ? [] : [host.id])])],
+  });
+}
+
+/** `keyCreate`. The new key replaces an expired one with the same name. */
+export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'>): Verdict {
+  const { name, grant, secretHash, ttlSeconds } = command;
+  const { user, key: used = '' } = tx.by ?? {};
+  if (tx.state.table('key').get(used)?.type === 'machine') {
+    return no(
+      ERROR_CODES.forbidden,
+      'a machine key cannot create keys, because they could outlive it: log in as a user',
+    );
+  }
+  const refusal = cannotGive(tx, grant) ?? cannotAddKey(tx, secretHash, user);
+  if (refusal !== undefined) return refusal;
+  const former = machineKey(tx.state, name);
+  if (former !== undefined && former.expiresAtMs > tx.atMs) {
+    return no(ERROR_CODES.conflict, `key ${name} exists already: choose another name, or revoke it first`, { name });
+  }
+  if (former !== undefined) tx.delete(former);
+  const owner = user === undefined ? {} : { user };
+  const { id } = addKey(tx, { type: 'machine', name, grant, secretHash, ...owner }, ttlSeconds * 1000);
+  tx.event({ kind: 'key', name: id }, 'Created', `${name}, as ${grantText(grant)}`);
+  return done();
+}
+
+/** `keyLogin`. */
+export function applyKeyLogin(tx: Transaction, command: UserCommand<'keyLogin'>): Verdict {
+  const { secretHash, device } = command;
+  const invitation = tx.state.table('key').get(command.invitation);
+  if (invitation?.type !== 'invitation' || invitation.user === undefined) {
+    return no(ERROR_CODES.tokenInvalid, 'this is not an invitation: ask for one, `n3xctl user invite` creates it');
+  }
+  const { user, usedFor, hostIds } = invitation;
+  if (usedFor !== undefined) {
+    if (tx.state.table('key').get(usedFor)?.secretHash === secretHash) return unchanged();
+    const message = `the invitation was used already, for key ${usedFor}: ask for a new one. If that was not you, have the key revoked`;
+    return no(ERROR_CODES.tokenUsed, message, { key: usedFor });
+  }
+  const refusal = cannotAddKey(tx, secretHash, user);
+  if (refusal !== undefined) return refusal;
+  const id = keyIdOf(secretHash);
+  tx.put({ ...invitation, usedFor: id, usedAtMs: tx.atMs });
+  const named = device === undefined ? {} : { name: device };
+  addKey(tx, { type: 'login', secretHash, user, ...named }, LOGIN_LIFE_MS, hostIds);
+  tx.event({ kind: 'user', name: user }, 'LoggedIn', `with invitation ${invitation.id}, as key ${id}`);
+  return done();
+}
+
+/** Deletes a key, and the invitations that a machine key has made. */
+export function revokeKey(tx: Transaction, key: Key, why: string): void {
+  const keys = tx.state.table('key');
+  if (keys.get(key.id) === undefined) return;
+  tx.delete(key);
+  tx.event({ kind: 'key', name: key.id }, 'Revoked', `${key.type} of ${principalOf(key)}: ${why}`);
+  if (key.type !== 'machine') return;
+  for (const made of [...keys.all()])
+    if (made.type === 'invitation' && made.maker === principalOf(key)) tx.delete(made);
+}
+
+/** `keyRevoke`. */
+export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>): Verdict {
+  const key = tx.state.table('key').get(id);
+  if (key === undefined) return notFound('key', id, '`n3xctl key list` shows all keys');
+  revokeKey(tx, key, 'revoked');
+  return done();
+}
+
+/** `keyUsed`. An expired login stays expired. */
+export function applyKeyUsed(tx: Transaction, { id, hostId }: UserCommand<'keyUsed'>): Verdict {
+  const key = tx.state.table('key').get(id);
+  if (key === undefined || key.expiresAtMs <= tx.atMs) return unchanged();
+  const hostIds = [...new Set([...key.hostIds, hostId])].filter((one) => tx.state.host(one) !== undefined);
+  const expiresAtMs = key.type === 'login' ? Math.max(key.expiresAtMs, tx.atMs + LOGIN_LIFE_MS) : key.expiresAtMs;
+  tx.put({ ...key, hostIds, expiresAtMs, usedAtMs: Math.max(key.usedAtMs ?? 0, tx.atMs) });
+  return done();
+}

@@ -1,0 +1,43 @@
+/** Policies. The state machine stores their text and never parses it. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { POLICIES_MAX, type Policy } from '../../model/user.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { UserCommand } from './commands.ts';
+import { accessChanged } from './grants.ts';
+
+/** The language of hosts that do not report one. */
+const FIRST_LANGUAGE = 405;
+
+/** `policySet`. Refused until all hosts can read it. */
+export function applyPolicySet(tx: Transaction, { name, text, language }: UserCommand<'policySet'>): Verdict {
+  const policies = tx.state.table('policy');
+  const known = policies.get(name);
+  if (known?.text === text) return unchanged();
+  const hosts = [...tx.state.hosts()]
+    .filter(({ facts, membership }) => membership !== 'lost' && (facts?.policyLanguage ?? FIRST_LANGUAGE) < language)
+    .map((host) => host.name)
+    .slice(0, 8);
+  if (hosts.length > 0) {
+    const message = `policy ${name} was validated with a newer Cedar than some hosts have: install this n3x version on ${hosts.join(', ')} first`;
+    return no(ERROR_CODES.version, message, { hosts });
+  }
+  if (known === undefined && policies.size >= POLICIES_MAX) {
+    return no(ERROR_CODES.refused, `the cluster has ${POLICIES_MAX} policies, which is its limit: delete one first`);
+  }
+  const createdAtMs = known?.createdAtMs ?? tx.atMs;
+  tx.put<Policy>({ kind: 'policy', name, text, language, createdAtMs, modifiedIndex: tx.index });
+  accessChanged(tx);
+  tx.event({ kind: 'policy', name }, known === undefined ? 'Created' : 'Changed', 'in force');
+  return done();
+}
+
+/** `policyDelete`. */
+export function applyPolicyDelete(tx: Transaction, { name }: UserCommand<'policyDelete'>): Verdict {
+  const policy = tx.state.table('policy').get(name);
+  if (policy === undefined) return notFound('policy', name, '`n3xctl policy list` shows all policies');
+  tx.delete(policy);
+  accessChanged(tx);
+  tx.event({ kind: 'policy', name }, 'Deleted', 'deleted');
+  return done();
+}

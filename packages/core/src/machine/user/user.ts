@@ -1,0 +1,148 @@
+/** Users and their grants. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { covers, type Grant, grantText } from '../../model/role.ts';
+import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { UserCommand } from './commands.ts';
+import { beyondRequester, cannotGive } from './grants.ts';
+import { addKey, cannotAddKey } from './key.ts';
+
+function unknownUser(name: string): Verdict {
+  return notFound('user', name, `\`n3xctl user invite ${name}\` creates the user`);
+}
+
+function isSame(a: Grant, b: Grant): boolean {
+  return a.role === b.role && a.project === b.project;
+}
+
+function isAdmin({ disabled, grants }: User): boolean {
+  return !disabled && covers(grants, { role: 'admin' });
+}
+
+/** Only the socket may remove the last admin, because nobody else could undo that. */
+function lastAdmin(tx: Transaction, user: User): Verdict | undefined {
+  if (tx.by?.checkedAt === undefined || !isAdmin(user)) return undefined;
+  for (const other of tx.state.table('user').all()) if (other.name !== user.name && isAdmin(other)) return undefined;
+  const message = `${user.name} is the last admin: grant the role to another user first, or run this as root on a server`;
+  return no(ERROR_CODES.refused, message, { name: user.name });
+}
+
+function tooManyUsers({ state }: Transaction): Verdict | undefined {
+  if (state.table('user').size < USERS_MAX) return undefined;
+  return no(ERROR_CODES.refused, `the cluster has ${USERS_MAX} users, which is its limit: delete one first`);
+}
+
+function tooManyGrants(user: User | undefined, grant: Grant): Verdict | undefined {
+  if (user === undefined || user.grants.length < GRANTS_MAX) return undefined;
+  if (user.grants.some((one) => isSame(one, grant))) return undefined;
+  return no(ERROR_CODES.refused, `user ${user.name} has ${GRANTS_MAX} grants, which is the limit: revoke one first`);
+}
+
+function create(tx: Transaction, name: string): User {
+  tx.event({ kind: 'user', name }, 'Created', 'created');
+  return tx.put<User>({
+    kind: 'user',
+    name,
+    modifiedIndex: tx.index,
+    createdAtMs: tx.atMs,
+    disabled: false,
+    grants: [],
+  });
+}
+
+function give(tx: Transaction, user: User, grant: Grant): Verdict {
+  if (user.grants.some((one) => isSame(one, grant))) return unchanged();
+  tx.put({ ...user, grants: [...user.grants, grant] });
+  tx.event({ kind: 'user', name: user.name }, 'Granted', grantText(grant));
+  return done();
+}
+
+/** An unused invitation must not be a way back for the principal who made it. */
+function dropInvitationsBy(tx: Transaction, name: string): void {
+  const keys = [...tx.state.table('key').all()];
+  for (const key of keys) if (key.type === 'invitation' && key.maker === name) tx.delete(key);
+}
+
+/** `userCreate`. */
+export function applyUserCreate(tx: Transaction, { name }: UserCommand<'userCreate'>): Verdict {
+  if (tx.state.table('user').get(name) !== undefined) return unchanged();
+  const refusal = tooManyUsers(tx);
+  if (refusal !== undefined) return refusal;
+  create(tx, name);
+  return done();
+}
+
+/** `userInvite`. An invitation gives all rights of the user, so the requester must have them too. */
+export function applyUserInvite(tx: Transaction, command: UserCommand<'userInvite'>): Verdict {
+  const { name, grant, secretHash, ttlSeconds } = command;
+  const known = tx.state.table('user').get(name);
+  if (known?.disabled === true) {
+    return no(ERROR_CODES.refused, `user ${name} is disabled: run \`n3xctl user enable ${name}\` first`, { name });
+  }
+  const refusal =
+    (known === undefined ? tooManyUsers(tx) : beyondRequester(tx, known.grants)) ??
+    (grant === undefined ? undefined : (cannotGive(tx, grant) ?? tooManyGrants(known, grant))) ??
+    cannotAddKey(tx, secretHash, name);
+  if (refusal !== undefined) return refusal;
+  const user = known ?? create(tx, name);
+  if (grant !== undefined) give(tx, user, grant);
+  addKey(tx, { type: 'invitation', secretHash, user: name }, ttlSeconds * 1000);
+  tx.event({ kind: 'user', name }, 'Invited', `with invitation ${keyIdOf(secretHash)}`);
+  return done();
+}
+
+/** `userSet`. */
+export function applyUserSet(tx: Transaction, { name, disabled }: UserCommand<'userSet'>): Verdict {
+  const user = tx.state.table('user').get(name);
+  if (user === undefined) return unknownUser(name);
+  if (user.disabled === disabled) return unchanged();
+  const refusal = beyondRequester(tx, user.grants) ?? lastAdmin(tx, user);
+  if (refusal !== undefined) return refusal;
+  tx.put({ ...user, disabled });
+  dropInvitationsBy(tx, name);
+  tx.event({ kind: 'user', name }, disabled ? 'Disabled' : 'Enabled', disabled ? 'disabled' : 'enabled');
+  return done();
+}
+
+/** `userDelete`. */
+export function applyUserDelete(tx: Transaction, { name }: UserCommand<'userDelete'>): Verdict {
+  const user = tx.state.table('user').get(name);
+  if (user === undefined) return unknownUser(name);
+  const refusal = beyondRequester(tx, user.grants) ?? lastAdmin(tx, user);
+  if (refusal !== undefined) return refusal;
+  for (const key of [...tx.state.table('key').all()]) if (key.user === name) tx.delete(key);
+  dropInvitationsBy(tx, name);
+  tx.delete(user);
+  tx.event({ kind: 'user', name }, 'Deleted', 'deleted, with all keys');
+  return done();
+}
+
+/** `userGrant`. */
+export function applyUserGrant(tx: Transaction, { name, grant }: UserCommand<'userGrant'>): Verdict {
+  const user = tx.state.table('user').get(name);
+  const refusal = cannotGive(tx, grant) ?? tooManyGrants(user, grant);
+  if (refusal !== undefined) return refusal;
+  return user === undefined ? unknownUser(name) : give(tx, user, grant);
+}
+
+/** `userRevoke`. Refuses if the user has the role only through another grant, since success would mislead. */
+export function applyUserRevoke(tx: Transaction, { name, grant }: UserCommand<'userRevoke'>): Verdict {
+  const user = tx.state.table('user').get(name);
+  if (user === undefined) return unknownUser(name);
+  const refusal = beyondRequester(tx, [grant]) ?? (grant.role === 'admin' ? lastAdmin(tx, user) : undefined);
+  if (refusal !== undefined) return refusal;
+  const grants = user.grants.filter((one) => !isSame(one, grant));
+  if (grants.length === user.grants.length) {
+    const meant = grants.find(
+      (one) => covers([one], grant) || (grant.project === undefined && one.role === grant.role),
+    );
+    if (meant === undefined) return cannotGive(tx, grant) ?? unchanged();
+    const message = `user ${name} is not ${grantText(grant)}, but ${grantText(meant)}: revoke that grant instead`;
+    return no(ERROR_CODES.conflict, message, { name });
+  }
+  tx.put({ ...user, grants });
+  dropInvitationsBy(tx, name);
+  tx.event({ kind: 'user', name }, 'Revoked', grantText(grant));
+  return done();
+}
