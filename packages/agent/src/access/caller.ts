@@ -56,6 +56,8 @@ export class Caller {
   /** The further needs that the handler has named. */
   readonly #needs: Need[] = [];
   #allowedBy: readonly string[] = [];
+  /** Set for a forwarded stream. The host that took the request records its end. */
+  #isRecordedElsewhere = false;
   #last: Principal | undefined;
   /** Answers of {@link seesIn}, since the last check of the caller's rights. */
   #seen: Map<string, boolean> | undefined;
@@ -152,7 +154,7 @@ export class Caller {
     try {
       return work();
     } catch (error) {
-      if (!(error instanceof N3xError)) throw error;
+      if (!(error instanceof N3xError) || this.#isRecordedElsewhere) throw error;
       const { policies } = error.details ?? {};
       const facts = this.#facts(need, Array.isArray(policies) ? policies : []);
       void this.#host.note({ ...facts, principal: this.name, decision: 'refused', code: error.code });
@@ -257,6 +259,7 @@ export class Caller {
     end: (why: N3xError) => void,
   ): void {
     if (this.isSocket || stream.destroyed) return;
+    this.#isRecordedElsewhere = this.arrival.isForwarded === true;
     const look = (): void => {
       try {
         this.recheck();

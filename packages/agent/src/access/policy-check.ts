@@ -30,6 +30,11 @@ function describe(text: string, { message, help, sourceLocations }: DetailedErro
   return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}: ${line}`;
 }
 
+function lengthOf({ sourceLocations }: DetailedError): number {
+  const [place] = sourceLocations ?? [];
+  return place === undefined ? Number.MAX_SAFE_INTEGER : place.end - place.start;
+}
+
 function problemOf(text: string): string | undefined {
   if (isTooComplex(text)) {
     return `a statement has more than ${DEPTH_MAX} levels or ${OPERATORS_MAX} operators: split it, or use a set`;
@@ -38,10 +43,12 @@ function problemOf(text: string): string | undefined {
   const cedar = loadCedar();
   const answer = cedar.validate({ schema: cedarSchema(), policies: { staticPolicies: text } });
   // Warnings count too: a `forbid` that can never apply protects nothing.
-  const [error] =
+  const errors =
     answer.type === 'failure'
       ? answer.errors
       : [...answer.validationErrors, ...answer.validationWarnings].map((one) => one.error);
+  // One mistake causes several errors. The shortest place is the most exact.
+  const [error] = errors.toSorted((a, b) => lengthOf(a) - lengthOf(b));
   if (error !== undefined) return describe(text, error);
   const parts = cedar.policySetTextToParts(text);
   return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';

@@ -8,7 +8,7 @@ import { TIMEOUT_MS_RANGE } from './request-options.ts';
 const text = await readFile(new URL('../../../../docs/api.md', import.meta.url), 'utf8');
 
 t.test('every route is described, and no other', async (t) => {
-  const described = [...text.matchAll(/^\| `((?:GET|POST|DELETE) \/\S+)` \|/gm)].map((match) => match[1]);
+  const described = [...text.matchAll(/^\| `((?:GET|POST|PUT|DELETE) \/\S+)` \|/gm)].map((match) => match[1]);
   t.same(
     described.sort(),
     Object.values(ROUTES)

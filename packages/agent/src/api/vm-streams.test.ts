@@ -181,9 +181,10 @@ t.test('an unreachable host, a broken tunnel, and a silent one', async (t) => {
 });
 
 t.test('a request is passed on once only', async (t) => {
-  const { one } = await twoHosts(t);
-  const forwarded = { 'n3x-forwarded': '1' };
-  const answer = await call(one.socket, 'GET', '/v1/vms/web/logs', undefined, forwarded);
+  const { one, two } = await twoHosts(t);
+  // The request arrives at a host that does not have the VM.
+  one.host.tunnels = () => two.host.tunnel(1);
+  const answer = await call(one.socket, 'GET', '/v1/vms/web/logs');
   t.match(answer, { status: 409, json: { error: { code: 'N3X_CONFLICT', message: /moved to host n2: try again/ } } });
 });
 

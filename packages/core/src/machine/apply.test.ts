@@ -78,18 +78,15 @@ t.test('the random commands have every kind of effect', (t) => {
       }
     }
   };
-  for (const steps of fc.sample(fc.array(arbitraryStep, { minLength: 50, maxLength: 100 }), {
-    numRuns: 3600,
-    seed: 1,
-  })) {
-    count(steps);
-  }
   // It takes a host that was removed and is back under its name: `host-back.test.ts`.
   const types = commandSchema.options.map((option) => option.shape.type.value).filter((type) => type !== 'vmDataFound');
-  t.same(
-    types.filter((type) => type !== 'eventRecord' && !effects.has(type)),
-    [],
-  );
+  const missing = () => types.filter((type) => type !== 'eventRecord' && !effects.has(type));
+  const runs = fc.array(arbitraryStep, { minLength: 50, maxLength: 100 });
+  // Every new command makes the others rarer.
+  for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {
+    for (const steps of fc.sample(runs, { numRuns: 400, seed })) count(steps);
+  }
+  t.same(missing(), []);
   const codes = ['N3X_CONFLICT', 'N3X_INVALID', 'N3X_NOT_FOUND', 'N3X_REFUSED'];
   t.same(
     [...codes, 'N3X_TOKEN_EXPIRED', 'N3X_TOKEN_INVALID', 'N3X_TOKEN_USED'].filter((code) => !effects.has(code)),

@@ -29,39 +29,39 @@ function report(made: SampleCluster, hostId: number, formats: [number, number]):
 
 t.test('a format comes into force once all read it', async (t) => {
   const made = cluster();
-  report(made, 1, [2, 5]);
-  report(made, 2, [2, 4]);
+  report(made, 1, [2, 6]);
+  report(made, 2, [2, 5]);
   t.equal(nextFormat(made.state), undefined, 'n3 does not');
-  const refused = made.apply({ type: 'commandFormatRaise', format: 4 });
+  const refused = made.apply({ type: 'commandFormatRaise', format: 5 });
   t.match(refused, { ok: false, error: { code: 'N3X_REFUSED', details: { hosts: ['n3'] } } });
-  report(made, 3, [2, 4]);
-  t.equal(nextFormat(made.state), 4, 'the highest that all read');
-  t.match(made.apply({ type: 'commandFormatRaise', format: 4 }), { ok: true, changed: true });
-  t.equal(made.state.cluster?.commandFormat, 4);
+  report(made, 3, [2, 5]);
+  t.equal(nextFormat(made.state), 5, 'the highest that all read');
+  t.match(made.apply({ type: 'commandFormatRaise', format: 5 }), { ok: true, changed: true });
+  t.equal(made.state.cluster?.commandFormat, 5);
   t.match(made.state.lastEvent, { reason: 'CommandFormatRaised' });
   t.equal(nextFormat(made.state), undefined);
   t.match(made.apply({ type: 'commandFormatRaise', format: 3 }), { ok: true, changed: false }, 'it never falls');
-  t.equal(made.state.cluster?.commandFormat, 4);
+  t.equal(made.state.cluster?.commandFormat, 5);
 });
 
 t.test('an agent that is away does not hold the others up, a voter does', async (t) => {
   const made = cluster();
-  report(made, 1, [2, 4]);
+  report(made, 1, [2, 5]);
   made.apply({ type: 'hostReachable', hostId: 3, reachable: false });
   made.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.same(
-    hostsWithoutFormat(made.state, 4).map(({ name }) => name),
+    hostsWithoutFormat(made.state, 5).map(({ name }) => name),
     ['n2'],
   );
-  report(made, 2, [2, 4]);
-  t.equal(nextFormat(made.state), 4);
+  report(made, 2, [2, 5]);
+  t.equal(nextFormat(made.state), 5);
 });
 
 t.test('a host that does not read what is in force cannot join', async (t) => {
   const made = cluster();
-  for (const id of [1, 2, 3]) report(made, id, [2, 4]);
-  made.apply({ type: 'commandFormatRaise', format: 4 });
-  t.match(made.join('old'), { ok: false, error: { code: 'N3X_VERSION', details: { format: 4, reads: [2, 3] } } });
+  for (const id of [1, 2, 3]) report(made, id, [2, 5]);
+  made.apply({ type: 'commandFormatRaise', format: 5 });
+  t.match(made.join('old'), { ok: false, error: { code: 'N3X_VERSION', details: { format: 5, reads: [2, 4] } } });
   t.match(made.join('new', { facts: { commandFormats: [3, 6] } }), { ok: true });
 });
 

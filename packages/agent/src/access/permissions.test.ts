@@ -1,0 +1,108 @@
+/** Asks every route with every role, and compares the answers with docs/permissions.md. N3X_REWRITE=1 rewrites its table. */
+import { readFile, writeFile } from 'node:fs/promises';
+import { request } from 'node:http';
+import { actionName } from '@n3x/core/access/actions';
+import type { Route } from '@n3x/core/api/route';
+import { ROUTES } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import { grantSchema, ROLE_NAMES } from '@n3x/core/model/role';
+import t from 'tap';
+import { guarded, newKey, PLAIN } from './test-access.ts';
+
+const PAGE = new URL('../../../../docs/permissions.md', import.meta.url);
+const api = await readFile(new URL('api.md', PAGE), 'utf8');
+const EXAMPLES = new Map(
+  [...api.matchAll(/^\| `(\S+ \/\S+)` \|.+\| `(.+)` \|$/gm)].map(([, route, text]) => [route, text]),
+);
+
+const grant = { role: 'viewer', project: 'shop' };
+const { secretHash } = newKey();
+/** A route gets the first body that fits its schema, or else its example from the docs. */
+const BODIES = [
+  {},
+  { name: 'shop.new', spec: PLAIN },
+  { spec: PLAIN },
+  { name: 'shop.new', template: PLAIN, replicas: 1 },
+  { template: PLAIN },
+  { replicas: 2 },
+  { set: { a: 'b' } },
+  { vm: 'shop.web' },
+  { secretHash },
+  { name: 'ci', secretHash, grant },
+  grant,
+];
+
+function requestFor(route: Route, volume: string, key: string): { path: string; body: unknown } {
+  const { resource } = route.access;
+  const ofProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'volume';
+  const names: Record<string, string> = { project: 'shop', key };
+  const name = ofProject ? 'shop.web' : (names[resource] ?? 'n1');
+  const values: Record<string, string> = { name, ref: volume, id: '0'.repeat(16) };
+  const path = route.path.replace(/:(\w+)/g, (_, part) => values[part] ?? 'n1');
+  const example = EXAMPLES.get(`${route.method} ${route.path}`);
+  const query = example?.startsWith('?') ? example : '';
+  const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? JSON.parse(example ?? '{}'));
+  return { path: `${path}${query}`, body };
+}
+
+t.test('the table in the docs is true', async (t) => {
+  const lab = await guarded(t);
+  lab.vm('shop.web', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64 }] } }, 1);
+  const volume = lab.cluster.state?.vm('shop.web')?.volumes?.[0]?.uid ?? '';
+  // Nothing changes, so that all callers meet the same state.
+  lab.one.host.failWith = new N3xError('N3X_REFUSED', 'allowed');
+  lab.one.host.join = () => Promise.reject(lab.one.host.failWith);
+  const holder = (role: string, project?: string) => {
+    const { data } = grantSchema.safeParse({ role, project });
+    return data && lab.user(`${role}-${project ?? 'all'}`, data);
+  };
+  const callers = ROLE_NAMES.map((role) => ({ project: holder(role, 'shop'), cluster: holder(role) }));
+  const nobody = lab.user('nobody');
+  const neighbour = lab.user('neighbour', { role: 'owner', project: 'blog' }, { role: 'privileged', project: 'blog' });
+
+  const may = (route: Route, caller: { id: string; headers: object } | undefined) =>
+    new Promise<boolean>((resolve, reject) => {
+      if (caller === undefined) return resolve(false);
+      const { path, body } = requestFor(route, volume, caller.id);
+      const { method, answer } = route;
+      const upgrade = answer.type === 'upgrade' ? { connection: 'upgrade', upgrade: answer.protocol } : {};
+      const headers = { 'content-type': 'application/json', ...caller.headers, ...upgrade };
+      const sent = request({ socketPath: lab.remote, method, path, headers, agent: false }, (got) => {
+        const status = got.statusCode ?? 0;
+        got.destroy();
+        if (status === 400 || status === 429 || status === 500)
+          reject(new Error(`${method} ${path}: status ${status}`));
+        else resolve(status !== 401 && status !== 403);
+      });
+      sent.on('error', reject).on('upgrade', (_, socket) => resolve(socket.destroy().destroyed));
+      sent.end(JSON.stringify(body));
+    });
+
+  const rows = [`| route | action | ${ROLE_NAMES.join(' | ')} |`, `|---|---|${'---|'.repeat(ROLE_NAMES.length)}`];
+  const withoutKey: string[] = [];
+  const withoutGrant: string[] = [];
+  const acrossProjects: string[] = [];
+  for (const [at, [id, route]] of Object.entries<Route>(ROUTES).entries()) {
+    if (await may(route, { id: nobody.id, headers: { 'test-address': `10.0.0.${at}` } })) withoutKey.push(id);
+    if (await may(route, nobody)) {
+      withoutGrant.push(id);
+      continue;
+    }
+    const namesShop = /shop|v\d+-\d/.test(JSON.stringify(requestFor(route, volume, '')));
+    if (namesShop && (await may(route, neighbour))) acrossProjects.push(id);
+    const cells: string[] = [];
+    for (const { project, cluster } of callers) {
+      cells.push((await may(route, project)) ? 'P' : (await may(route, cluster)) ? 'C' : '');
+    }
+    rows.push(`| \`${route.method} ${route.path}\` | \`${actionName(route.access)}\` | ${cells.join(' | ')} |`);
+  }
+  t.same(withoutKey, ['getHealth']);
+  t.same(withoutGrant, ['getHealth', 'whoami', 'login', 'logout', 'can']);
+  t.same(acrossProjects, ['createKey'], 'apply refuses a key with more rights than its user: see keys.test.ts');
+
+  const page = await readFile(PAGE, 'utf8');
+  const expected = `${page.slice(0, page.indexOf('| route |'))}${rows.join('\n')}\n`;
+  if (process.env['N3X_REWRITE'] === '1') await writeFile(PAGE, expected);
+  else t.equal(page, expected);
+});
