@@ -77,6 +77,8 @@ export class Host {
   prefix: readonly string[] = [];
   /** Its `[listen]` table, if it is not loopback with its port. */
   listen: string | undefined;
+  /** Further lines of its `[api]` table. */
+  api = '';
   role = 'server';
   /** The n3xd that it starts. */
   program = N3XD;
@@ -129,6 +131,7 @@ ${extra}
 ${this.listen ?? `addresses = ["/ip4/127.0.0.1/tcp/${this.port}"]\n${announce}`}
 [api]
 socket = "${this.socket}"
+${this.api}
 [microvm]
 state_dir = "${this.stateDirectory}"
 gcroots_dir = "${this.rootsDirectory}"

@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { HostSettings } from '@n3x/core/model/host';
 import type { PoolSettings } from '@n3x/core/model/pool';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { AddressRange } from './remote-keys.ts';
 import type { ConfigFile } from './schema.ts';
 
 /** The FleetLock server. */
@@ -12,6 +13,27 @@ export interface FleetlockConfig {
   readonly groups: Readonly<Record<string, number>>;
   /** Lifetime of a claim that is not renewed. */
   readonly lifetimeSeconds: number;
+}
+
+/** A further Unix socket of the API. Its callers act as `user`, a user of the cluster. */
+export interface UserSocket {
+  readonly path: string;
+  readonly group: string | null;
+  readonly user: string;
+}
+
+/** The remote API. It is off while `listen` is empty. */
+export interface RemoteConfig {
+  readonly listen: readonly { readonly host: string; readonly port: number }[];
+  /** Further names and addresses of this host, in lower case. */
+  readonly names: readonly string[];
+  /** URLs to announce. If empty, the host announces its own addresses. */
+  readonly urls: readonly string[];
+  /** Whether clients see this host's own key at the announced URLs. */
+  readonly pinned: boolean;
+  /** A certificate from a CA. Null when the host makes its own. */
+  readonly files: { readonly certificate: string; readonly key: string } | null;
+  readonly trustedProxies: readonly AddressRange[];
 }
 
 /** The configuration of one n3xd. */
@@ -48,7 +70,13 @@ export interface AgentConfig {
     readonly storage: string | null;
     readonly storagePort: number;
   };
-  readonly api: { readonly socket: string; readonly socketGroup: string | null };
+  readonly api: {
+    readonly socket: string;
+    readonly socketGroup: string | null;
+    readonly sockets: readonly UserSocket[];
+    readonly requestsPerSecond: number;
+  };
+  readonly remote: RemoteConfig;
   /** The server for machines that ask before they reboot. Null when it is off. */
   readonly fleetlock: FleetlockConfig | null;
   readonly microvm: {
@@ -128,7 +156,13 @@ export function toAgentConfig(
       storage: read.network.storage ?? null,
       storagePort: read.network.storage_port,
     },
-    api: { socket: place(read.api.socket), socketGroup: read.api.socket_group ?? null },
+    api: {
+      socket: place(read.api.socket),
+      socketGroup: read.api.socket_group ?? null,
+      sockets: read.api.sockets.map(({ path, group, user }) => ({ path: place(path), group: group ?? null, user })),
+      requestsPerSecond: read.api.requests_per_second,
+    },
+    remote: remoteOf(read.api, place),
     fleetlock: fleetlockOf(read.fleetlock),
     microvm: {
       stateDir: place(read.microvm.state_dir),
@@ -160,6 +194,13 @@ export function toAgentConfig(
     },
     log: read.log,
   };
+}
+
+function remoteOf(api: ConfigFile['api'], place: (path: string) => string): RemoteConfig {
+  const { listen, names, urls, pinned, certificate_file: certificate, key_file: key } = api;
+  const files =
+    certificate === undefined || key === undefined ? null : { certificate: place(certificate), key: place(key) };
+  return { listen, names, urls, pinned, files, trustedProxies: api.trusted_proxies };
 }
 
 function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): FleetlockConfig | null {

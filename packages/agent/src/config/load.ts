@@ -84,12 +84,26 @@ export function readConfig(
     return { ok: false, problems: placed.map(({ issue }) => `${at(issue.steps)}: ${keyProblem(issue)}`) };
   }
   const config = toAgentConfig(parsed.data, origin);
-  const bytes = Buffer.byteLength(config.api.socket);
-  if (bytes > SOCKET_PATH_BYTES_MAX) {
-    const what = `the path has ${bytes} bytes and Linux takes at most ${SOCKET_PATH_BYTES_MAX}: choose a shorter one`;
-    return { ok: false, problems: [`${at(['api', 'socket'])}: api.socket: ${what} (${config.api.socket})`] };
+  const paths = [config.api.socket, ...config.api.sockets.map(({ path }) => path)];
+  for (const index of paths.keys()) {
+    const problem = socketProblem(paths, index);
+    if (problem === undefined) continue;
+    const where =
+      index === 0
+        ? `${at(['api', 'socket'])}: api.socket`
+        : `${at(['api', 'sockets', index - 1, 'path'])}: api.sockets[${index - 1}].path`;
+    return { ok: false, problems: [`${where}: ${problem}`] };
   }
   return { ok: true, loaded: { config, values: parsed.data } };
+}
+
+/** Why the path at `index` cannot be a socket. */
+function socketProblem(paths: readonly string[], index: number): string | undefined {
+  const path = paths[index] ?? '';
+  if (paths.indexOf(path) < index) return `another socket has this path: choose a different one (${path})`;
+  const bytes = Buffer.byteLength(path);
+  if (bytes <= SOCKET_PATH_BYTES_MAX) return undefined;
+  return `the path has ${bytes} bytes and Linux takes at most ${SOCKET_PATH_BYTES_MAX}: choose a shorter one (${path})`;
 }
 
 /** What to write instead, for mistakes that the parser does not name. */
@@ -131,8 +145,10 @@ export function underName(loaded: LoadedConfig, member: string | undefined): Loa
 /** The configuration in force after a reload: the old one, with the new values of all keys that need no restart. */
 export function takeOver(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
   const { labels, capacity, reserve, overcommit, cost, volumes, nix, log } = next.values;
+  const { socket, socket_group, sockets, requests_per_second } = old.values.api;
   const values: ConfigFile = {
     ...old.values,
+    api: { ...next.values.api, socket, socket_group, sockets, requests_per_second },
     labels,
     capacity,
     reserve,

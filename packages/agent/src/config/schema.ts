@@ -7,10 +7,12 @@ import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
 import { flakeRefSchema, labelsSchema, nameSchema } from '@n3x/core/model/names';
 import { POOLS_MAX, poolOvercommitSchema } from '@n3x/core/model/pool';
 import { parseSizeMib } from '@n3x/core/model/quantity';
+import { userNameSchema } from '@n3x/core/model/user';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { parseHostAddress, parseSocketAddress, refuseAddress } from './address.ts';
 import { parseDurationSeconds } from './duration.ts';
+import { apiName, apiUrl, proxyRange } from './remote-keys.ts';
 
 /** Longest path of a Unix socket: `sun_path` of Linux holds 108 bytes with its end mark (unix(7)). */
 export const SOCKET_PATH_BYTES_MAX = 107;
@@ -73,13 +75,17 @@ const duration = durationUpTo(undefined);
 /** Longest and default lifetime of a claim of FleetLock, in hours, like for every claim on a lock. */
 const CLAIM_HOURS_MAX = LOCK_TTL_MS_RANGE[1] / 3_600_000;
 
-const socketAddress = z.string().transform((text, context) => {
-  const parsed = parseSocketAddress(text);
-  if (parsed !== null) return parsed;
-  const message = `"${text}" is not an IP address with a port: write for example "0.0.0.0:7430" or "[::]:7430"`;
-  context.issues.push({ code: 'custom', message, input: text });
-  return z.NEVER;
-});
+function socketAddress(examplePort: number) {
+  return z.string().transform((text, context) => {
+    const parsed = parseSocketAddress(text);
+    if (parsed !== null) return parsed;
+    const message = `"${text}" is not an IP address with a port: write for example "0.0.0.0:${examplePort}" or "[::]:${examplePort}"`;
+    context.issues.push({ code: 'custom', message, input: text });
+    return z.NEVER;
+  });
+}
+
+const group = z.string().regex(/^(?:[a-z_][a-z0-9_-]{0,31}|\d{1,9})$/, 'a group is a name or a number');
 
 function address(use: 'listen' | 'announce') {
   return z.string().superRefine((text, context) => {
@@ -129,15 +135,33 @@ export const fileSchema = z.strictObject({
   api: z
     .strictObject({
       socket: path.default('/run/n3x/n3xd.sock'),
-      socket_group: z
-        .string()
-        .regex(/^(?:[a-z_][a-z0-9_-]{0,31}|\d{1,9})$/, 'a group is a name or a number')
-        .optional(),
+      socket_group: group.optional(),
+      sockets: z
+        .array(z.strictObject({ path, group: group.optional(), user: userNameSchema }))
+        .max(16)
+        .default([]),
+      listen: z.array(socketAddress(7443)).max(8).default([]),
+      names: z.array(apiName).max(32).default([]),
+      urls: z.array(apiUrl).max(16).default([]),
+      pinned: z.boolean().default(true),
+      certificate_file: path.optional(),
+      key_file: path.optional(),
+      trusted_proxies: z.array(proxyRange).max(32).default([]),
+      requests_per_second: z.int().min(1).max(1_000_000).default(50),
+    })
+    .superRefine((api, context) => {
+      if ((api.certificate_file === undefined) === (api.key_file === undefined)) return;
+      const given = api.key_file === undefined ? 'certificate_file' : 'key_file';
+      context.addIssue({
+        code: 'custom',
+        path: [given],
+        message: 'set both certificate_file and key_file, or neither',
+      });
     })
     .prefault({}),
   fleetlock: z
     .strictObject({
-      listen: socketAddress.optional(),
+      listen: socketAddress(7430).optional(),
       groups: z
         .record(nameSchema, lockSlotsSchema)
         .refine((groups) => Object.keys(groups).length <= GROUPS_MAX, `at most ${GROUPS_MAX} groups`)
@@ -251,6 +275,13 @@ export const RELOADABLE_KEYS: readonly string[] = [
   'overcommit.vcpu',
   'overcommit.memory',
   'cost',
+  'api.listen',
+  'api.names',
+  'api.urls',
+  'api.pinned',
+  'api.certificate_file',
+  'api.key_file',
+  'api.trusted_proxies',
   'volumes.copy_mib_per_second',
   'nix.binary',
   'nix.user',

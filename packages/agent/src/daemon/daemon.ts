@@ -16,6 +16,7 @@ import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import { Pace } from '../drivers/volumes/pace.ts';
 import type { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
 import { type FleetlockServer, startFleetlock } from '../fleetlock/server.ts';
+import { RemoteApi, situationOf } from '../remote/remote-api.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import { PeerNode } from '../transport/node.ts';
@@ -48,6 +49,7 @@ export class Daemon {
   readonly #system: SystemDriver;
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
+  readonly remote: RemoteApi;
   readonly #startedAtMs = performance.now();
   #loaded: LoadedConfig;
   #facts: HostFacts;
@@ -72,6 +74,14 @@ export class Daemon {
     this.#volumes = parts.volumes;
     this.#system = parts.system;
     this.#facts = parts.facts;
+    this.remote = new RemoteApi(
+      {
+        ...{ dataDir: this.config.dataDir, journal: this.#journal },
+        situation: () => situationOf(this.config, this.addresses, this.#member?.view),
+        accept: (stream, entrance) => (this.#api === null ? stream.destroy() : this.#api.accept(stream, entrance)),
+      },
+      () => this.#member?.tell(this.#info()),
+    );
     this.#addresses = new AddressWatch(addressFinder(this.config, this.#node, this.#journal), (addresses) => {
       this.#journal.log('info', 'daemon.addressesChanged', { addresses });
       this.#member?.tell(this.#info());
@@ -102,14 +112,14 @@ export class Daemon {
       const { driver, volumes, system, fencing } = drivers;
       daemon = new Daemon({ loaded, journal, data, node, ...drivers });
       await fencing.endFormer();
+      await daemon.remote.refresh();
       if (known !== undefined) await daemon.#startMember(known, data.stored);
       driver.start();
       volumes.start();
       void system.start();
       daemon.#api = await startApiServer({
         backend: new DaemonBackend(daemon),
-        socket: config.api.socket,
-        socketGroup: config.api.socketGroup,
+        ...config.api,
         journal,
       });
       if (config.fleetlock !== null) {
@@ -119,6 +129,7 @@ export class Daemon {
       await daemon.#becomeConfiguredMember();
       return daemon;
     } catch (error) {
+      await daemon?.remote.close();
       await daemon?.member?.stop();
       await node?.stop();
       await data.close();
@@ -210,7 +221,7 @@ export class Daemon {
         requireJoinable(former, { clusterPrefix: token.clusterPrefix, hasQuorum });
       }
       const { name } = this.config;
-      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses };
+      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses, facts: this.#facts };
       const accepted = await findAndJoin(
         this.#node,
         token,
@@ -274,6 +285,7 @@ export class Daemon {
     this.#driver.reconfigure(buildOptions(config));
     this.#pace.set(config.volumes.copyMibPerSecond);
     this.#member?.tell(this.#info());
+    await this.remote.refresh();
   }
 
   /**
@@ -299,6 +311,7 @@ export class Daemon {
     this.#addresses.stop();
     await this.#fleetlock?.close();
     await this.#api?.close();
+    await this.remote.close();
     await this.#driver.close();
     await this.#volumes.close();
     await this.#system.close();
@@ -373,7 +386,11 @@ export class Daemon {
   }
 
   #info(): HostInfo {
-    return { addresses: this.addresses, settings: this.config.settings, facts: this.#facts };
+    return {
+      addresses: this.addresses,
+      settings: this.config.settings,
+      facts: { ...this.#facts, ...this.remote.facts },
+    };
   }
 
   /**

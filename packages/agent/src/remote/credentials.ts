@@ -1,0 +1,70 @@
+/** The certificate that a host shows: its own, or one from a CA. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFile, stat } from 'node:fs/promises';
+import { createSecureContext } from 'node:tls';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Endpoint } from '@n3x/core/model/endpoint';
+import type { RemoteConfig } from '../config/config.ts';
+import { pinOf, serverCertificate } from './certificate.ts';
+import { keyText, type TlsKeys } from './tls-keys.ts';
+
+const FILE_BYTES_MAX = 65_536;
+
+/** A certificate with its key in PEM, and how clients recognise it. */
+export interface Credentials extends Omit<Endpoint, 'urls'> {
+  readonly cert: string;
+  readonly key: string;
+  /** The first certificate, if it is from a CA. */
+  readonly issued?: X509Certificate;
+  /** The names, if the host has made the certificate. */
+  readonly names?: string;
+}
+
+/** The host's own certificate for `names`. Returns `before` if nothing has changed. */
+export function ownCredentials(keys: TlsKeys, names: readonly string[], before?: Credentials): Credentials {
+  const certificates = keys.map(({ anchor }) => anchor).join('');
+  if (before?.certificates === certificates && before.names === names.join()) return before;
+  const [{ key }] = keys;
+  const pins = keys.map((one) => pinOf(one.key));
+  return { cert: serverCertificate(key, names), key: keyText(key), pins, certificates, names: names.join() };
+}
+
+async function configured<T>(problem: string, work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    throw new N3xError('N3X_CONFIG', problem, { cause });
+  }
+}
+
+function readPem(setting: string, path: string): Promise<string> {
+  return configured(`${setting}: cannot read ${path}`, async () => {
+    const found = await stat(path);
+    if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new Error('it must be a file of at most 64 KiB');
+    return await readFile(path, 'utf8');
+  });
+}
+
+/** The certificate in the files. Returns `before` if nothing has changed. Rejects with `N3X_CONFIG`. */
+export async function issuedCredentials(
+  files: NonNullable<RemoteConfig['files']>,
+  before?: Credentials,
+): Promise<Credentials> {
+  const cert = await readPem('api.certificate_file', files.certificate);
+  const key = await readPem('api.key_file', files.key);
+  if (before?.cert === cert && before.key === key) return before;
+  const issued = await configured(`api.certificate_file: ${files.certificate} must hold certificates in PEM`, () => {
+    createSecureContext({ cert });
+    return new X509Certificate(cert);
+  });
+  const secret = await configured(`api.key_file: ${files.key} must hold a key in PEM, without a passphrase`, () =>
+    createPrivateKey(key),
+  );
+  if (!issued.checkPrivateKey(secret)) {
+    throw new N3xError(
+      'N3X_CONFIG',
+      `api.key_file: ${files.key} is not the key of the first certificate in ${files.certificate}`,
+    );
+  }
+  return { cert, key, issued, pins: [], certificates: '' };
+}

@@ -1,0 +1,59 @@
+/** The names and URLs under which clients reach a host. */
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import type { RemoteConfig } from '../config/config.ts';
+import { isCertifiable, nameInUrl } from '../config/remote-keys.ts';
+
+/** Most URLs of an endpoint. */
+const URLS_MAX = 16;
+
+/** The current state of a host, as far as the remote API depends on it. */
+export interface Situation {
+  readonly config: RemoteConfig;
+  readonly name: string;
+  /** Announced multiaddrs. */
+  readonly addresses: readonly string[];
+  /** The address that follows the leader. */
+  readonly clusterAddress: string | undefined;
+  /** `none` while it belongs to no cluster. */
+  readonly role: 'server' | 'agent' | 'none';
+}
+
+function isWildcard(host: string): boolean {
+  return /^[0.:]+$/.test(host);
+}
+
+function isLoopback(host: string): boolean {
+  return host.startsWith('127.') || host === '::1';
+}
+
+function announced({ addresses }: Situation): string[] {
+  return addresses.map((address) => address.split('/')[2] ?? '');
+}
+
+/** All DNS names and IP addresses of the host, in lower case. */
+export function ownNames(situation: Situation): string[] {
+  const { name, config, clusterAddress = '' } = situation;
+  const bound = config.listen.map(({ host }) => host).filter((host) => !isWildcard(host));
+  const given = [...config.names, ...config.urls.map(nameInUrl), ...bound];
+  const all = [name, hostname(), ...given, ...announced(situation), clusterAddress, 'localhost', '127.0.0.1', '::1'];
+  return [...new Set(all.map((one) => one.toLowerCase()))].filter(isCertifiable);
+}
+
+/** The URLs of the open ports, the best one first. `certified` are the names in a certificate from a CA. */
+export function ownUrls(situation: Situation, ports: RemoteConfig['listen'], certified: readonly string[]): string[] {
+  const { config, clusterAddress } = situation;
+  if (config.urls.length > 0) return [...config.urls];
+  const namesAt = (host: string): readonly string[] => {
+    if (certified.length > 0) return certified;
+    if (!isWildcard(host)) return [host];
+    // The cluster's address leads to a host with another key soon.
+    const all = [...announced(situation), ...config.names].filter((name) => name !== clusterAddress);
+    return all.filter((name) => isIP(name) === 0 || isIP(name) === isIP(host));
+  };
+  const found = ports.flatMap(({ host, port }) => namesAt(host).map((name) => ({ name, port })));
+  const urls = (found.length > 0 ? found : ports.map(({ port }) => ({ name: situation.name, port })))
+    .sort((a, b) => Number(isLoopback(a.name)) - Number(isLoopback(b.name)))
+    .map(({ name, port }) => `https://${isIP(name) === 6 ? `[${name}]` : name}:${port}`);
+  return [...new Set(urls)].slice(0, URLS_MAX);
+}
