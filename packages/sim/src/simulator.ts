@@ -27,9 +27,10 @@ import { AimedFaults } from './faults/aims.ts';
 import { type Fault, formatFault, type TimedFault } from './faults/fault.ts';
 import { Nemesis } from './faults/inflict.ts';
 import { drawSchedule } from './faults/random-schedule.ts';
-import { PROFILES, type Profile } from './profiles/profile.ts';
-import type { TraceEvent } from './trace/event.ts';
+import { PROFILES } from './profiles/profile.ts';
+import type { RunOptions, RunResult } from './run-types.ts';
 import { Trace } from './trace/trace.ts';
+import { AccessClients } from './workloads/access.ts';
 import { Adopters } from './workloads/adopters.ts';
 import { attachers as makeAttachers } from './workloads/attachers.ts';
 import { Casualties } from './workloads/casualties.ts';
@@ -39,7 +40,6 @@ import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
 import { movers as makeMovers } from './workloads/moves.ts';
 import { NetworkClients } from './workloads/networks.ts';
-import type { ScriptedOperation, Workload } from './workloads/operation.ts';
 import { Operators } from './workloads/operators.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
@@ -50,53 +50,9 @@ import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
 import { Observers, Violation } from './world/observer.ts';
 import { SharedCodec } from './world/shared-codec.ts';
-import type { Tampering } from './world/tampering.ts';
 import { World } from './world/world.ts';
 
-/** Options of a run. */
-export interface RunOptions {
-  /** A safe integer. */
-  readonly seed: number;
-  readonly hosts: number;
-  /** Duration of load and faults in virtual ms. */
-  readonly durationMs: number;
-  readonly profile: Profile;
-  readonly workload: Workload;
-  /** Replaces the faults drawn from the profile. */
-  readonly faults?: readonly TimedFault[];
-  /** Replaces the operations drawn from the workload. */
-  readonly operations?: readonly ScriptedOperation[];
-  readonly tampering?: Tampering;
-  /** Whether a VM on two hosts ends the run. Default: only if all clocks stay within the error that leases tolerate. */
-  readonly enforceVmOnce?: boolean;
-  /** Receives every line of the trace. */
-  readonly onLine?: (line: string) => void;
-  /** Receives every event of the trace, and messages also when they are sent. */
-  readonly onEvent?: (atMs: number, event: TraceEvent) => void;
-  /** Whether the result has all operations. By default, a long run keeps only recent ones, to save memory. */
-  readonly wholeHistory?: boolean;
-  /** Called once per virtual second. It must not change anything. */
-  readonly onSecond?: (atMs: number, world: World) => void;
-}
-
-/** Result of a run. */
-export interface RunResult {
-  readonly seed: number;
-  readonly verdict: 'passed' | 'violated';
-  /** The violated rule, and the evidence. */
-  readonly violation?: { readonly rule: string; readonly message: string; readonly atMs: number };
-  /** Digest of the trace. It is always the same for the same options. */
-  readonly digest: string;
-  readonly virtualMs: number;
-  /** Virtual time in ms from the last fault until the cluster had settled. */
-  readonly convergedAfterMs?: number;
-  /** End of the setup. Times of faults and scripted operations count from here. */
-  readonly workAtMs: number;
-  /** All faults, whether drawn, aimed or given. They reproduce the same run. */
-  readonly faults: readonly TimedFault[];
-  readonly history: History;
-  readonly counts: Readonly<Record<string, number>>;
-}
+export type { RunOptions, RunResult };
 
 /** Virtual time in ms for the setup of a cluster, per host. */
 const SETUP_MS_PER_HOST = 30_000;
@@ -164,6 +120,7 @@ class Run {
   #locks: LockClients | undefined;
   #networks: NetworkClients | undefined;
   #reinstalls: Reinstalls | undefined;
+  #access: AccessClients | undefined;
   #nextLookMs = 0;
 
   constructor(options: RunOptions) {
@@ -352,6 +309,10 @@ class Run {
       ...{ operators: this.#operators, observer: this.#others },
     });
     if (workload.reinstalls === true) reinstalls.start();
+    if (workload.access === true) {
+      this.#access = new AccessClients(world, this.#random.fork('access'), this.#trace, this.#checkers.access);
+      this.#access.start();
+    }
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
@@ -368,6 +329,7 @@ class Run {
     keepers.finish();
     adopters.finish();
     reinstalls.finish();
+    this.#access?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
     this.#dead = casualties.dead;
     this.#changes = membership.changes;
@@ -485,6 +447,7 @@ class Run {
         ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
+        ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),
         restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.held, 0),
         startsWithData: this.#volumeData.starts,
         startsWithMovedData: this.#volumeData.moved,

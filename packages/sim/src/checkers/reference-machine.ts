@@ -8,9 +8,11 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import { SeededRandom } from '@n3x/core/base/random';
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import { applyConfState, applyEmpty, applyProposal } from '@n3x/core/machine/apply';
+import type { Proposal } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { GrowthCheck } from '@n3x/core/machine/growth-invariants';
 import { checkInvariants, checkStep } from '@n3x/core/machine/invariants';
+import { isOutdated } from '@n3x/core/machine/permit';
 import { same } from '@n3x/core/machine/state/difference';
 import { STATE_LIMITS } from '@n3x/core/machine/state/history';
 import { ClusterState } from '@n3x/core/machine/state/state';
@@ -48,25 +50,32 @@ interface Request {
   effects: number;
 }
 
+/** A committed proposal with its result. */
+export interface AppliedProposal {
+  readonly index: LogIndex;
+  readonly proposal: Proposal;
+  readonly result: CommandResult;
+}
+
+/** Receives the changes of each entry, and its proposal if it has one. */
+type Watch = (changes: readonly ObjectChange[], applied?: AppliedProposal) => void;
+
 /** The reference state, with which all hosts are compared. */
 export class ReferenceMachine {
   readonly #log: CommittedLog;
   readonly #codec: StateCodec;
-  readonly #watch: (changes: readonly ObjectChange[]) => void;
+  readonly #watch: Watch;
   readonly #state: ClusterState;
   readonly #growth = new GrowthCheck();
   readonly #hashes = new Map<LogIndex, string>();
   readonly #configuration: RawNode;
   readonly #requests = new Map<string, Request>();
+  /** Request ids of the entries with an outdated permit, by index. Such a request may still get another result. */
+  readonly #outdated = new Map<LogIndex, string>();
   readonly #acknowledged: { host: string; requestId: string; result: CommandResult }[] = [];
 
   /** `first` is the initial state of the founding host. `watch` receives the changes of each entry. */
-  constructor(
-    log: CommittedLog,
-    first: StoredState,
-    codec: StateCodec,
-    watch: (changes: readonly ObjectChange[]) => void,
-  ) {
+  constructor(log: CommittedLog, first: StoredState, codec: StateCodec, watch: Watch) {
     this.#log = log;
     this.#codec = codec;
     this.#watch = watch;
@@ -127,6 +136,7 @@ export class ReferenceMachine {
     else this.#propose(entry.data, entry);
     this.#hashes.set(index, this.#state.hash());
     this.#hashes.delete(index - HASHES_KEPT);
+    this.#outdated.delete(index - HASHES_KEPT);
     if (index % RECOUNT_EVERY === 0) this.recount();
   }
 
@@ -138,7 +148,9 @@ export class ReferenceMachine {
     if (outcome.type !== 'applied') throw new Violation('no-malformed-entry', `entry ${index} has another format`);
     const changed = outcome.objectChanges.length > 0;
     const known = this.#requests.get(proposal.requestId);
-    if (known === undefined) {
+    if (known === undefined && !changed && !outcome.result.ok && isOutdated(outcome.result.error)) {
+      this.#outdated.set(index, proposal.requestId);
+    } else if (known === undefined) {
       this.#requests.set(proposal.requestId, { index, result: outcome.result, effects: changed ? 1 : 0 });
       if (this.#requests.size > REQUESTS_KEPT) {
         const [oldest = ''] = this.#requests.keys();
@@ -150,16 +162,17 @@ export class ReferenceMachine {
         throw new Violation(ONCE, `request ${proposal.requestId} took effect at ${known.index} and again at ${index}`);
       }
     }
-    this.#step(outcome.objectChanges);
+    this.#step(outcome.objectChanges, { index, proposal, result: outcome.result });
   }
 
-  #step(changes: readonly ObjectChange[]): void {
-    this.#watch(changes);
+  #step(changes: readonly ObjectChange[], applied?: AppliedProposal): void {
+    this.#watch(changes, applied);
     const found = [...checkStep(this.#state, changes), ...this.#growth.step(this.#state, changes)];
     if (found.length > 0) throw new Violation(INVARIANTS, `at index ${this.#state.index}: ${found.join('; ')}`);
   }
 
   #judge({ host, requestId, result }: { host: string; requestId: string; result: CommandResult }): void {
+    if (!result.ok && isOutdated(result.error) && this.#outdated.get(result.index) === requestId) return;
     const known = this.#requests.get(requestId);
     if (known === undefined) {
       // Commands that some host cannot read yet are refused before they reach the log.

@@ -7,6 +7,7 @@ import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, WorldObserver } from '../world/observer.ts';
+import { AccessRules } from './access.ts';
 import { AddressRules } from './addresses.ts';
 import { CommittedLog } from './committed-log.ts';
 import { ConfigurationChanges } from './configuration-changes.ts';
@@ -35,6 +36,8 @@ export class SafetyCheckers implements WorldObserver {
   readonly addresses = new AddressRules();
   /** Checks the updates of sets of VMs. */
   readonly sets = new SetRules();
+  /** Checks each change against the rights of its sender. */
+  readonly access = new AccessRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -68,7 +71,8 @@ export class SafetyCheckers implements WorldObserver {
     this.views.started(host, stored);
     if (this.#reference === undefined) {
       this.#committed = new CommittedLog(stored.applied.index);
-      this.#reference = new ReferenceMachine(this.#committed, stored, this.#codec, (changes) => {
+      this.#reference = new ReferenceMachine(this.#committed, stored, this.#codec, (changes, proposal) => {
+        if (proposal !== undefined) this.access.applied(proposal);
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);

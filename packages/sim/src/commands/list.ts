@@ -1,5 +1,6 @@
 /** Lists everything that can be chosen, and the rules that are checked. */
 
+import { INVITATION_ONCE, LAST_ADMIN, NO_ESCALATION, PERMITTED } from '../checkers/access.ts';
 import { ADDRESS_HOLD, ADDRESS_ONCE } from '../checkers/addresses.ts';
 import { LEFT_ALONE } from '../checkers/adoption.ts';
 import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.ts';
@@ -56,6 +57,10 @@ export const RULES: Readonly<Record<string, string>> = {
   [CAUGHT_UP]: 'no host gets a vote before it has caught up with the log',
   [VM_ONCE]: 'no VM ever runs on two hosts at the same time, as long as clocks stay within their bound',
   [RESTART_UNDISTURBED]: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
+  [PERMITTED]: 'a change succeeds only if its sender has the right at the index of its entry',
+  [INVITATION_ONCE]: 'an invitation gives one client a login',
+  [NO_ESCALATION]: 'nobody gives or takes a role that they do not have',
+  [LAST_ADMIN]: 'only root on a server can remove the last admin',
   [LEFT_ALONE]: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
   [OTHERS_LEFT_ALONE]: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',
   [ANSWERED_ONCE]: 'a request is answered once, by its deadline',

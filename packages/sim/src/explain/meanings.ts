@@ -291,6 +291,29 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'The cluster is stuck, and the message says what it still waits for. Look at the last events of the host in the message: which request does it repeat, and which host should answer?',
     shows: ['votes', 'entries', 'snapshots', 'reads'],
   },
+  'access permitted': {
+    promise:
+      'A host allows a request by its own state. The state machine refuses it if the rights have changed since that state.',
+    broken:
+      'A change succeeded without the right. Look at the index at which a host allowed the request, and at the revocations after it.',
+    shows: ['applies'],
+  },
+  'access invitation-once': {
+    promise: 'The entry of a login marks its invitation as used. Only the same client can repeat that login.',
+    broken: 'Two clients logged in with one invitation. Look at both requests for keyLogin.',
+    shows: ['applies'],
+  },
+  'access no-escalation': {
+    promise: 'The state machine compares each grant with the roles of the requesting user and key.',
+    broken: 'A sender gave or took more than it has. Look at the grants of its user, and at the grant of its key.',
+    shows: ['applies'],
+  },
+  'access last-admin': {
+    promise:
+      'The state machine refuses to disable, delete or demote the last enabled admin, except for root on a server.',
+    broken: 'A user left the cluster without an admin. Look at the last changes of the other admins.',
+    shows: ['applies'],
+  },
   'no-crash': {
     promise:
       'A daemon ends when it is told to, and restarts when its disk fails. It never reaches an impossible state.',

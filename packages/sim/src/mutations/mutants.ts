@@ -1,4 +1,5 @@
 /** All planted bugs. */
+import { ACCESS_MUTATIONS } from './access.ts';
 import { ADOPTION_MUTATIONS } from './adoption.ts';
 import { ATTACHING_MUTATIONS } from './attaching.ts';
 import { CLIENT_MUTATIONS } from './clients.ts';
@@ -57,4 +58,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ADOPTION_MUTATIONS,
   ...OTHERS_MUTATIONS,
   ...ROLLOUT_MUTATIONS,
+  ...ACCESS_MUTATIONS,
 ];

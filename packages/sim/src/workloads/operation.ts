@@ -93,6 +93,8 @@ export interface Workload {
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */
   readonly sets?: true;
+  /** Adds users who get rights, use them and lose them. */
+  readonly access?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

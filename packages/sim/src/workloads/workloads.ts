@@ -104,6 +104,10 @@ function chooseVm({ random }: OperationSource): string {
   return `vm-${random.below(VMS)}`;
 }
 
+function vmRead(source: OperationSource): Operation {
+  return { type: 'read', object: `vm/${chooseVm(source)}` };
+}
+
 function vmWrite(source: OperationSource, power: 'running' | 'stopped' | 'either'): Operation {
   const { random, sequence } = source;
   const name = chooseVm(source);
@@ -347,9 +351,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'alone', summary: 'like reads, with a single voter that is killed right after changes take effect' },
     ...{ clients: 12, pauseMs: 20, membership: false, voters: 1, aims: { answer: 40 }, next: tokenRead },
   },
+  access: {
+    ...{ name: 'access', summary: 'users and keys that get rights, and use them while they are taken away' },
+    ...{ clients: 1, pauseMs: 1_000, membership: false, access: true, next: vmRead },
+  },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },
     ...{ clients: 1, pauseMs: 3_000, membership: false },
-    next: (source) => ({ type: 'read', object: `vm/${chooseVm(source)}` }),
+    next: vmRead,
   },
 };

@@ -15,6 +15,9 @@ export const ANSWERED_ONCE = 'S2 answered-once';
 /** A command from a client. */
 export type AskedCommand = Extract<LoopInput, { type: 'command' }>['command'];
 
+/** Who asks for a command, and how the host allowed it. */
+export type Requester = Pick<Extract<LoopInput, { type: 'command' }>, 'principal' | 'permit'>;
+
 /** Called once. Gets undefined when the daemon ends first. */
 export type CommandDone = (outcome: CommandOutcome | undefined) => void;
 export type ReadDone = (outcome: ReadOutcome | undefined) => void;
@@ -50,10 +53,10 @@ export class HostClients implements ClientPort {
   }
 
   /** Sends a command. Returns a function with which the client stops waiting. */
-  command(requestId: string, command: AskedCommand, deadlineMs: number, done: CommandDone): () => void {
+  command(requestId: string, command: AskedCommand, deadlineMs: number, done: CommandDone, by?: Requester): () => void {
     const id = this.#nextRequest++;
     this.#commands.set(id, { requestId, deadlineMs, done });
-    this.#input({ type: 'command', id, requestId, command, principal: 'client', deadlineMs });
+    this.#input({ type: 'command', id, requestId, command, principal: 'client', ...by, deadlineMs });
     return () => {
       if (this.#commands.delete(id)) this.#input({ type: 'cancel', id });
     };

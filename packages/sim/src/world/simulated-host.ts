@@ -6,6 +6,7 @@ import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { StorageWrite } from '@n3x/core/ports/storage';
@@ -13,7 +14,7 @@ import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { HostClock } from './clock.ts';
 import { type CrashKind, SimulatedDisk } from './disk.ts';
-import { type AskedCommand, type CommandDone, HostClients, type ReadDone } from './host-clients.ts';
+import { type AskedCommand, type CommandDone, HostClients, type ReadDone, type Requester } from './host-clients.ts';
 import { factsOf } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
 import { Inbox } from './inbox.ts';
@@ -152,10 +153,10 @@ export class SimulatedHost implements ObservedHost {
     return this.#formats;
   }
 
-  /** Installs the next build, which reads one more format, and restarts it like a supervisor. */
+  /** Installs this build, or else a later one that reads one more format, and restarts it like a supervisor. */
   upgrade(): void {
     const [lowest, highest] = this.#formats;
-    this.replaceBuild([lowest, highest + 1]);
+    this.replaceBuild([lowest, Math.max(highest + 1, COMMAND_FORMATS[1])]);
   }
 
   /** Restores the previous build, if there was one. */
@@ -353,9 +354,15 @@ export class SimulatedHost implements ObservedHost {
    * Sends a command through this host. `done` gets undefined when the daemon ends first. Returns a function with which
    * the client stops waiting, or undefined when no daemon accepts the command.
    */
-  command(requestId: string, command: AskedCommand, timeoutMs: number, done: CommandDone): (() => void) | undefined {
+  command(
+    requestId: string,
+    command: AskedCommand,
+    timeoutMs: number,
+    done: CommandDone,
+    by?: Requester,
+  ): (() => void) | undefined {
     if (!this.#runs || this.isStalled) return undefined;
-    return this.#clients.command(requestId, command, this.clock.nowMs + timeoutMs, done);
+    return this.#clients.command(requestId, command, this.clock.nowMs + timeoutMs, done, by);
   }
 
   /**

@@ -1,0 +1,191 @@
+/**
+ * A small model of users, keys and approved sources. It follows the commands that succeeded. It reads no stamp and no
+ * state, and shares no code with the product.
+ */
+import type { Command } from '@n3x/core/machine/command';
+import type { Grant, RoleName } from '@n3x/core/model/role';
+
+/** The true sender of a request: the bearer of a key, the user of a further socket, or root on a server. */
+export type Sender = { readonly key: string } | { readonly user: string } | 'socket';
+
+/** What a role lets its holder do. */
+export type Power = 'look' | 'operate' | 'deploy' | 'delete' | 'grant' | 'run any flake' | 'govern';
+
+const MEMBER: readonly Power[] = ['look', 'operate', 'deploy', 'delete'];
+
+/** The powers of each role. */
+export const POWERS: Readonly<Record<RoleName, readonly Power[]>> = {
+  viewer: ['look'],
+  operator: ['look', 'operate'],
+  deploy: ['look', 'deploy'],
+  member: MEMBER,
+  owner: [...MEMBER, 'grant'],
+  privileged: [...MEMBER, 'run any flake'],
+  admin: [...MEMBER, 'grant', 'run any flake', 'govern'],
+};
+
+interface Person {
+  disabled: boolean;
+  grants: readonly Grant[];
+}
+
+interface Credential {
+  readonly type: 'invitation' | 'login' | 'machine';
+  readonly user: string | undefined;
+  readonly untilMs: number;
+  readonly grant?: Grant;
+  /** The user and the machine key behind an invitation. It ends when one of them loses a right. */
+  readonly makers?: readonly (string | undefined)[];
+  /** Index of its revocation. */
+  endedAt?: number;
+  /** The hash of the login that an invitation has bought. */
+  bought?: string;
+}
+
+function idOf({ secretHash }: { readonly secretHash: string }): string {
+  return secretHash.slice(0, 16);
+}
+
+/** The rights after the last entry. */
+export class AccessModel {
+  readonly #users = new Map<string, Person>();
+  readonly #keys = new Map<string, Credential>();
+  /** `USER KEY` for every key that a user has ever had. A secret can come back as the key of someone else. */
+  readonly #owned = new Set<string>();
+  readonly #sources = new Map<string, readonly string[]>();
+
+  /** Number of enabled admins. */
+  get admins(): number {
+    return [...this.#users.values()].filter((one) => !one.disabled && one.grants.some(({ role }) => role === 'admin'))
+      .length;
+  }
+
+  keyOf(sender: Sender): Readonly<Credential> | undefined {
+    return sender !== 'socket' && 'key' in sender ? this.#keys.get(sender.key) : undefined;
+  }
+
+  userOf(sender: Sender): string | undefined {
+    return sender !== 'socket' && 'user' in sender ? sender.user : this.keyOf(sender)?.user;
+  }
+
+  grantsOf(user: string): readonly Grant[] {
+    return this.#users.get(user)?.grants ?? [];
+  }
+
+  approves(project: string, source: string): boolean {
+    return this.#sources.get(project)?.includes(source) === true;
+  }
+
+  /** Whether the sender may revoke this key without being an admin. */
+  owns(sender: Exclude<Sender, 'socket'>, id: string): boolean {
+    if ('key' in sender && sender.key === id) return true;
+    return this.keyOf(sender)?.type !== 'machine' && this.#owned.has(`${this.userOf(sender)} ${id}`);
+  }
+
+  /** Why the sender may do nothing at the wall time `atMs`; undefined when the cluster accepts it. */
+  whyOut(sender: Exclude<Sender, 'socket'>, atMs: number): string | undefined {
+    const key = this.keyOf(sender);
+    if ('key' in sender && key === undefined) return 'the key does not exist';
+    if (key?.endedAt !== undefined) return `the key was revoked at index ${key.endedAt}`;
+    if (key !== undefined && key.untilMs <= atMs) return `the key expired ${atMs - key.untilMs} ms before`;
+    const user = this.userOf(sender);
+    return user === undefined || this.#users.get(user)?.disabled === false
+      ? undefined
+      : `user ${user} is disabled or deleted`;
+  }
+
+  /** Whether the key and its user both have a power in a project, or without one in the whole cluster. */
+  has(sender: Exclude<Sender, 'socket'>, power: Power, project?: string): boolean {
+    const gives = (grant: Grant): boolean =>
+      (grant.project ?? project) === project && POWERS[grant.role].includes(power);
+    const [key, user] = [this.keyOf(sender), this.userOf(sender)];
+    if (key?.type === 'invitation' || (key?.grant !== undefined && !gives(key.grant))) return false;
+    return user === undefined || this.grantsOf(user).some(gives);
+  }
+
+  /** A command has made a change. `atMs` is the wall time of its proposal. */
+  follow(index: number, atMs: number, sender: Sender, command: Command): void {
+    const end = (matches: (key: Credential, id: string) => boolean): void => {
+      for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
+    };
+    const endInvitationsBy = (maker: string): void => end(({ makers }) => makers?.includes(maker) === true);
+    switch (command.type) {
+      case 'userCreate':
+        this.#person(command.name);
+        return;
+      case 'userInvite': {
+        this.#give(command.name, command.grant);
+        const isMachine = sender !== 'socket' && 'key' in sender && this.keyOf(sender)?.type === 'machine';
+        const makers = [this.userOf(sender), isMachine ? sender.key : undefined];
+        const untilMs = atMs + command.ttlSeconds * 1_000;
+        this.#add(idOf(command), { type: 'invitation', user: command.name, untilMs, makers });
+        return;
+      }
+      case 'userGrant':
+        this.#give(command.name, command.grant);
+        return;
+      case 'userRevoke': {
+        const { role, project } = command.grant;
+        const person = this.#person(command.name);
+        person.grants = person.grants.filter((one) => one.role !== role || one.project !== project);
+        endInvitationsBy(command.name);
+        return;
+      }
+      case 'userSet':
+        this.#person(command.name).disabled = command.disabled;
+        endInvitationsBy(command.name);
+        return;
+      case 'userDelete':
+        this.#users.delete(command.name);
+        end(({ user }) => user === command.name);
+        endInvitationsBy(command.name);
+        return;
+      case 'keyCreate': {
+        const untilMs = atMs + command.ttlSeconds * 1_000;
+        this.#add(idOf(command), { type: 'machine', user: this.userOf(sender), grant: command.grant, untilMs });
+        return;
+      }
+      case 'keyLogin': {
+        const invitation = this.#keys.get(command.invitation);
+        if (invitation === undefined) return;
+        invitation.bought = command.secretHash;
+        // No run lasts as long as a login.
+        this.#add(idOf(command), { type: 'login', user: invitation.user, untilMs: Number.POSITIVE_INFINITY });
+        return;
+      }
+      case 'keyRevoke':
+        end((_, id) => id === command.id);
+        endInvitationsBy(command.id);
+        return;
+      case 'projectSet': {
+        const all = new Set([...(this.#sources.get(command.name) ?? []), ...(command.approve?.sources ?? [])]);
+        for (const source of command.withdraw?.sources ?? []) all.delete(source);
+        this.#sources.set(command.name, [...all]);
+        return;
+      }
+      case 'projectDelete':
+        this.#sources.delete(command.name);
+        for (const one of this.#users.values())
+          one.grants = one.grants.filter(({ project }) => project !== command.name);
+        end(({ grant }) => grant?.project === command.name);
+        return;
+      default:
+    }
+  }
+
+  #person(name: string): Person {
+    const person = this.#users.get(name) ?? { disabled: false, grants: [] };
+    this.#users.set(name, person);
+    return person;
+  }
+
+  #give(name: string, grant: Grant | undefined): void {
+    const person = this.#person(name);
+    if (grant !== undefined) person.grants = [...person.grants, grant];
+  }
+
+  #add(id: string, key: Credential): void {
+    this.#keys.set(id, key);
+    if (key.user !== undefined) this.#owned.add(`${key.user} ${id}`);
+  }
+}

@@ -1,0 +1,131 @@
+/** Compares each change with the rights that its true sender has at that index, by {@link AccessModel}. */
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { Command } from '@n3x/core/machine/command';
+import { isOutdated } from '@n3x/core/machine/permit';
+import { Violation } from '../world/observer.ts';
+import { AccessModel, POWERS, type Power, type Sender } from './access-model.ts';
+import type { AppliedProposal } from './reference-machine.ts';
+
+/** Names of the rules. */
+export const PERMITTED = 'access permitted';
+export const INVITATION_ONCE = 'access invitation-once';
+export const NO_ESCALATION = 'access no-escalation';
+export const LAST_ADMIN = 'access last-admin';
+
+type Remote = Exclude<Sender, 'socket'>;
+type Needed = readonly [power: Power, project?: string | undefined];
+
+function projectOf(vm: string): string {
+  return vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : 'default';
+}
+
+/** A sender as text. */
+export function senderText(sender: Sender): string {
+  if (sender === 'socket') return 'root';
+  return 'key' in sender ? `key ${sender.key}` : `user ${sender.user}`;
+}
+
+/** Checks the changes of users and keys. */
+export class AccessRules {
+  /** `revokedInFlight` counts the outdated permits whose sender had really lost the right. */
+  readonly counts = {
+    ...{ permittedChanges: 0, outdatedPermits: 0, revokedInFlight: 0 },
+    ...{ logins: 0, secondLogins: 0, escalationsRefused: 0, lastAdminsKept: 0 },
+  };
+  readonly #model = new AccessModel();
+  readonly #senders = new Map<string, Sender>();
+
+  /** A client is about to send a request. Other requests are not checked. */
+  asked(requestId: string, sender: Sender): void {
+    this.#senders.set(requestId, sender);
+  }
+
+  /** An entry was applied for the first time on any host. */
+  applied({ index, proposal: { requestId, atMs, command }, result }: AppliedProposal): void {
+    const sender = this.#senders.get(requestId);
+    // A repeated request has the result of an earlier index.
+    if (sender === undefined || result.index !== index) return;
+    if (sender === 'socket') {
+      if (result.ok && result.changed) this.#model.follow(index, atMs, sender, command);
+      return;
+    }
+    const forbidden = this.#model.whyOut(sender, atMs) ?? this.#lacks(sender, this.#needs(sender, command));
+    if (!result.ok) {
+      this.#count(result.error, forbidden !== undefined);
+      return;
+    }
+    const refuse = (rule: string, why: string | undefined): void => {
+      if (why === undefined) return;
+      const what = `${command.type} by ${senderText(sender)} (request ${requestId})`;
+      throw new Violation(rule, `${what} succeeded at index ${index}, but ${why}`);
+    };
+    refuse(PERMITTED, forbidden);
+    refuse(INVITATION_ONCE, this.#whyUsed(command));
+    if (!result.changed) return;
+    refuse(NO_ESCALATION, this.#whyTooMuch(sender, command));
+    const { admins } = this.#model;
+    this.#model.follow(index, atMs, sender, command);
+    if (admins > 0 && this.#model.admins === 0) refuse(LAST_ADMIN, 'it removed the last admin');
+    this.counts.permittedChanges++;
+    if (command.type === 'keyLogin') this.counts.logins++;
+  }
+
+  #count(error: Extract<AppliedProposal['result'], { ok: false }>['error'], isForbidden: boolean): void {
+    const { counts } = this;
+    if (isOutdated(error)) counts.outdatedPermits++;
+    if (isOutdated(error) && isForbidden) counts.revokedInFlight++;
+    if (error.code === ERROR_CODES.tokenUsed) counts.secondLogins++;
+    if (error.code === ERROR_CODES.forbidden) counts.escalationsRefused++;
+    if (error.message.includes('the last admin')) counts.lastAdminsKept++;
+  }
+
+  #needs(sender: Remote, command: Command): readonly Needed[] {
+    switch (command.type) {
+      case 'keyLogin':
+        return [];
+      // A new key is limited by the rule against escalation.
+      case 'keyCreate':
+        return [];
+      case 'keyRevoke':
+        return this.#model.owns(sender, command.id) ? [] : [['govern']];
+      case 'userGrant':
+      case 'userRevoke':
+        return [['grant', command.grant.project]];
+      case 'vmSetPower':
+        return [['operate', projectOf(command.name)]];
+      case 'vmDelete':
+        return [['delete', projectOf(command.name)]];
+      case 'vmCreate': {
+        const [project, { source }] = [projectOf(command.name), command.spec];
+        const isApproved = source.kind !== 'flake' || this.#model.approves(project, source.ref);
+        return [[isApproved ? 'deploy' : 'run any flake', project]];
+      }
+      default:
+        return [['govern']];
+    }
+  }
+
+  #lacks(sender: Remote, needs: readonly Needed[]): string | undefined {
+    const [power, project = 'the whole cluster'] = needs.find((need) => !this.#model.has(sender, ...need)) ?? [];
+    return power === undefined ? undefined : `the sender may not ${power} in ${project}`;
+  }
+
+  #whyUsed(command: Command): string | undefined {
+    if (command.type !== 'keyLogin') return undefined;
+    const { type, bought = command.secretHash } = this.#model.keyOf({ key: command.invitation }) ?? {};
+    if (type !== 'invitation') return 'that key is not an invitation';
+    return bought === command.secretHash ? undefined : 'another client has used the invitation';
+  }
+
+  #whyTooMuch(sender: Remote, command: Command): string | undefined {
+    if (command.type === 'keyCreate' && this.#model.keyOf(sender)?.type === 'machine') {
+      return 'the new key can outlive the machine key that made it';
+    }
+    if (!('grant' in command) || command.grant === undefined) return undefined;
+    const { role, project } = command.grant;
+    return this.#lacks(
+      sender,
+      POWERS[role].map((power) => [power, project]),
+    );
+  }
+}

@@ -1,0 +1,45 @@
+/** Decides about a request as the API does in a cluster without policies, with the same code of the core. */
+import { byRoles, decide, findPrincipal, type Identity, type Need, type Principal } from '@n3x/core/access/decide';
+import { commandNeeds, permitFor, routeNeed } from '@n3x/core/access/needs';
+import type { Route } from '@n3x/core/api/route';
+import { ROUTES } from '@n3x/core/api/routes';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Requester } from '../world/host-clients.ts';
+
+const ROUTE_OF = {
+  ...{ userCreate: ROUTES.createUser, userInvite: ROUTES.inviteUser, userSet: ROUTES.setUser },
+  ...{ userDelete: ROUTES.deleteUser, userGrant: ROUTES.grantRole, userRevoke: ROUTES.revokeRole },
+  ...{ keyCreate: ROUTES.createKey, keyLogin: ROUTES.login, keyRevoke: ROUTES.revokeKey },
+  ...{ projectCreate: ROUTES.createProject, projectSet: ROUTES.setProject, projectDelete: ROUTES.deleteProject },
+  ...{ vmCreate: ROUTES.createVm, vmSetPower: ROUTES.startVm, vmDelete: ROUTES.deleteVm },
+} as const;
+
+/** A command whose route is known here. */
+export type RoutedCommand = Extract<Command, { type: keyof typeof ROUTE_OF }>;
+
+/** Only admins revoke the keys of others. */
+function handlerNeeds(state: ClusterState, { key, name }: Principal, command: Command): Need[] {
+  if (command.type !== 'keyRevoke' || command.id === key) return [];
+  return state.table('key').get(command.id)?.user === name ? [] : [{ action: 'user.set' }];
+}
+
+/** The requester with a permit, by one host's state and wall clock. Undefined when that host refuses. */
+export function admit(
+  state: ClusterState,
+  wallMs: number,
+  identity: Identity,
+  command: RoutedCommand,
+): Requester | undefined {
+  const principal = findPrincipal(state, identity, wallMs);
+  if (principal === undefined) return undefined;
+  const { access }: Route = ROUTE_OF[command.type];
+  const body = command.type === 'userGrant' || command.type === 'userRevoke' ? command.grant : {};
+  const need = routeNeed(access, { params: command, query: {}, body });
+  const allows = (one: Need): boolean => decide(principal, one, byRoles).allowed;
+  const places = access.anywhere === true ? principal.holders.flatMap(({ grants }) => grants) : [need];
+  if (access.action !== 'self' && !places.some(({ project }) => allows({ ...need, project }))) return undefined;
+  const further = [...handlerNeeds(state, principal, command), ...commandNeeds(state, need.action, command)];
+  if (!further.every(allows)) return undefined;
+  return { principal: principal.name, permit: permitFor(state, principal, command) };
+}
