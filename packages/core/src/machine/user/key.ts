@@ -103,15 +103,16 @@ export function applyKeyLogin(tx: Transaction, command: UserCommand<'keyLogin'>)
   return done();
 }
 
-/** Deletes a key, and the invitations that a machine key has made. */
+/** Deletes a key, and the invitations that a machine key may have made. */
 export function revokeKey(tx: Transaction, key: Key, why: string): void {
   const keys = tx.state.table('key');
   if (keys.get(key.id) === undefined) return;
   tx.delete(key);
   tx.event({ kind: 'key', name: key.id }, 'Revoked', `${key.type} of ${principalOf(key)}: ${why}`);
   if (key.type !== 'machine') return;
-  for (const made of [...keys.all()])
-    if (made.type === 'invitation' && made.maker === principalOf(key)) tx.delete(made);
+  // The key of a user invites in that user's name.
+  const maker = key.user ?? principalOf(key);
+  for (const made of [...keys.all()]) if (made.type === 'invitation' && made.maker === maker) tx.delete(made);
 }
 
 /** `keyRevoke`. */
