@@ -1,6 +1,6 @@
 /**
- * The log of the released build, applied by this one. Hosts of both apply the same entries while a cluster is upgraded, so
- * each state must be the same to the last bit. The logs come from simulated clusters that ran the released build.
+ * Logs of earlier builds, applied by this one. Hosts of both apply the same entries while a cluster is upgraded, so each
+ * state must be the same to the last bit. The logs come from simulated clusters that ran those builds.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import type { ConfState } from '@n3x/core/raft/types';
 import t, { type Test } from 'tap';
 
-/** What the released build recorded; bytes are in base64. */
+/** What an earlier build recorded; bytes are in base64. */
 interface Recording {
   readonly index: number;
   readonly records: readonly (readonly [string, string])[];
@@ -23,10 +23,11 @@ interface Recording {
   readonly hashes: readonly (readonly [number, string])[];
 }
 
-const FOLDER = join(import.meta.dirname, '66b8f75/log');
-const applied = new Set<string>();
+/** The builds, with the format that they write and the commands that their logs have shown so far. */
+const RELEASED = { commit: '66b8f75', format: 2, applied: new Set<string>() };
+const FORMAT_3 = { commit: '8098dbe', format: 3, applied: new Set<string>() };
 
-function replay(t: Test, recording: Recording): void {
+function replay(t: Test, { format, applied }: typeof RELEASED, recording: Recording): void {
   const hashes = new Map(recording.hashes);
   const records = recording.records.map(([key, bytes]) => [key, Buffer.from(bytes, 'base64')] as const);
   const state = ClusterState.fromRecords(recording.index, records);
@@ -51,13 +52,16 @@ function replay(t: Test, recording: Recording): void {
     }
   }
   t.equal(compared, hashes.size, 'every recorded state was compared');
-  t.equal(state.cluster?.commandFormat, 2);
+  t.equal(state.cluster?.commandFormat, format);
 }
 
-for (const name of readdirSync(FOLDER)) {
-  t.test(`a log of ${name.replace('.json.gz', '')} gives the state that the released build had`, async (t) => {
-    replay(t, JSON.parse(gunzipSync(readFileSync(join(FOLDER, name))).toString()) as Recording);
-  });
+for (const build of [RELEASED, FORMAT_3]) {
+  const folder = join(import.meta.dirname, build.commit, 'log');
+  for (const name of readdirSync(folder)) {
+    t.test(`a log of ${name.replace('.json.gz', '')} gives the state that ${build.commit} had`, async (t) => {
+      replay(t, build, JSON.parse(gunzipSync(readFileSync(join(folder, name))).toString()) as Recording);
+    });
+  }
 }
 
 /** Commands that no simulated client or host of these runs gave. */
@@ -71,5 +75,10 @@ t.test('the logs hold all other commands of the released build', async (t) => {
   const released = commandSchema.options
     .map(({ shape }) => shape.type.value)
     .filter((type) => (COMMAND_SINCE.get(type) ?? 0) <= 2);
-  t.same(released.filter((type) => !applied.has(type)).sort(), NOT_RECORDED);
+  t.same(released.filter((type) => !RELEASED.applied.has(type)).sort(), NOT_RECORDED);
+});
+
+t.test('the logs of format 3 hold its new commands, except for these', async (t) => {
+  const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 3 && !FORMAT_3.applied.has(type));
+  t.same(missing.map(([type]) => type).sort(), ['vmDataFound', 'vmPortsInUse', 'vmShape']);
 });
