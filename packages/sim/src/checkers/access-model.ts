@@ -35,7 +35,7 @@ interface Credential {
   readonly untilMs: number;
   readonly grant?: Grant;
   /** The user and the machine key behind an invitation. It ends when one of them loses a right. */
-  readonly makers?: readonly (string | undefined)[];
+  readonly makers?: readonly (string | Credential | undefined)[];
   /** Index of its revocation. */
   endedAt?: number;
   /** The hash of the login that an invitation has bought. */
@@ -108,15 +108,16 @@ export class AccessModel {
     const end = (matches: (key: Credential, id: string) => boolean): void => {
       for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
     };
-    const endInvitationsBy = (maker: string): void => end(({ makers }) => makers?.includes(maker) === true);
+    const endInvitationsBy = (maker: string | Credential): void =>
+      end(({ makers }) => makers?.includes(maker) === true);
     switch (command.type) {
       case 'userCreate':
         this.#person(command.name);
         return;
       case 'userInvite': {
         this.#give(command.name, command.grant);
-        const isMachine = sender !== 'socket' && 'key' in sender && this.keyOf(sender)?.type === 'machine';
-        const makers = [this.userOf(sender), isMachine ? sender.key : undefined];
+        const key = this.keyOf(sender);
+        const makers = [this.userOf(sender), key?.type === 'machine' ? key : undefined];
         const untilMs = atMs + command.ttlSeconds * 1_000;
         this.#add(idOf(command), { type: 'invitation', user: command.name, untilMs, makers });
         return;
@@ -155,7 +156,7 @@ export class AccessModel {
       }
       case 'keyRevoke':
         end((_, id) => id === command.id);
-        endInvitationsBy(command.id);
+        endInvitationsBy(this.#keys.get(command.id) ?? command.id);
         return;
       case 'projectSet': {
         const all = new Set([...(this.#sources.get(command.name) ?? []), ...(command.approve?.sources ?? [])]);

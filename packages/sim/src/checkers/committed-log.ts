@@ -28,6 +28,8 @@ export class CommittedLog {
   #base: LogIndex;
   readonly #knownTo = new Map<NodeId, LogIndex>();
   readonly #leading = new Map<NodeId, Term>();
+  /** Entries that a host has compacted in its current step, before they were known here. */
+  readonly #compacted = new Map<NodeId, Entry[]>();
 
   /** The log of a cluster begins after `base`. */
   constructor(base: LogIndex) {
@@ -50,6 +52,16 @@ export class CommittedLog {
     this.#leading.delete(host.id);
   }
 
+  /** A host is about to drop its log up to `upTo`. One step can commit, apply and drop an entry. */
+  compacting(host: ObservedHost, upTo: LogIndex, log: LogView): void {
+    const entries = this.#compacted.get(host.id) ?? [];
+    for (let index = this.lastIndex + 1; index <= upTo; index++) {
+      const entry = log.entry(index);
+      if (entry !== undefined) entries.push(entry);
+    }
+    if (entries.length > 0) this.#compacted.set(host.id, entries);
+  }
+
   /** A host has the state `status` and the log `log`. */
   settled(host: ObservedHost, status: LoopStatus, log: LogView): void {
     const { role, term, commitIndex } = status;
@@ -60,6 +72,10 @@ export class CommittedLog {
     const from = this.#knownTo.get(host.id) ?? log.baseIndex;
     if (commitIndex <= from) return;
     this.#knownTo.set(host.id, commitIndex);
+    for (const entry of this.#compacted.get(host.id) ?? []) {
+      if (entry.index <= commitIndex) this.#commit(host, entry.index, entry, term);
+    }
+    this.#compacted.delete(host.id);
     for (let index = Math.max(from, log.baseIndex) + 1; index <= commitIndex; index++) {
       this.#commit(host, index, log.entry(index), term);
     }

@@ -96,6 +96,7 @@ export class SafetyCheckers implements WorldObserver {
     this.#changes.writing(host, write, this.#committed?.lastIndex ?? 0);
     const first = write.entries?.[0];
     if (first !== undefined && write.snapshot === undefined) this.#promises.replacing(host, first.index, log);
+    if (write.compact !== undefined) this.#committed?.compacting(host, write.compact.index, log);
     this.views.writing(host, write);
   }
 

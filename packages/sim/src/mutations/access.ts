@@ -84,6 +84,7 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
   {
     ...WHERE,
     name: 'permit-outlives-project',
+    budget: 120,
     summary: 'the approved flakes of a deleted project count for a new one with its name',
     rewrites: [{ find: 'if (found.project.approved !== undefined) accessChanged(tx);', replace: '' }],
   },

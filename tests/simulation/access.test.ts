@@ -1,0 +1,26 @@
+/** Users get, use and lose rights while links fail and clocks differ. No change takes effect after its revocation. */
+import { describeResult } from '@n3x/sim/commands/report';
+import { resolveRequest } from '@n3x/sim/commands/run-options';
+import { simulate } from '@n3x/sim/simulator';
+import t, { type Test } from 'tap';
+
+/** Runs a workload once per profile. Together the runs must reach the counts in `least`. */
+function holds(t: Test, workload: string, profiles: readonly string[], least: Readonly<Record<string, number>>): void {
+  const results = profiles.map((profile, at) => {
+    const options = resolveRequest({ seed: at + 1, hosts: 'auto', durationMs: 15_000, profile, workload });
+    const result = simulate(options);
+    t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+    return result;
+  });
+  for (const [name, wanted] of Object.entries(least)) {
+    const sum = results.reduce((total, { counts }) => total + (counts[name] ?? 0), 0);
+    t.ok(sum >= wanted, `${name}: ${sum}`);
+  }
+}
+
+t.test('rights hold at the index of each change, and the races really happen', async (t) => {
+  holds(t, 'access', ['flaky', 'clocks', 'lossy', 'default', 'constrained', 'disk', 'adversary', 'slow-disks'], {
+    ...{ permittedChanges: 200, outdatedPermits: 100, revokedInFlight: 50, checkedAgain: 50, refusedByHosts: 100 },
+    ...{ logins: 20, secondLogins: 20, escalationsRefused: 20, lastAdminsKept: 1 },
+  });
+});
