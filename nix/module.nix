@@ -75,7 +75,9 @@ let
       inherit separateUnits;
       dataDir = cfg.settings.data_dir;
       mounts = [ cfg.settings.microvm.state_dir ];
-      wantedMounts = lib.catAttrs "path" (cfg.settings.pools or [ ]);
+      wantedMounts =
+        lib.catAttrs "path" (cfg.settings.pools or [ ])
+        ++ lib.catAttrs "directory" [ (cfg.settings.audit or { }) ];
       path = [
         config.nix.package
         config.systemd.package

@@ -27,6 +27,6 @@ export interface AccessHost {
   readBarrier(limits: Limits): Promise<number>;
   command(command: Command, options: Limits & { readonly requestId: string }): Promise<unknown>;
   subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;
-  /** Writes to the audit log. Rejects with `N3X_STORAGE` if it cannot record something allowed. Never rejects for a refusal. */
+  /** Writes to the audit log. Rejects with `N3X_STORAGE` only if it cannot record a user's reveal, backup, console or tunnel. */
   note(note: AccessNote): Promise<void>;
 }

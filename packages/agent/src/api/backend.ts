@@ -17,6 +17,7 @@ import type { Vm } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../access/access-host.ts';
+import type { AuditLog } from '../audit/audit-log.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { Sight } from './sight.ts';
 
@@ -124,6 +125,7 @@ export interface ApiBackend extends AccessHost {
   /** A connection to a TCP port of a guest on this host, and the start time of the guest (wall clock, ms). */
   vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }>;
   readonly adoption: HostAdoption;
+  readonly audit: AuditLog;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */

@@ -68,7 +68,7 @@ export async function askHost(
 }
 
 /** The JSON document of an answer. Rejects with the error in it, if it is one. */
-async function documentOf(answer: IncomingMessage): Promise<unknown> {
+export async function documentOf(answer: IncomingMessage): Promise<unknown> {
   let text = '';
   for await (const chunk of answer.setEncoding('utf8')) {
     text += String(chunk);
@@ -118,17 +118,19 @@ export async function upgradeThrough(
   }
 }
 
-async function firstAnswer(
+/** Sends a request in the name of the same caller, and waits for the head of the answer. */
+export async function firstAnswer(
   tunnel: Duplex,
   request: FastifyRequest,
   timeoutMs: number,
   body?: string,
+  path = request.raw.url ?? request.url,
 ): Promise<IncomingMessage> {
   return await new Promise<IncomingMessage>((resolve, reject) => {
     const outgoing = httpRequest({
       createConnection: () => tunnel,
       method: request.method,
-      path: request.raw.url ?? request.url,
+      path,
       headers: {
         host: 'n3x',
         connection: 'close',

@@ -12,6 +12,7 @@ import type { ApiBackend } from './backend.ts';
 import { Call, type JsonHandler, type StreamHandler } from './call.ts';
 import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
 import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
+import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.ts';
 import { getBackup } from './handlers/backup.ts';
 import { HOST_NETWORK_HANDLERS } from './handlers/host-networks.ts';
 import { HOST_SYSTEM_HANDLERS } from './handlers/host-systems.ts';
@@ -50,12 +51,21 @@ export interface RouterContext {
   readonly endings: Set<() => void>;
 }
 
-type StreamId = 'getBackup' | 'getRolloutLog' | 'getVmLogs' | 'openVmConsole' | 'openVmTunnel' | 'watch';
+type StreamId =
+  | 'getAudit'
+  | 'getLocalAuditProof'
+  | 'getBackup'
+  | 'getRolloutLog'
+  | 'getVmLogs'
+  | 'openVmConsole'
+  | 'openVmTunnel'
+  | 'watch';
 type JsonId = Exclude<OperationId, StreamId | 'getOpenApi'>;
 
 const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...ADOPTION_HANDLERS,
   ...ANNOTATION_HANDLERS,
+  ...AUDIT_HANDLERS,
   ...HOST_HANDLERS,
   ...HOST_NETWORK_HANDLERS,
   ...HOST_SYSTEM_HANDLERS,
@@ -88,6 +98,8 @@ export function routeAt(method: string, pattern: string | undefined): Route | un
 export function registerRoutes(app: FastifyInstance, context: RouterContext): void {
   const { backend } = context;
   for (const id of Object.keys(JSON_HANDLERS) as JsonId[]) registerJson(app, backend, id);
+  registerStream(app, context, 'getAudit', (call) => ending(call, context, getAudit));
+  registerStream(app, context, 'getLocalAuditProof', (call) => ending(call, context, getLocalAuditProof));
   registerStream(app, context, 'getBackup', (call) => ending(call, context, getBackup));
   registerStream(app, context, 'getRolloutLog', (call) => ending(call, context, getRolloutLog));
   registerStream(app, context, 'getVmLogs', (call) => ending(call, context, getVmLogs));

@@ -20,6 +20,7 @@ import type { Vm } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
+import { AuditLog } from '../audit/audit-log.ts';
 import type { ApiBackend, ChangeListener, HostAdoption, HostSystems, LogOptions, RequestOptions } from './backend.ts';
 import { type ApiServer, startApiServer } from './server.ts';
 import type { Sight } from './sight.ts';
@@ -185,6 +186,13 @@ export class TestHost implements ApiBackend {
   withoutQuorumMs(): number {
     return this.cluster.quorum ? 0 : this.missingMs;
   }
+
+  /** Stays empty, so its directory is never created. */
+  readonly audit = new AuditLog(
+    { directory: '/nonexistent/audit', retentionMs: 1, maxBytes: 1, journal: false },
+    () => this.local().name,
+    { log: () => undefined },
+  );
 
   async note(note: AccessNote): Promise<void> {
     this.notes.push(note);

@@ -86,6 +86,12 @@ export interface AgentConfig {
   };
   /** Speed limit for volume copies that leave this host; 0 means none. */
   readonly volumes: { readonly copyMibPerSecond: number };
+  readonly audit: {
+    readonly directory: string;
+    readonly retentionMs: number;
+    readonly maxBytes: number;
+    readonly journal: boolean;
+  };
   readonly nix: {
     readonly binary: string;
     /** User that evaluates flakes; null for n3xd's own. */
@@ -170,6 +176,12 @@ export function toAgentConfig(
       supervisor: read.microvm.supervisor,
     },
     volumes: { copyMibPerSecond: read.volumes.copy_mib_per_second },
+    audit: {
+      directory: place(read.audit.directory ?? `${read.data_dir}/audit`),
+      retentionMs: read.audit.retention_days * 86_400_000,
+      maxBytes: read.audit.max_size * 1_048_576,
+      journal: read.audit.journal,
+    },
     nix: {
       // A bare name is looked up on PATH.
       binary: read.nix.binary.includes('/') ? place(read.nix.binary) : read.nix.binary,

@@ -254,6 +254,14 @@ export const fileSchema = z.strictObject({
       }
     })
     .prefault({}),
+  audit: z
+    .strictObject({
+      directory: path.optional(),
+      retention_days: z.int().min(1).max(3650).default(90),
+      max_size: size.refine((mib) => mib >= 16, 'must be at least 16M').default(1024),
+      journal: z.boolean().default(true),
+    })
+    .prefault({}),
   log: z
     .strictObject({
       level: z.enum(['debug', 'info', 'warn', 'error']).default('info'),

@@ -10,6 +10,9 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
   const backend = new DaemonBackend({
     config: { name: 'n1', raft: { reads: 'quorum' } },
     member: null,
+    get audit(): never {
+      throw new Error('not needed');
+    },
     get journal(): never {
       throw new Error('not needed');
     },

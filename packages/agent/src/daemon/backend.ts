@@ -20,6 +20,7 @@ import type {
   RequestOptions,
 } from '../api/backend.ts';
 import type { Sight } from '../api/sight.ts';
+import type { AuditLog } from '../audit/audit-log.ts';
 import { exec } from '../drivers/exec.ts';
 import { DriverFailure } from '../drivers/microvm/failure.ts';
 import type { MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
@@ -39,6 +40,7 @@ export interface BackendDaemon {
   readonly config: { readonly name: string; readonly raft: { readonly reads: 'quorum' | 'lease' } };
   readonly member: Member | null;
   readonly journal: Journal;
+  readonly audit: AuditLog;
   readonly driver: MicrovmDriver;
   readonly system: SystemDriver;
   readonly peerId: string;
@@ -100,8 +102,12 @@ export class DaemonBackend implements ApiBackend {
     return this.#daemon.member?.shell.withoutQuorumMs ?? Number.POSITIVE_INFINITY;
   }
 
-  async note(note: AccessNote): Promise<void> {
-    this.#daemon.journal.log('info', 'audit', { ...note });
+  get audit(): AuditLog {
+    return this.#daemon.audit;
+  }
+
+  note(note: AccessNote): Promise<void> {
+    return this.audit.note(note);
   }
 
   async readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number> {

@@ -7,6 +7,7 @@ import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_
 import type { HostFacts } from '@n3x/core/model/host';
 import type { JoinOptions, RequestOptions } from '../api/backend.ts';
 import { type ApiServer, startApiServer } from '../api/server.ts';
+import { AuditLog } from '../audit/audit-log.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type LoadedConfig, loadConfig, reloadable, takeOver, underName } from '../config/load.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
@@ -40,6 +41,7 @@ const ASK_TIMEOUT_MS = 5_000;
 
 /** A running host. */
 export class Daemon {
+  readonly audit: AuditLog;
   readonly #journal: Journal;
   readonly #data: DataDirectory;
   readonly #node: PeerNode;
@@ -67,6 +69,7 @@ export class Daemon {
     this.#loaded = parts.loaded;
     this.#pace = new Pace(parts.loaded.config.volumes.copyMibPerSecond);
     this.#journal = parts.journal;
+    this.audit = new AuditLog(this.config.audit, () => this.config.name, parts.journal);
     this.#data = parts.data;
     this.#node = parts.node;
     this.#driver = parts.driver;
@@ -318,6 +321,7 @@ export class Daemon {
     await this.#member?.stop();
     await this.#fencing.close();
     await this.#node.stop();
+    await this.audit.close();
     await this.#data.close();
   }
 
@@ -361,6 +365,7 @@ export class Daemon {
         volumes: this.#volumes,
         system: this.#system,
         pace: this.#pace,
+        audit: this.audit,
         journal: this.#journal,
         onTunnel: (duplex, hostId) => this.#api?.accept(duplex, { via: 'tunnel', hostId }),
       },

@@ -14,6 +14,9 @@ import type { FencePort } from '@n3x/core/ports/fence';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { SystemPort } from '@n3x/core/ports/system';
 import type { VolumePort } from '@n3x/core/ports/volumes';
+import type { AuditLog } from '../audit/audit-log.ts';
+import type { ChangeRecorder } from '../audit/change-recorder.ts';
+import { storedPosition } from '../audit/stored-position.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { MemberView } from '../drivers/mark.ts';
 import { storedSource } from '../drivers/microvm/flake-lock.ts';
@@ -63,6 +66,7 @@ export interface MemberComponents {
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
   readonly pace: Pace;
+  readonly audit: AuditLog;
   readonly journal: Journal;
   /** Called when another member opens a tunnel to this host's API server. */
   onTunnel(duplex: Duplex, hostId: number): void;
@@ -98,6 +102,7 @@ export class Member {
   readonly #volumeStreams: StorageStreams;
   readonly #storeStreams: MemberStreams;
   readonly #joins: JoinServer;
+  readonly #recorder: ChangeRecorder;
   readonly #exclusion: Exclusion;
   /** Its connections to the other members. */
   readonly contacts: Contacts;
@@ -108,18 +113,19 @@ export class Member {
   #superseded = false;
 
   private constructor(
-    components: MemberComponents,
+    components: MemberComponents & { readonly recorder: ChangeRecorder },
     membership: ClusterMembership,
     stored: StoredState,
     transport: Libp2pTransport,
     exclusion: Exclusion,
     contacts: Contacts,
   ) {
-    const { config, data, node, driver, volumes, system, fence, fencedUntilMs, journal } = components;
+    const { config, node, driver, volumes, system, fence, fencedUntilMs, journal } = components;
     this.membership = membership;
     this.#transport = transport;
     this.#exclusion = exclusion;
     this.contacts = contacts;
+    this.#recorder = components.recorder;
     this.networks = new NetworkDriver({
       ...{ peerId: node.peerId, journal, directory: dirname(config.api.socket) },
       trunk: config.network.trunk ?? undefined,
@@ -137,7 +143,8 @@ export class Member {
         ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       },
       {
-        storage: data.store,
+        storage: this.#recorder,
+        audit: this.#recorder,
         transport,
         driver,
         volumes,
@@ -170,7 +177,7 @@ export class Member {
     this.#joins = new JoinServer({
       node,
       log,
-      handle: (request, peerId) => acceptJoin(this.shell, request, peerId),
+      handle: (request, peerId) => components.audit.noteJoin(request.name, acceptJoin(this.shell, request, peerId)),
     });
     this.#discovery = !config.listen.discovery
       ? null
@@ -191,6 +198,11 @@ export class Member {
     info: HostInfo,
   ): Promise<Member> {
     const { node, journal } = components;
+    const recorder = await components.audit.record({
+      store: components.data.store,
+      clusterId: membership.clusterId,
+      stored: storedPosition(stored),
+    });
     let member: Member | null = null;
     const exclusion = new Exclusion();
     const contacts = new Contacts();
@@ -218,7 +230,7 @@ export class Member {
       },
     });
     await transport.start();
-    member = new Member(components, membership, stored, transport, exclusion, contacts);
+    member = new Member({ ...components, recorder }, membership, stored, transport, exclusion, contacts);
     await member.#tunnels.start();
     await member.#volumeStreams.start();
     await member.#storeStreams.start();
@@ -347,6 +359,7 @@ export class Member {
   /** Ends the loop and all its connected parts. VMs are not touched. */
   async stop(): Promise<void> {
     this.shell.stop();
+    await this.#recorder.close(this.shell.state.index);
     await this.networks.close();
     this.#discovery?.stop();
     await this.#joins.stop();

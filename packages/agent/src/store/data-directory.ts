@@ -8,6 +8,7 @@
  * | `left.json`     | the cluster that the host left last, see `departure.ts`                       |
  * | `switch.json`   | the name of the membership's dead-man's switch, see `switch-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |
+ * | `audit/`        | the audit log, see `../audit/files.ts`                                        |
  * | `db/`           | the database, see `level-store.ts`; LevelDB's lock on it guards all the rest  |
  * | `db-<id>/`      | the same for a host that changed its cluster; `identity.json` says which one |
  * | `identity-<id>.json` | what `identity.json` was before such a change                              |

@@ -30,7 +30,7 @@ function verbs(command: Command, path: readonly string[] = []): (readonly string
 
 /** `host orphans` is a verb and has another one below it. */
 function isNoun(command: Command): boolean {
-  return command.commands.length > 0 && command.registeredArguments.length === 0;
+  return command.commands.length > 0 && command.registeredArguments.length === 0 && command.options.length === 0;
 }
 
 /** The words of a command line as a shell would split them, without a redirection. */

@@ -1,6 +1,7 @@
 /** The commands of n3xctl. Each noun is a folder with its verbs; what belongs to no noun is in `general.ts`. */
 import type { Command } from 'commander';
 import type { Terminal } from '../output/terminal.ts';
+import { addAudit } from './audit/tree.ts';
 import { addCluster } from './cluster/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
@@ -13,7 +14,19 @@ import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 
 const NOUNS = [
-  ...[addVms, addVolumes, addNetworks, addProjects, addHosts, addCluster, addRollouts, addTokens, addLocks, addGeneral],
+  ...[
+    addVms,
+    addVolumes,
+    addNetworks,
+    addProjects,
+    addHosts,
+    addCluster,
+    addRollouts,
+    addTokens,
+    addLocks,
+    addAudit,
+    addGeneral,
+  ],
 ];
 
 /** Adds every command to the program, in the order of help. */

@@ -86,7 +86,7 @@ export const CLUSTER_ROUTES = {
     access: { action: 'reveal', resource: 'cluster', verb: 'backup' },
     query: readQuerySchema,
     answer: { type: 'bytes', mediaType: BACKUP_MEDIA_TYPE },
-    errors: READ,
+    errors: [...READ, 'N3X_STORAGE'],
   },
   setCluster: {
     method: 'POST',

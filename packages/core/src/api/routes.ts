@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import { ADOPTION_ROUTES } from './adoption-routes.ts';
+import { AUDIT_ROUTES } from './audit-routes.ts';
 import { CLUSTER_ROUTES } from './cluster-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
@@ -42,6 +43,7 @@ export const ROUTES = {
   ...VOLUME_ROUTES,
   ...ROLLOUT_ROUTES,
   ...LOCK_ROUTES,
+  ...AUDIT_ROUTES,
   ...NETWORK_ROUTES,
 } as const satisfies Readonly<Record<string, Route>>;
 

@@ -139,7 +139,7 @@ export const VM_ROUTES = {
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },
-    errors: ON_HOST,
+    errors: [...ON_HOST, 'N3X_STORAGE'],
   },
   openVmTunnel: {
     method: 'GET',
@@ -154,6 +154,6 @@ export const VM_ROUTES = {
     params: vmParams,
     query: tunnelQuerySchema,
     answer: { type: 'upgrade', protocol: TUNNEL_UPGRADE },
-    errors: ON_HOST,
+    errors: [...ON_HOST, 'N3X_STORAGE'],
   },
 } as const;

@@ -88,11 +88,11 @@ export class HostLoop {
   constructor(options: LoopOptions, ports: Ports, stored: StoredState, codec: StateCodec = STATE_CODEC) {
     this.#options = options;
     this.#ports = ports;
-    const { journal } = ports;
+    const { journal, audit } = ports;
     const answer = (requestId: string, result: CommandResult): void => {
       if (!this.#own.applied(requestId)) this.#commands.applied(requestId, result);
     };
-    this.#replica = new Replica({ options, codec, journal, answer }, stored.applied.index, stored.records);
+    this.#replica = new Replica({ options, codec, journal, audit, answer }, stored.applied.index, stored.records);
     this.#quorum = new QuorumView(options, this.#heard);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);

@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { applyConfState, applyEmpty, applyProposal } from '../machine/apply.ts';
+import { auditLineFor } from '../machine/audit-line.ts';
 import { ACTOR_SINCE, type Command, PERMIT_SINCE } from '../machine/command.ts';
 import { unreadable } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
@@ -18,6 +19,7 @@ import type { Changes } from '../machine/state/transaction.ts';
 import type { StateCodec } from '../machine/state-codec.ts';
 import type { Permit } from '../model/actor.ts';
 import type { ObjectChange } from '../model/object.ts';
+import type { AuditPort } from '../ports/audit.ts';
 import type { JournalPort } from '../ports/journal.ts';
 import type { ConfState, Entry } from '../raft/types.ts';
 import type { LoopOptions } from './options.ts';
@@ -27,6 +29,7 @@ export interface ReplicaParts {
   readonly options: Pick<LoopOptions, 'hostId' | 'commandFormats'>;
   readonly codec: StateCodec;
   readonly journal: JournalPort;
+  readonly audit?: AuditPort | undefined;
   /** Gives the result of a request to the clients that wait for it. */
   readonly answer: (requestId: string, result: CommandResult) => void;
 }
@@ -64,6 +67,7 @@ export class Replica {
 
   /** Replaces the state with the state in a snapshot. Changes that watchers have not received are part of it. */
   restore(index: number, records: Iterable<readonly [string, Uint8Array]>): void {
+    this.#parts.audit?.skipped(this.#state.index, index);
     this.#state = this.#load(index, records);
     this.#changes = [];
   }
@@ -95,9 +99,13 @@ export class Replica {
       return [];
     }
     const { proposal } = decoded;
+    const { audit } = this.#parts;
+    const lineOf = audit === undefined ? undefined : auditLineFor(this.#state, proposal);
     const outcome = applyProposal(this.#state, { index, term }, proposal, commandFormats);
     if (outcome.type === 'unsupportedFormat') stop(index, outcome.format);
     if (proposal.command.type === 'commandFormatRaise') this.#stopUnlessReadable(this.#state);
+    const line = lineOf?.(outcome);
+    if (line !== undefined) audit?.applied(line, proposal.atMs);
     this.#parts.answer(proposal.requestId, outcome.result);
     return this.#take(outcome);
   }

@@ -1,5 +1,6 @@
 /** Everything that a loop gets from outside. The daemon implements it for real, the simulator in virtual time. */
 import type { Random } from '../base/random.ts';
+import type { AuditPort } from './audit.ts';
 import type { ClientPort } from './client.ts';
 import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
@@ -22,4 +23,6 @@ export interface Ports {
   readonly client: ClientPort;
   readonly journal: JournalPort;
   readonly random: Random;
+  /** Without it, the loop computes no audit lines. */
+  readonly audit?: AuditPort;
 }

@@ -39,6 +39,7 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
 /** `POST /v1/hosts/:name/orphans/clean` */
 export async function cleanOrphans(call: Call<'cleanOrphans'>): Promise<RouteResult<'cleanOrphans'>> {
   const other = await elsewhere(call, call.params.name);
+  await call.caller.record();
   if (other !== undefined) return (await pass(call, other)) as RouteResult<'cleanOrphans'>;
   const { adoption } = call.backend;
   const { all, left } = call.body;

@@ -7,6 +7,7 @@ import { tokenView } from '../views.ts';
 /** `POST /v1/cluster/init` */
 async function initCluster(call: Call<'initCluster'>): Promise<RouteResult<'initCluster'>> {
   const { clusterId, hostId } = await call.backend.init(call.body.name);
+  await call.caller.record();
   return { clusterId, clusterName: call.body.name, hostId, name: call.backend.local().name };
 }
 
@@ -15,6 +16,7 @@ async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'join
   const limits = { timeoutMs: call.timeoutMs, signal: call.signal };
   const { token, abandon } = call.body;
   const { clusterId, hostId } = await call.backend.join(token, { ...limits, abandon });
+  await call.caller.record();
   const known = call.backend.state()?.cluster;
   // A host that has just joined may still wait for its first snapshot, which contains the cluster's name.
   if (known === undefined) {
@@ -34,7 +36,10 @@ async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'join
 async function leaveCluster(call: Call<'leaveCluster'>): Promise<RouteResult<'leaveCluster'>> {
   // A host that has joined but has no state yet may also leave. This is the way out of a join that hangs.
   if (!call.backend.local().initialised || call.body.host !== undefined) call.stateNow();
-  return await call.suggesting(call.backend.leave(call.body.host, call.options()));
+  const left = await call.suggesting(call.backend.leave(call.body.host, call.options()));
+  // A host can forget its cluster without any command.
+  if (!call.backend.local().initialised) await call.caller.record();
+  return left;
 }
 
 /** Throws if the leader would cut off another machine with this address, or could not take it. */

@@ -1,0 +1,98 @@
+/** Decides when waiting lines are written, tries again after a failure, and reports a disk that fails. */
+import { describeError } from '@n3x/core/base/errors';
+import type { AuditLine } from '@n3x/core/model/audit';
+import type { JournalPort } from '@n3x/core/ports/journal';
+
+/** Most lines of one series that wait in memory. */
+export const WAITING_MAX = 20_000;
+/** Time in ms for which a line waits for others, and for which a failed write waits for the next attempt. */
+const LINGER_MS = 200;
+const RETRY_MS = 2_000;
+/** Time in ms after which nobody waits for a write any longer. */
+const PATIENCE_MS = 5_000;
+/** Time in ms between two complaints in the journal. */
+const COMPLAINT_MS = 60_000;
+
+/** The text of a line. It is printable ASCII, whatever users have written. */
+export function lineText(line: AuditLine): string {
+  return JSON.stringify(line).replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** A time as in a line. Any number is accepted, because it may come from another host. */
+export function timeText(atMs: number): string {
+  return new Date(Math.abs(atMs) <= 8.64e15 ? atMs : 0).toISOString();
+}
+
+/** Runs one write at a time. */
+export class Batches {
+  readonly #write: () => Promise<void>;
+  readonly #journal: Pick<JournalPort, 'log'>;
+  #running: Promise<void> = Promise.resolve();
+  /** The write that has not begun yet. */
+  #next: Promise<void> | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #failure: string | undefined;
+  #complainedAtMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  /** `write` writes everything that waits. If it rejects, the lines must still be waiting. */
+  constructor(write: () => Promise<void>, journal: Pick<JournalPort, 'log'>) {
+    this.#write = write;
+    this.#journal = journal;
+  }
+
+  /** Why the last write failed; undefined if it succeeded. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /** Writes in a moment. */
+  soon(delayMs = LINGER_MS): void {
+    this.#timer ??= setTimeout(() => void this.now(), delayMs).unref();
+  }
+
+  /** Writes now, and waits for a limited time. Never rejects. */
+  now(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#isClosed) return Promise.resolve();
+    this.#next ??= new Promise((resolve) => {
+      const patience = setTimeout(() => {
+        this.#failed(`the disk did not answer within ${PATIENCE_MS / 1000} s`);
+        resolve();
+      }, PATIENCE_MS);
+      this.#running = this.#running.then(async () => {
+        this.#next = undefined;
+        await this.#attempt();
+        clearTimeout(patience);
+        resolve();
+      });
+    });
+    return this.#next;
+  }
+
+  /** Writes for the last time. */
+  close(): Promise<void> {
+    const last = this.now();
+    this.#isClosed = true;
+    return last;
+  }
+
+  async #attempt(): Promise<void> {
+    try {
+      await this.#write();
+      if (this.#failure !== undefined) this.#journal.log('info', 'audit.writable', {});
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failed(describeError(error));
+      this.soon(RETRY_MS);
+    }
+  }
+
+  #failed(why: string): void {
+    this.#failure = `cannot write its audit log (${why.slice(0, 300)}): free some space or repair the disk`;
+    if (performance.now() - this.#complainedAtMs < COMPLAINT_MS) return;
+    this.#complainedAtMs = performance.now();
+    this.#journal.log('error', 'audit.unwritable', { message: `this host ${this.#failure}` });
+  }
+}

@@ -1,0 +1,159 @@
+/**
+ * Records the changes of one membership. The store learns that an entry was applied only after its line is durable. So
+ * a host applies the entry again if it has lost the line, and the head tells which lines it already has.
+ */
+import { assert } from '@n3x/core/base/assert';
+import { BOOTSTRAP_POSITION } from '@n3x/core/machine/bootstrap';
+import type { AuditedChange, AuditGap, AuditLine } from '@n3x/core/model/audit';
+import type { AuditPort } from '@n3x/core/ports/audit';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { StoragePort, StorageWrite } from '@n3x/core/ports/storage';
+import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
+import type { Row, Series } from './series.ts';
+import type { StoredPosition } from './stored-position.ts';
+
+/** The entries after `after`, up to `to`, did not pass this recorder. */
+interface Jump {
+  readonly after: number;
+  readonly to: number;
+  readonly reason: AuditGap['reason'];
+}
+
+/** What a recorder needs. */
+export interface RecorderParts {
+  readonly series: Series;
+  readonly store: StoragePort;
+  readonly journal: Pick<JournalPort, 'log'>;
+  readonly host: string;
+  readonly clusterId: string;
+  readonly stored: StoredPosition;
+  /** Receives each new line, whether or not the disk takes it. */
+  readonly publish: (line: AuditLine) => void;
+}
+
+/** The audit port of a loop, and its way to the store. */
+export class ChangeRecorder implements AuditPort, StoragePort {
+  readonly batches: Batches;
+  readonly #parts: RecorderParts;
+  #waiting: (Row | Jump)[];
+  /** Every entry up to this index has passed. */
+  #reached = 0;
+  /** Every entry up to this index is accounted for on the disk. */
+  #written = 0;
+  readonly #held = new Set<StorageWrite>();
+
+  constructor(parts: RecorderParts) {
+    this.#parts = parts;
+    this.#waiting = [{ after: 0, ...parts.stored }];
+    this.batches = new Batches(() => this.#writeWaiting(), parts.journal);
+  }
+
+  applied(change: AuditedChange, atMs: number): void {
+    const { index } = change;
+    if (index <= this.#written) return;
+    const line: AuditLine = { v: 1, time: timeText(atMs), type: 'change', ...change };
+    this.#parts.publish(line);
+    // A host that catches up may apply more than the limit at once. Only a failing disk is a reason to drop lines.
+    if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) {
+      this.#waiting.push({ index, text: lineText(line) });
+    } else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
+    this.batches.soon();
+  }
+
+  skipped(after: number, to: number): void {
+    this.#jump({ after, to, reason: 'snapshot' });
+    this.batches.soon();
+  }
+
+  #jump(jump: Jump): void {
+    const last = this.#waiting.at(-1);
+    if (this.#waiting.length > WAITING_MAX && last !== undefined && 'to' in last) {
+      this.#waiting[this.#waiting.length - 1] = { ...last, to: jump.to };
+    } else this.#waiting.push(jump);
+  }
+
+  /** Writes the lines of a state that is applied up to `index`. Never rejects. */
+  flush(index: number): Promise<void> {
+    this.#reached = Math.max(this.#reached, index);
+    return this.batches.now();
+  }
+
+  /** Holds back the applied state and compactions, for which nobody waits. Entries and votes pass at once. */
+  write(write: StorageWrite): void {
+    const { store } = this.#parts;
+    if (write.applied === undefined && write.compact === undefined) {
+      // A snapshot replaces everything that is held.
+      if (write.snapshot !== undefined) this.#held.clear();
+      store.write(write);
+      return;
+    }
+    assert(!write.sync && write.entries === undefined, 'the applied state is written on its own');
+    const { hardState, ...held } = write;
+    if (hardState !== undefined) store.write({ token: write.token, sync: false, hardState });
+    this.#held.add(held);
+    // The cluster goes on if the lines cannot be written. A crash then leaves a gap, which the next start records.
+    void this.flush(write.applied?.meta.index ?? 0).then(() => this.#release(write.token));
+  }
+
+  #release(token: number): void {
+    for (const write of this.#held) {
+      if (write.token > token) return;
+      this.#held.delete(write);
+      this.#parts.store.write(write);
+    }
+  }
+
+  /** Call it after the loop has stopped at `index`, and before the store closes. */
+  async close(index: number): Promise<void> {
+    this.#reached = Math.max(this.#reached, index);
+    await this.batches.close();
+    this.#release(Number.POSITIVE_INFINITY);
+  }
+
+  async #writeWaiting(): Promise<void> {
+    const { series, clusterId } = this.#parts;
+    const { cluster, through } = await series.head();
+    if (cluster !== clusterId) {
+      const end = cluster === '' ? [] : [this.#gapRow({ from: through + 1, reason: 'left' })];
+      await series.append(end, { cluster: clusterId, through: 0, last: 0, segment: null });
+    }
+    this.#written = cluster === clusterId ? through : 0;
+    const reached = this.#reached;
+    let left = this.#waiting.length;
+    do {
+      const batch = this.#waiting.slice(0, Math.min(left, WAITING_MAX / 10));
+      left -= batch.length;
+      await this.#writeBatch(batch, left === 0 ? reached : 0);
+      // A jump that has grown meanwhile stays.
+      this.#waiting = this.#waiting.filter((item, at) => item !== batch[at]);
+    } while (left > 0);
+  }
+
+  async #writeBatch(batch: readonly (Row | Jump)[], reached: number): Promise<void> {
+    const rows: Row[] = [];
+    let through = this.#written;
+    for (const item of batch) {
+      if ('text' in item) {
+        if (item.index > through) rows.push(item);
+      } else if (item.to > Math.max(through, BOOTSTRAP_POSITION.index)) {
+        const from = Math.max(through, item.after) + 1;
+        rows.push(
+          this.#gapRow({
+            from,
+            to: item.to,
+            reason: from === 1 && item.reason !== 'unrecorded' ? 'start' : item.reason,
+          }),
+        );
+      }
+      through = Math.max(through, 'text' in item ? item.index : item.to);
+    }
+    through = Math.max(through, reached);
+    if (through > this.#written) await this.#parts.series.append(rows, { through });
+    this.#written = through;
+  }
+
+  #gapRow(gap: AuditGap): Row {
+    const line: AuditLine = { v: 1, time: timeText(Date.now()), type: 'gap', host: this.#parts.host, ...gap };
+    return { index: gap.to ?? gap.from, text: lineText(line) };
+  }
+}

@@ -1,0 +1,141 @@
+/** Compares the changes of several hosts, index by index. It keeps only one step of each host in memory. */
+import { createHash } from 'node:crypto';
+import type { AuditProblem, AuditProof, AuditVerdict } from '@n3x/core/api/audit-routes';
+import { describeError } from '@n3x/core/base/errors';
+import type { AuditGap } from '@n3x/core/model/audit';
+
+const PROBLEMS_MAX = 20;
+const GAPS_MAX = 10_000;
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** Reads the account of one host. */
+class Witness {
+  readonly verdict: AuditVerdict;
+  readonly chain = createHash('sha256');
+  /** Whether its files contradict their own chain. */
+  isBroken = false;
+  readonly #steps: AsyncIterator<AuditProof>;
+  /** The unread lines of the current step, last first. */
+  #lines: [number, string][] = [];
+  /** Known once the account has ended. */
+  #through = NEVER;
+  #blamedGap: AuditGap | undefined;
+
+  constructor(host: string, steps: AsyncIterator<AuditProof>) {
+    this.verdict = { host, changes: 0, alone: 0, chain: '', gaps: [], problems: [] };
+    this.#steps = steps;
+  }
+
+  /** Index of its next line. */
+  get next(): number {
+    return this.#lines.at(-1)?.[0] ?? NEVER;
+  }
+
+  /** Reads up to the next line. All gaps before that line are known afterwards. */
+  async fill(): Promise<void> {
+    try {
+      while (this.#lines.length === 0 && this.#through === NEVER) {
+        const step = await this.#steps.next();
+        if (step.done === true) throw new Error('its answer broke off');
+        this.#read(step.value);
+      }
+    } catch (error) {
+      this.verdict.unreached = describeError(error);
+      this.#through = 0;
+    }
+  }
+
+  #read(step: AuditProof): void {
+    if (step.type === 'digests') this.#lines = step.lines.toReversed();
+    else if (step.type === 'end') this.#through = step.through;
+    else if (step.type === 'problem') {
+      this.isBroken ||= step.problem.kind !== 'unwritable';
+      this.blame(step.problem);
+    } else if (this.verdict.gaps.push(step.gap) > GAPS_MAX) throw new Error('it reports too many gaps');
+  }
+
+  /** The digest of its line at `index`; empty if it has none; undefined if it did not record that index. */
+  take(index: number): string | undefined {
+    if (this.next === index) {
+      this.verdict.changes += 1;
+      return this.#lines.pop()?.[1];
+    }
+    const gap = this.verdict.gaps.find(({ from, to = NEVER }) => from <= index && index <= to);
+    if (gap?.reason === 'unrecorded' && gap !== this.#blamedGap) {
+      this.#blamedGap = gap;
+      this.blame({
+        kind: 'removed',
+        index,
+        message: `the lines up to index ${gap.to} were removed, or could not be written`,
+      });
+    }
+    return gap !== undefined || index > this.#through ? undefined : '';
+  }
+
+  blame(problem: AuditProblem): void {
+    const { problems } = this.verdict;
+    const isKnown = problems.some(
+      ({ index, kind }) => index !== undefined && index === problem.index && kind === problem.kind,
+    );
+    if (!isKnown && problems.length < PROBLEMS_MAX) problems.push(problem);
+  }
+}
+
+function names(witnesses: readonly Witness[]): string {
+  const first = witnesses.slice(0, 3).map(({ verdict }) => verdict.host);
+  return first.join(', ') + (witnesses.length > 3 ? ' and others' : '');
+}
+
+/** Blames the hosts whose version has less support. Hosts with a broken chain only count in a tie. */
+function judge(index: number, versions: ReadonlyMap<string, Witness[]>): void {
+  const sound = (group: Witness[]): number => group.filter(({ isBroken }) => !isBroken).length;
+  const order = (a: Witness[], b: Witness[]): number => sound(b) - sound(a) || b.length - a.length;
+  const [best = [], second = []] = [...versions.values()].sort((a, b) => order(a, b));
+  for (const [digest, group] of versions) {
+    const blame = (kind: AuditProblem['kind'], message: string): void => {
+      for (const witness of group) witness.blame({ kind, index, message });
+    };
+    if (order(best, second) === 0)
+      blame('differs', `it disagrees with ${names(group === best ? second : best)}, and no version has a majority`);
+    else if (group === best) continue;
+    else if (digest === '') blame('removed', `the line is missing, but exists on ${names(best)}`);
+    else if (versions.get('') === best) blame('inserted', `the line does not exist on ${names(best)}`);
+    else blame('changed', `the line differs from the one on ${names(best)}`);
+  }
+}
+
+function compareAt(index: number, witnesses: readonly Witness[]): void {
+  const versions = new Map<string, Witness[]>();
+  let count = 0;
+  for (const witness of witnesses) {
+    const digest = witness.take(index);
+    if (digest === undefined) continue;
+    count += 1;
+    const group = versions.get(digest) ?? [];
+    group.push(witness);
+    versions.set(digest, group);
+  }
+  for (const [digest, group] of versions) {
+    for (const { chain, verdict } of group) {
+      if (count === witnesses.length) chain.update(digest);
+      if (count === 1) verdict.alone += 1;
+    }
+  }
+  if (versions.size > 1) judge(index, versions);
+}
+
+/** The verdict on each host. A host whose account fails counts as not reached. */
+export async function compare(accounts: ReadonlyMap<string, AsyncIterator<AuditProof>>): Promise<AuditVerdict[]> {
+  const all = [...accounts].map(([host, steps]) => new Witness(host, steps));
+  for (;;) {
+    await Promise.all(all.filter(({ next }) => next === NEVER).map((witness) => witness.fill()));
+    const index = Math.min(...all.map(({ next }) => next));
+    if (index === NEVER) break;
+    compareAt(
+      index,
+      all.filter(({ verdict }) => verdict.unreached === undefined),
+    );
+  }
+  await Promise.all([...accounts.values()].map((steps) => steps.return?.()));
+  return all.map(({ verdict, chain }) => ({ ...verdict, chain: chain.digest('hex') }));
+}

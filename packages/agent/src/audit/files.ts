@@ -1,0 +1,140 @@
+/**
+ * The files of one series of audit lines:
+ *
+ * - `NUMBER-DAY[-CLUSTER].jsonl`: a segment, with nothing but the lines.
+ * - `NUMBER-DAY[-CLUSTER].chain`: rows of `INDEX HASH`. The first is the end of the previous segment. Then each line has one.
+ * - `head`: where the series begins and ends. A write counts once the head includes it.
+ */
+import { hash } from 'node:crypto';
+import { constants } from 'node:fs';
+import { open, readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+
+/** Length of a day in ms. */
+export const DAY_MS = 86_400_000;
+/** The head is overwritten in place. One sector is written whole, and needs no new space. */
+const HEAD_BYTES = 512;
+/** Most bytes that are read from a file. n3xd never writes one of this size. */
+const FILE_BYTES_MAX = 32 * 1_048_576;
+const SEGMENT = /^(\d{8})-(\d{4}-\d\d-\d\d)(?:-([0-9a-f]+))?$/;
+const WRITING = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
+
+const count = z.int().min(0);
+const headSchema = z.object({
+  /** Number of the first kept segment, and the chain before it. */
+  first: count,
+  start: z.string(),
+  /** The segment that is being written, and the sizes of its two files. */
+  segment: z.string().regex(SEGMENT).nullable(),
+  bytes: count,
+  chainBytes: count,
+  /** Hash and index of the last line. */
+  chain: z.string(),
+  last: count,
+  /** Every entry of this cluster up to `through` has its line, needs none, or is in a gap. */
+  cluster: z.string().regex(/^[0-9a-f]*$/),
+  through: count,
+});
+/** Where a series begins and ends. */
+export type Head = Readonly<z.infer<typeof headSchema>>;
+
+const ORIGIN = '0'.repeat(64);
+/** The head of a series without lines. */
+export const EMPTY_HEAD: Head = {
+  ...{ first: 1, start: ORIGIN, segment: null, bytes: 0, chainBytes: 0 },
+  ...{ chain: ORIGIN, last: 0, cluster: '', through: 0 },
+};
+
+/** One file of lines with its chain. */
+export interface Segment {
+  readonly name: string;
+  /** Path without the ending. */
+  readonly path: string;
+  readonly number: number;
+  /** Start of the day (UTC) on which it was written. */
+  readonly dayMs: number;
+  readonly cluster: string;
+}
+
+/** The next hash of a chain. */
+export function link(chain: string, line: string): string {
+  return hash('sha256', chain + line);
+}
+
+/** The result of `work`, or `otherwise` if its file does not exist. */
+async function unlessMissing<T>(work: Promise<T>, otherwise: T): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return otherwise;
+    throw error;
+  }
+}
+
+/** The segments in a directory, oldest first. One of the two files is enough. */
+export async function listSegments(directory: string): Promise<Segment[]> {
+  const files = await unlessMissing(readdir(directory), []);
+  const names = new Set(files.map((file) => file.replace(/\.(?:jsonl|chain)$/, '')));
+  return [...names].sort().flatMap((name) => {
+    const [, number, day, cluster = ''] = SEGMENT.exec(name) ?? [];
+    if (day === undefined) return [];
+    return { name, path: join(directory, name), number: Number(number), dayMs: Date.parse(day), cluster };
+  });
+}
+
+/** Sizes of the two files of a segment. A missing file is empty. */
+export async function sizesOf(path: string): Promise<Pick<Head, 'bytes' | 'chainBytes'>> {
+  const size = async (file: string): Promise<number> => (await unlessMissing(stat(file), undefined))?.size ?? 0;
+  return { bytes: await size(`${path}.jsonl`), chainBytes: await size(`${path}.chain`) };
+}
+
+/** The lines between two offsets, with one character per byte. A missing file has none. */
+export async function readRows(path: string, from = 0, to = FILE_BYTES_MAX): Promise<string[]> {
+  await using file = await unlessMissing(open(path, 'r'), undefined);
+  if (file === undefined) return [];
+  const length = Math.min(to, FILE_BYTES_MAX, (await file.stat()).size) - from;
+  if (length <= 0) return [];
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, from);
+  const rows = buffer.toString('latin1', 0, bytesRead).split('\n');
+  if (rows.at(-1) === '') rows.pop();
+  return rows;
+}
+
+/** A row of a chain file. */
+export function parseRow(row = ''): { index: number; chain: string } {
+  const [, index = 0, chain = ''] = /^(\d{1,15}) ([0-9a-f]{64})$/.exec(row) ?? [];
+  return { index: Number(index), chain };
+}
+
+/** The end of the segment before this one. */
+export async function startOf({ path }: Segment): Promise<{ index: number; chain: string }> {
+  return parseRow((await readRows(`${path}.chain`, 0, 128))[0]);
+}
+
+/** Undefined if the text is not JSON of this schema. */
+export function parseAs<T>(schema: z.ZodType<T>, text = ''): T | undefined {
+  try {
+    return schema.safeParse(JSON.parse(text)).data;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+/** A missing or damaged head counts as empty. The chain then breaks, and a verification shows that. */
+export async function readHead(directory: string): Promise<Head> {
+  return parseAs(headSchema, (await readRows(join(directory, 'head')))[0]) ?? EMPTY_HEAD;
+}
+
+/** Durable when it resolves. */
+export function writeHead(directory: string, head: Head): Promise<void> {
+  return writeDurably(join(directory, 'head'), `${JSON.stringify(head).padEnd(HEAD_BYTES - 1)}\n`, WRITING);
+}
+
+/** Appends, unless the flags say otherwise. */
+export async function writeDurably(path: string, text: string, flags = WRITING | constants.O_APPEND): Promise<void> {
+  await using file = await open(path, flags, 0o600);
+  await file.writeFile(text);
+  await file.datasync();
+}

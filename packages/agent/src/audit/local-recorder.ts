@@ -1,0 +1,47 @@
+/** Records lines that only this host has. */
+import type { AuditLine } from '@n3x/core/model/audit';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
+import type { Row, Series } from './series.ts';
+
+/** The waiting lines of one series. */
+export class LocalRecorder {
+  readonly batches: Batches;
+  readonly #series: Series;
+  readonly #host: () => string;
+  readonly #waiting = new Set<Row>();
+  #lost = 0;
+
+  constructor(series: Series, host: () => string, journal: Pick<JournalPort, 'log'>) {
+    this.#series = series;
+    this.#host = host;
+    this.batches = new Batches(() => this.#writeWaiting(), journal);
+  }
+
+  /** Writes the line soon. If too many are waiting, it is only counted. */
+  add(line: AuditLine): void {
+    if (this.#waiting.size < WAITING_MAX) this.#waiting.add({ index: 0, text: lineText(line) });
+    else this.#lost += 1;
+    this.batches.soon();
+  }
+
+  /** Writes the line now, or gives it up. Returns whether it is durable. */
+  async addNow(line: AuditLine): Promise<boolean> {
+    const row = { index: 0, text: lineText(line) };
+    this.#waiting.add(row);
+    await this.batches.now();
+    return !this.#waiting.delete(row);
+  }
+
+  async #writeWaiting(): Promise<void> {
+    const rows = [...this.#waiting];
+    const count = this.#lost;
+    if (count > 0) {
+      const text = lineText({ v: 1, time: timeText(Date.now()), type: 'lost', host: this.#host(), count });
+      rows.push({ index: 0, text });
+    }
+    if (rows.length > 0) await this.#series.append(rows);
+    for (const row of rows) this.#waiting.delete(row);
+    this.#lost -= count;
+  }
+}

@@ -1,0 +1,129 @@
+/** A host's account of its audit log: where the files contradict their chain, and a digest of each change. */
+import { hash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import type { AuditProblem, AuditProof } from '@n3x/core/api/audit-routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { auditLineSchema } from '@n3x/core/model/audit';
+import { type AuditLog, SERIES, type SeriesName } from './audit-log.ts';
+import { link, parseAs, parseRow, readRows, type Segment, startOf } from './files.ts';
+import { LINES_PER_TURN, type Reading } from './search.ts';
+import type { Series, SeriesView } from './series.ts';
+
+/** Throws if retention has removed a segment that was just read. That must not look like tampering. */
+async function requireKept(series: Series, { number }: Segment): Promise<void> {
+  if (number >= (await series.head()).first) return;
+  throw new N3xError('N3X_OVERLOADED', 'old audit files were removed during the check: try again');
+}
+
+function indexOf(text: string | undefined): number {
+  const line = parseAs(auditLineSchema, text);
+  return line?.type === 'change' ? line.index : 0;
+}
+
+/** The first place at which the lines of a file do not fit their chain. */
+async function firstBreak(
+  file: string,
+  lines: readonly string[],
+  rows: readonly string[],
+): Promise<AuditProblem | undefined> {
+  if (rows.length === 0) return { kind: 'broken', message: `the chain of ${file} is missing` };
+  const fits = (line: number, row: number): boolean =>
+    link(parseRow(rows[row]).chain, lines[line] ?? '') === parseRow(rows[row + 1]).chain;
+  for (let at = 0; at < Math.max(lines.length, rows.length - 1); at++) {
+    if (at % LINES_PER_TURN === 0) await setImmediate();
+    if (fits(at, at)) continue;
+    const surplus = lines.length - (rows.length - 1);
+    const kind = surplus === 0 || fits(at + 1, at + 1) ? 'changed' : surplus > 0 ? 'inserted' : 'removed';
+    const index = (kind === 'inserted' ? indexOf(lines[at]) : 0) || parseRow(rows[at + 1]).index;
+    return { kind, index: index || undefined, message: `line ${at + 1} of ${file} was ${kind}` };
+  }
+  return undefined;
+}
+
+async function* checkChain(log: AuditLog, name: SeriesName): AsyncGenerator<AuditProof> {
+  const { head, segments } = await log.series[name].view();
+  const broken = (index: number, where: string): AuditProof => {
+    const message = `the chain breaks ${where}: lines were removed or rewritten`;
+    return { type: 'problem', problem: { kind: 'broken', index: index || undefined, message } };
+  };
+  let chain = head.start;
+  for (const segment of segments) {
+    const file = `${name}/${segment.name}.jsonl`;
+    const lines = await readRows(`${segment.path}.jsonl`, 0, segment.bytes);
+    const rows = await readRows(`${segment.path}.chain`, 0, segment.chainBytes);
+    await requireKept(log.series[name], segment);
+    const start = parseRow(rows[0]);
+    if (start.chain !== chain) yield broken(start.index, `before ${file}`);
+    const problem = await firstBreak(file, lines, rows);
+    // An empty step tells the reader that the work goes on.
+    yield problem === undefined ? { type: 'digests', lines: [] } : { type: 'problem', problem };
+    chain = parseRow(rows.at(-1)).chain;
+  }
+  if (chain !== head.chain) yield broken(head.last, `at the end of ${name}`);
+}
+
+/** Turns lines into steps. A recovered cluster continues the indexes of its predecessor, so both form one sequence. */
+class Digests {
+  readonly #applied: number;
+  /** The first index that the lines so far say nothing about. */
+  #next = 1;
+  #hasLeft = false;
+
+  constructor(applied: number) {
+    this.#applied = applied;
+  }
+
+  *steps(texts: readonly string[]): Generator<AuditProof> {
+    let lines: [number, string][] = [];
+    for (const text of texts) {
+      const line = parseAs(auditLineSchema, text);
+      if (line?.type === 'change' && line.index >= this.#next && line.index <= this.#applied) {
+        lines.push([line.index, hash('sha256', text, 'base64')]);
+        this.#next = line.index + 1;
+      } else if (line?.type !== 'gap') {
+        const problem = { index: indexOf(text) || this.#next, message: 'a line is unreadable or out of place' };
+        yield { type: 'problem', problem: { kind: 'inserted', ...problem } };
+      } else {
+        const from = Math.max(line.from, this.#next);
+        if (line.to !== undefined) {
+          yield { type: 'digests', lines };
+          yield { type: 'gap', gap: { from, to: line.to, reason: this.#hasLeft ? 'left' : line.reason } };
+          lines = [];
+        }
+        this.#hasLeft = line.to === undefined;
+        this.#next = line.to === undefined ? from : line.to + 1;
+      }
+    }
+    yield { type: 'digests', lines };
+  }
+}
+
+async function* digestsOf(
+  series: Series,
+  { head, segments }: SeriesView,
+  reading: Reading,
+): AsyncGenerator<AuditProof> {
+  const ours = segments.filter(({ cluster }) => reading.lineage.includes(cluster));
+  const isCurrent = head.cluster === reading.lineage.at(-1);
+  const removed = ours[0] === undefined ? head.last : (await startOf(ours[0])).index;
+  if (removed > 0 && head.first > 1) yield { type: 'gap', gap: { from: 1, to: removed, reason: 'retention' } };
+  const digests = new Digests(isCurrent ? head.through : reading.index());
+  for (const segment of ours) {
+    const texts = await readRows(`${segment.path}.jsonl`, 0, segment.bytes);
+    await requireKept(series, segment);
+    for (let at = 0; at < texts.length; at += LINES_PER_TURN) {
+      yield* digests.steps(texts.slice(at, at + LINES_PER_TURN));
+      await setImmediate(undefined, { signal: reading.signal });
+    }
+  }
+  yield { type: 'end', through: isCurrent ? head.through : 0 };
+}
+
+/** Reads the whole log from the disk, one file at a time. */
+export async function* prove(log: AuditLog, reading: Reading): AsyncGenerator<AuditProof> {
+  await log.flush(reading.index());
+  const { failure, series } = log;
+  if (failure !== undefined) yield { type: 'problem', problem: { kind: 'unwritable', message: `it ${failure}` } };
+  for (const name of SERIES) yield* checkChain(log, name);
+  yield* digestsOf(series.changes, await series.changes.view(), reading);
+}

@@ -1,0 +1,127 @@
+/** Finds lines in the audit log of this host. */
+import { setImmediate } from 'node:timers/promises';
+import type { AuditFilter } from '@n3x/core/api/audit-routes';
+import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { type AuditLine, auditLineSchema } from '@n3x/core/model/audit';
+import { type AuditLog, SERIES } from './audit-log.ts';
+import { DAY_MS, parseAs, readRows, sizesOf } from './files.ts';
+import type { SeriesView } from './series.ts';
+
+/** Lines that a reader handles before it lets the host do other work. */
+export const LINES_PER_TURN = 500;
+
+/** What readers need to know about the host's cluster. */
+export interface Reading {
+  /** The ids of the clusters that it was recovered from, and last its own. */
+  readonly lineage: readonly string[];
+  /** The applied index. */
+  readonly index: () => number;
+  readonly signal: AbortSignal;
+}
+
+interface Found {
+  readonly items: AuditLine[];
+  /** Number of a segment, and an offset in it. */
+  place: readonly number[];
+  more: boolean;
+  unreadable: number;
+}
+
+function matches(line: AuditLine, filter: AuditFilter): boolean {
+  const { principal, action, project, host, refused, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = filter;
+  const atMs = Date.parse(line.time);
+  if (atMs < sinceMs || atMs > untilMs || (host !== undefined && line.host !== host)) return false;
+  // Missing lines might have matched. But nearly every host has begun later than its cluster, which is no news.
+  if (line.type === 'gap') return line.reason !== 'start';
+  if (line.type === 'lost') return true;
+  return (
+    (principal === undefined || line.principal === principal || line.user === principal) &&
+    (action === undefined || `${line.action}.`.startsWith(`${action}.`)) &&
+    (project === undefined || line.project === project) &&
+    (!refused || line.outcome === 'refused')
+  );
+}
+
+/** Orders lines by their time. */
+export function byTime(a: AuditLine, b: AuditLine): number {
+  const index = (line: AuditLine): number => (line.type === 'change' ? line.index : Number.MAX_SAFE_INTEGER);
+  return a.time === b.time ? index(a) - index(b) : a.time < b.time ? -1 : 1;
+}
+
+/** Takes a line if it matches. Returns false if it does not fit. */
+function take(found: Found, text: string, filter: AuditFilter): boolean {
+  const line = parseAs(auditLineSchema, text);
+  if (line === undefined) found.unreadable += 1;
+  else if (matches(line, filter)) {
+    if (found.items.length < filter.limit) found.items.push(line);
+    else found.more = true;
+  }
+  return !found.more;
+}
+
+async function lastLines(segments: SeriesView['segments'], filter: AuditFilter, signal: AbortSignal): Promise<Found> {
+  const last = segments.at(-1);
+  const place = last === undefined ? [0, 0] : [last.number, last.bytes ?? (await sizesOf(last.path)).bytes];
+  const found: Found = { items: [], place, more: false, unreadable: 0 };
+  for (const { path, bytes, dayMs } of filter.limit === 0 ? [] : segments.toReversed()) {
+    // The second day allows for the clocks of other hosts.
+    if (found.more || dayMs + 2 * DAY_MS < (filter.sinceMs ?? 0)) continue;
+    for (const [at, text] of (await readRows(`${path}.jsonl`, 0, bytes)).reverse().entries()) {
+      if (at % LINES_PER_TURN === 0) await setImmediate(undefined, { signal });
+      if (!take(found, text, filter)) break;
+    }
+  }
+  found.items.reverse();
+  return found;
+}
+
+async function linesAfter(
+  place: readonly number[],
+  segments: SeriesView['segments'],
+  filter: AuditFilter,
+  signal: AbortSignal,
+): Promise<Found> {
+  const [first = 0, start = 0] = place;
+  const found: Found = { items: [], place, more: false, unreadable: 0 };
+  for (const { number, path, bytes } of segments.filter((one) => one.number >= first)) {
+    let offset = number === first ? start : 0;
+    for (const [at, text] of (await readRows(`${path}.jsonl`, offset, bytes)).entries()) {
+      if (at % LINES_PER_TURN === 0) await setImmediate(undefined, { signal });
+      if (!take(found, text, filter)) return found;
+      offset += text.length + 1;
+      found.place = [number, offset];
+    }
+  }
+  return found;
+}
+
+/** The last `limit` lines that match. With `after`, the next lines, up to `limit` of each series. */
+export async function search(
+  log: AuditLog,
+  query: RouteQuery<'getLocalAudit'>,
+  { lineage, index, signal }: Reading,
+): Promise<RouteResult<'getLocalAudit'>> {
+  await log.flush(index());
+  const after = query.after?.split('.').map(Number);
+  const all: Found[] = [];
+  for (const [at, name] of SERIES.entries()) {
+    const segments = (await log.series[name].view()).segments.filter(
+      ({ cluster }) => name !== 'changes' || (!query.withoutChanges && lineage.includes(cluster)),
+    );
+    const place = after?.slice(2 * at, 2 * at + 2);
+    all.push(
+      await (place === undefined ? lastLines(segments, query, signal) : linesAfter(place, segments, query, signal)),
+    );
+  }
+  const items = all.flatMap((one) => one.items).sort(byTime);
+  const excess = after === undefined ? Math.max(0, items.length - query.limit) : 0;
+  const damage = all.some((one) => one.unreadable > 0)
+    ? 'has unreadable audit lines: run `n3xctl audit verify`'
+    : undefined;
+  return {
+    items: items.slice(excess),
+    cursor: all.flatMap(({ place }) => place).join('.'),
+    more: excess > 0 || all.some(({ more }) => more),
+    warnings: [log.failure, damage].filter((one) => one !== undefined),
+  };
+}

@@ -1,0 +1,181 @@
+/** A series of chained lines on the disk: appends that are whole or absent after a crash, daily files, and retention. */
+import { mkdir, rm, truncate } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { syncDirectory } from '../store/atomic-file.ts';
+import {
+  DAY_MS,
+  type Head,
+  link,
+  listSegments,
+  readHead,
+  type Segment,
+  sizesOf,
+  startOf,
+  writeDurably,
+  writeHead,
+} from './files.ts';
+
+/** Size from which a day continues in another file. Readers load one file at a time. */
+const SEGMENT_BYTES = 4 * 1_048_576;
+
+/** A line in ASCII, without its newline. Lines of one host alone have index 0. */
+export interface Row {
+  readonly index: number;
+  readonly text: string;
+}
+
+/** Options of a series. */
+export interface SeriesOptions {
+  readonly directory: string;
+  readonly retentionMs: number;
+  readonly maxBytes: number;
+  readonly nowMs: () => number;
+  /** Called when the size limit removes a file before its time. */
+  readonly onCrowdedOut: (file: string) => void;
+}
+
+/** A series between two writes. Only the growing segment has sizes: do not read beyond them. */
+export interface SeriesView {
+  readonly head: Head;
+  readonly segments: readonly (Segment & { readonly bytes?: number; readonly chainBytes?: number })[];
+}
+
+/** One series. Its methods run one after the other, and reject with the errors of the file system. */
+export class Series {
+  readonly #options: SeriesOptions;
+  readonly #segmentBytes: number;
+  #head: Head | undefined;
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(options: SeriesOptions) {
+    this.#options = options;
+    this.#segmentBytes = Math.min(SEGMENT_BYTES, options.maxBytes / 8);
+  }
+
+  #inTurn<T>(work: (head: Head) => Promise<T>): Promise<T> {
+    const done = this.#turn.then(async () => work(this.#head ?? (await this.#load())));
+    this.#turn = done.catch(() => {
+      // The caller gets the error. The disk knows best how far the work came.
+      this.#head = undefined;
+    });
+    return done;
+  }
+
+  /** Reads the head, and takes back a write that did not reach it. */
+  async #load(): Promise<Head> {
+    const { directory } = this.#options;
+    let head = await readHead(directory);
+    const newest = (await listSegments(directory)).at(-1);
+    if (newest !== undefined) {
+      const { path, name } = newest;
+      const { bytes, chainBytes } = await sizesOf(path);
+      if (name !== head.segment) head = { ...head, segment: null };
+      // The chain is written first. So lines without a longer chain are not from n3xd, and stay as evidence.
+      else if (chainBytes > head.chainBytes) {
+        if (bytes > head.bytes) {
+          await truncate(`${path}.jsonl`, head.bytes);
+          await writeDurably(`${path}.jsonl`, '');
+        }
+        await truncate(`${path}.chain`, head.chainBytes);
+      }
+      if (name === head.segment && head.bytes === 0 && (await sizesOf(path)).bytes === 0) await remove(newest);
+    }
+    this.#head = head;
+    return head;
+  }
+
+  async #commit(head: Head): Promise<Head> {
+    const { directory } = this.#options;
+    const isNew = (await mkdir(directory, { recursive: true, mode: 0o700 })) !== undefined;
+    await writeHead(directory, head);
+    if (isNew) for (const one of [directory, dirname(directory)]) await syncDirectory(one);
+    this.#head = head;
+    return head;
+  }
+
+  /** The current head. */
+  head(): Promise<Head> {
+    return this.#inTurn(async (head) => head);
+  }
+
+  /** What a reader needs. */
+  view(): Promise<SeriesView> {
+    return this.#inTurn(async (head) => {
+      const kept = (await listSegments(this.#options.directory)).filter(({ number }) => number >= head.first);
+      const sized = kept.map(async (one) =>
+        one.name === head.segment ? { ...one, ...(await sizesOf(one.path)) } : one,
+      );
+      return { head, segments: await Promise.all(sized) };
+    });
+  }
+
+  /** Appends the rows and sets fields of the head, all or nothing. Durable when it resolves. */
+  append(rows: readonly Row[], next: Partial<Head> = {}): Promise<unknown> {
+    return this.#inTurn(async (before) => {
+      if (rows.length === 0) return await this.#commit({ ...before, ...next });
+      const head = await this.#withSegment(before);
+      const { directory } = this.#options;
+      let { chain, last } = head;
+      let links = head.chainBytes === 0 ? `${last} ${chain}\n` : '';
+      let lines = '';
+      for (const { index, text } of rows) {
+        chain = link(chain, text);
+        last = index;
+        links += `${index} ${chain}\n`;
+        lines += `${text}\n`;
+      }
+      await writeDurably(join(directory, `${head.segment}.chain`), links);
+      await writeDurably(join(directory, `${head.segment}.jsonl`), lines);
+      if (head.bytes === 0) await syncDirectory(directory);
+      const sizes = { bytes: head.bytes + lines.length, chainBytes: head.chainBytes + links.length };
+      return await this.#commit({ ...head, ...sizes, chain, last, ...next });
+    });
+  }
+
+  /** Begins a new segment if the current one is full, is of another day, or was resized by somebody else. */
+  async #withSegment(head: Head): Promise<Head> {
+    const { directory, nowMs } = this.#options;
+    const day = new Date(nowMs()).toISOString().slice(0, 10);
+    if (head.segment?.includes(day) === true && head.bytes + head.chainBytes < this.#segmentBytes) {
+      const { bytes, chainBytes } = await sizesOf(join(directory, head.segment));
+      if (bytes === head.bytes && chainBytes === head.chainBytes) return head;
+    }
+    const pruned = await this.#prune(head);
+    const number = Math.max(pruned.first, ((await listSegments(directory)).at(-1)?.number ?? 0) + 1);
+    const segment = `${String(number).padStart(8, '0')}-${day}${head.cluster === '' ? '' : `-${head.cluster}`}`;
+    return await this.#commit({ ...pruned, segment, bytes: 0, chainBytes: 0 });
+  }
+
+  /** Removes the oldest segments that are beyond the retention or the size limit. */
+  prune(): Promise<unknown> {
+    return this.#inTurn((head) => this.#prune(head));
+  }
+
+  async #prune(before: Head): Promise<Head> {
+    const { directory, nowMs, retentionMs, maxBytes, onCrowdedOut } = this.#options;
+    const segments = await listSegments(directory);
+    const sizes = (await Promise.all(segments.map(({ path }) => sizesOf(path)))).map(
+      (one) => one.bytes + one.chainBytes,
+    );
+    // Leave room for the next segment.
+    let total = sizes.reduce((sum, size) => sum + size, this.#segmentBytes);
+    let head = before;
+    for (const [at, segment] of segments.entries()) {
+      if (segment.number >= head.first) {
+        const isExpired = segment.dayMs + DAY_MS + retentionMs <= nowMs();
+        if (!isExpired && total <= maxBytes) break;
+        const next = segments[at + 1];
+        const rest = next === undefined ? { start: head.chain, segment: null } : { start: (await startOf(next)).chain };
+        head = await this.#commit({ ...head, ...rest, first: segment.number + 1 });
+        if (!isExpired) onCrowdedOut(`${segment.path}.jsonl`);
+      }
+      await remove(segment);
+      total -= sizes[at] ?? 0;
+    }
+    return head;
+  }
+}
+
+async function remove({ path }: Segment): Promise<void> {
+  for (const ending of ['jsonl', 'chain']) await rm(`${path}.${ending}`, { force: true });
+}

@@ -1,0 +1,91 @@
+/** `audit` */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { AuditLine } from '@n3x/core/model/audit';
+import { parseSince } from '../../arguments/duration.ts';
+import { parseWholeNumber } from '../../arguments/number.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
+import type { QueryValues } from '../../client/operations.ts';
+import { readLines } from '../../client/watch.ts';
+import type { Context } from '../../context.ts';
+import { auditText, parseHarmless } from '../../output/audit-text.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+
+/** How many lines are shown without `--lines`, and at most. */
+const LINES = 100;
+const LINES_MAX = 5_000;
+/** Time limits in ms: until the stream opens, and between two signs of life. */
+const OPEN_MS = 10_000;
+const SILENCE_MS = 25_000;
+
+/** Flags of `audit`. */
+export interface AuditOptions {
+  readonly principal?: string;
+  readonly action?: string;
+  readonly host?: string;
+  readonly refused?: true;
+  readonly since?: string;
+  readonly until?: string;
+  readonly lines?: string;
+  readonly follow?: true;
+}
+
+function queryOf(context: Context, { since, until, lines, ...filter }: AuditOptions): QueryValues {
+  if (until !== undefined && filter.follow)
+    throw new UsageError('--until and --follow exclude each other: leave one out');
+  const time = (flag: string, text: string): number => Math.max(0, parseSince(flag, text, Date.now()));
+  const sinceMs = since === undefined ? 0 : time('--since', since);
+  const untilMs = until === undefined ? undefined : time('--until', until);
+  if (untilMs !== undefined && untilMs < sinceMs) throw new UsageError('--until is before --since: swap them');
+  const most = since === undefined ? LINES : LINES_MAX;
+  return {
+    ...filter,
+    ...(context.options.project === undefined ? {} : { project: context.project }),
+    ...(untilMs === undefined ? {} : { untilMs }),
+    sinceMs,
+    limit: lines === undefined ? most : parseWholeNumber('--lines', lines, 0, LINES_MAX),
+  };
+}
+
+async function print(context: Context, texts: AsyncIterable<string>, isFollowed: boolean): Promise<void> {
+  const isDocument = context.structured && !isFollowed;
+  const items: AuditLine[] = [];
+  const warnings: { host: string; message: string }[] = [];
+  let more = false;
+  for await (const text of texts) {
+    const line = parseHarmless<RouteResult<'getAudit'>>(text);
+    if (line.type === 'alive') continue;
+    if (line.type === 'more') more = true;
+    else if (line.type === 'warning') {
+      if (isDocument) warnings.push({ host: line.host, message: line.message });
+      context.note(`n3xctl: ${line.message}`);
+    } else if (isDocument) items.push(line);
+    else await context.showItem(line, () => auditText(line, context.paint, context.options.output === 'wide'));
+  }
+  if (isDocument) await context.showStructured({ items, more, warnings });
+  else if (more && !context.quiet) context.note('n3xctl: there are earlier lines: use --lines or --until');
+}
+
+/** `audit` */
+export async function list(context: Context, _args: readonly string[], options: AuditOptions): Promise<void> {
+  const query = queryOf(context, options);
+  const { interrupted } = context.terminal;
+  const limit = context.timeoutMs === undefined ? undefined : context.requestDeadline().signal();
+  const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
+  try {
+    const { body } = await context.client.stream('getAudit', { query, signal, openMs: OPEN_MS });
+    await print(context, readLines(body, SILENCE_MS), options.follow === true);
+  } catch (error) {
+    if (limit?.signal.aborted === true) {
+      throw new CommandFailure(ERROR_CODES.timeout, `stopped reading after ${context.options.timeout} (--timeout)`);
+    }
+    // n3xd cuts the stream of a caller who has lost the right. Another request gets the reason.
+    if (error instanceof ConnectionError && error.connected && !signal.aborted) {
+      (await context.client.stream('getLocalAudit', { query: { limit: 0 }, signal, openMs: OPEN_MS })).body.destroy();
+    }
+    throw error;
+  } finally {
+    limit?.stop();
+  }
+}

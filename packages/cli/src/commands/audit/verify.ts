@@ -1,0 +1,51 @@
+/** `audit verify` */
+import type { AuditVerdict } from '@n3x/core/api/audit-routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { ConnectionError } from '../../client/connection-error.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { gapText, parseHarmless } from '../../output/audit-text.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+
+const isReached = ({ unreached }: AuditVerdict): boolean => unreached === undefined;
+
+const COLUMNS: readonly Column<AuditVerdict>[] = [
+  { head: 'HOST', cell: ({ host }) => host },
+  { head: 'RESULT', cell: (one) => (one.problems.length > 0 ? 'failed' : isReached(one) ? 'ok' : 'not checked') },
+  { head: 'CHANGES', cell: (one) => (isReached(one) ? String(one.changes) : '-') },
+  { head: 'ONLY HERE', cell: (one) => (isReached(one) ? String(one.alone) : '-') },
+  { head: 'CHAIN', cell: (one) => (isReached(one) ? one.chain.slice(0, 16) : '-') },
+];
+
+function remarks({ host, gaps, problems, unreached }: AuditVerdict): string[] {
+  return [
+    ...gaps.map((gap) => `note: ${gapText(host, gap)}\n`),
+    ...problems.map(
+      ({ index, message }) => `problem: host ${host}${index === undefined ? '' : `, index ${index}`}: ${message}\n`,
+    ),
+    ...(unreached === undefined ? [] : [`not checked: host ${host}: ${unreached}\n`]),
+  ];
+}
+
+/** `audit verify` */
+export async function verify(context: Context): Promise<void> {
+  // A pinned call gets all the time in one attempt, which a large log needs.
+  const limits = { deadline: context.deadline(WAIT_TIMEOUT_MS), pinned: true, signal: context.terminal.interrupted };
+  const given = await context.client.call('verifyAudit', limits);
+  const answer = parseHarmless<typeof given>(JSON.stringify(given));
+  const { hosts } = answer;
+  const failed = hosts.filter(({ problems }) => problems.length > 0).map(({ host }) => host);
+  const unreached = hosts.filter((one) => !isReached(one)).map(({ host }) => host);
+  await context.show(answer, {
+    names: failed,
+    text: () => renderTable(COLUMNS, hosts, false) + hosts.flatMap(remarks).join(''),
+  });
+  if (failed.length > 0) {
+    const message = `the audit log has problems on ${failed.join(', ')}: keep a copy of the files, and see docs/operations/audit.md`;
+    throw new CommandFailure(ERROR_CODES.corrupt, message);
+  }
+  if (unreached.length > 0) {
+    const hint = 'the other hosts have no problem. Verify again when all hosts answer';
+    throw new ConnectionError(`could not check the audit log of ${unreached.join(', ')}`, { connected: true, hint });
+  }
+}

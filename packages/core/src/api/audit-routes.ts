@@ -1,0 +1,128 @@
+/** Routes of the audit log; `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { auditGapSchema, auditLineSchema } from '../model/audit.ts';
+
+/** Most lines of the past in one answer. */
+export const AUDIT_LINES_MAX = 5_000;
+
+const word = z.string().min(1).max(128);
+const flag = z.union([z.boolean(), z.stringbool()]).default(false);
+const timeMs = z.coerce.number<number>().int().min(0).optional();
+const message = z.string().max(1024);
+
+const filterSchema = z.strictObject({
+  /** Also matches the machine keys of a user. */
+  principal: word.optional(),
+  /** An action like `vm.create`, or its first part. */
+  action: word.optional(),
+  project: word.optional(),
+  /** The host that took the request. */
+  host: word.optional(),
+  refused: flag,
+  sinceMs: timeMs,
+  untilMs: timeMs,
+  limit: z.coerce.number<number>().int().min(0).max(AUDIT_LINES_MAX).default(100),
+});
+/** Selects lines. */
+export type AuditFilter = z.infer<typeof filterSchema>;
+
+/** Lines of one host. */
+export const auditPageSchema = z.object({
+  items: z.array(auditLineSchema),
+  /** Pass it as `after` to get the following lines. */
+  cursor: word,
+  /** Whether the limit has left lines out. */
+  more: z.boolean(),
+  warnings: z.array(message).max(8),
+});
+
+const problemSchema = z.object({
+  /** `differs`: the hosts disagree, and no version has a majority. */
+  kind: z.enum(['changed', 'removed', 'inserted', 'differs', 'broken', 'unwritable']),
+  index: z.int().optional(),
+  message,
+});
+/** Something that is wrong with the audit log of a host. */
+export type AuditProblem = z.infer<typeof problemSchema>;
+
+/** One step of a host's account of its log. Problems come first, then digests and gaps in index order, then the end. */
+export const auditProofSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('problem'), problem: problemSchema }),
+  z.object({ type: z.literal('digests'), lines: z.array(z.tuple([z.int(), z.string().max(64)])) }),
+  z.object({ type: z.literal('gap'), gap: auditGapSchema }),
+  z.object({ type: z.literal('end'), through: z.int() }),
+]);
+/** One step of a host's account of its log. */
+export type AuditProof = z.infer<typeof auditProofSchema>;
+
+const verdictSchema = z.object({
+  host: z.string(),
+  /** Why the host was not checked to the end. */
+  unreached: z.string().optional(),
+  changes: z.int(),
+  /** Number of its changes that no other host could confirm or contradict. */
+  alone: z.int(),
+  /** SHA-256 over its changes at the indexes that all reached hosts have recorded. */
+  chain: z.string(),
+  gaps: z.array(auditGapSchema),
+  /** The first 20. */
+  problems: z.array(problemSchema),
+});
+/** The result of a verification for one host. */
+export type AuditVerdict = z.infer<typeof verdictSchema>;
+
+const common = {
+  method: 'GET',
+  tag: 'audit',
+  changes: false,
+  access: { action: 'govern', resource: 'cluster', verb: 'audit' },
+  errors: ['N3X_NOT_INITIALISED', 'N3X_OVERLOADED', 'N3X_STORAGE'],
+} as const;
+
+/** The routes by operation id. */
+export const AUDIT_ROUTES = {
+  getAudit: {
+    ...common,
+    path: '/v1/audit',
+    summary: 'Stream the last `limit` audit lines of all reachable hosts, oldest first',
+    description:
+      'Needs no quorum. A `warning` names a host whose lines may be missing. `more` says that earlier lines exist. ' +
+      '`alive` comes every 5 s.',
+    query: filterSchema.extend({ follow: flag }),
+    answer: {
+      type: 'lines',
+      schema: z.union([
+        auditLineSchema,
+        z.object({ type: z.literal('warning'), host: z.string(), message: z.string() }),
+        z.object({ type: z.literal('more') }),
+        z.object({ type: z.literal('alive') }),
+      ]),
+    },
+  },
+  verifyAudit: {
+    ...common,
+    path: '/v1/audit/verify',
+    summary: 'Check the audit log of each host, and compare the hosts',
+    description: '`ok` is true if all hosts were reached and none has a problem.',
+    answer: { type: 'json', schema: z.object({ ok: z.boolean(), hosts: z.array(verdictSchema) }) },
+  },
+  getLocalAudit: {
+    ...common,
+    path: '/v1/local/audit',
+    summary: 'List audit lines of the host that answers',
+    query: filterSchema.extend({
+      after: z
+        .string()
+        .regex(/^\d{1,12}(?:\.\d{1,12}){5}$/, 'this is not the cursor of an earlier answer')
+        .optional(),
+      withoutChanges: flag,
+    }),
+    answer: { type: 'json', schema: auditPageSchema },
+  },
+  getLocalAuditProof: {
+    ...common,
+    path: '/v1/local/audit/proof',
+    summary: 'Check the audit log of the host that answers, and stream a digest of each change',
+    answer: { type: 'lines', schema: auditProofSchema },
+  },
+} as const;

@@ -1,0 +1,96 @@
+/**
+ * The audit line of a log entry. It depends only on the entry and the state, so it is equal on all hosts. Hosts compare
+ * these lines, so the line of an existing command format must never change.
+ */
+import type { AuditedChange } from '../model/audit.ts';
+import { projectOf } from '../model/vm-name.ts';
+import type { ApplyOutcome } from './apply.ts';
+import { ACTOR_SINCE, type Command, type Proposal } from './command.ts';
+import { needsOf } from './command-needs.ts';
+import { isOutdated, volumeProjects } from './permit.ts';
+import { inOrder } from './state/in-order.ts';
+import type { ClusterState } from './state/state.ts';
+
+/** Fields that say which object is meant. */
+const NAMING: ReadonlySet<string> = new Set(['type', 'kind', 'name', 'id', 'uid', 'ifModifiedIndex']);
+/** Request ids of the commands that a loop proposes on its own. */
+const OWN_REQUEST = /^h\d+\./;
+
+function principalOf({ by, command, format, requestId }: Proposal): string | undefined {
+  if (by !== undefined) return by.principal;
+  if (command.type === 'hostJoin') return `token:${command.tokenId}`;
+  if (format >= ACTOR_SINCE || OWN_REQUEST.test(requestId)) return undefined;
+  const needs = needsOf(command);
+  return needs === 'host' || needs === 'server' ? undefined : 'unknown';
+}
+
+function differing(prefix: string, next: object, before: object = {}): string[] {
+  const text = (of: object, field: string): string => JSON.stringify(inOrder({ value: Reflect.get(of, field) }));
+  return Object.keys({ ...before, ...next })
+    .filter((field) => text(before, field) !== text(next, field))
+    .map((field) => `${prefix}.${field}`);
+}
+
+/** All names come from schemas. Keys of labels and annotations are users' text, and stay out. */
+function fieldsOf(state: ClusterState, command: Command): string[] {
+  if (command.type === 'vmUpdate') return differing('spec', command.spec, state.vm(command.name)?.spec);
+  if (command.type === 'clusterSet') return differing('settings', command.settings);
+  return Object.keys(command).filter((field) => !NAMING.has(field) && Reflect.get(command, field) !== undefined);
+}
+
+function objectOf(command: Command): string | undefined {
+  if ('name' in command) return command.name;
+  if ('id' in command) return String(command.id);
+  return 'uid' in command ? command.uid : undefined;
+}
+
+function projectIn(state: ClusterState, command: Command): string | undefined {
+  if ('grant' in command) return command.grant?.project;
+  const name = objectOf(command);
+  if (name !== undefined && command.type.startsWith('vm')) return projectOf(name);
+  return command.type.startsWith('project') ? name : volumeProjects(state, command)[0] || undefined;
+}
+
+/**
+ * Call this before a proposal is applied, and call the result with the outcome. Either step returns undefined if the
+ * entry has no line: hosts' own commands, repeated requests, outdated permits, renewed locks, and joins without effect.
+ */
+export function auditLineFor(
+  state: ClusterState,
+  proposal: Proposal,
+): ((outcome: ApplyOutcome & { type: 'applied' }) => AuditedChange | undefined) | undefined {
+  const { by, command, requestId } = proposal;
+  const principal = principalOf(proposal);
+  if (principal === undefined || state.request(requestId) !== undefined) return undefined;
+  const isJoin = command.type === 'hostJoin';
+  const fields = isJoin ? [] : fieldsOf(state, command).sort();
+  const project = by?.project ?? projectIn(state, command);
+  const grant = 'grant' in command ? command.grant : undefined;
+  return ({ result, objectChanges }) => {
+    if (result.ok ? command.type === 'lockRenew' : isOutdated(result.error)) return undefined;
+    // Strangers can try to join, and must not be able to fill the log of changes.
+    if (isJoin && !(result.ok && result.changed)) return undefined;
+    const { index } = result;
+    return {
+      index,
+      host: by?.host,
+      principal,
+      user: by?.user,
+      key: by?.key,
+      via: by?.via,
+      ip: by?.ip,
+      action: isJoin ? 'host.join' : by?.action,
+      object: (objectOf(command) ?? by?.object)?.slice(0, 128),
+      project,
+      policies: by?.policies,
+      command: command.type,
+      requestId,
+      outcome: result.ok ? (result.changed ? 'changed' : 'unchanged') : 'refused',
+      code: result.ok ? undefined : result.error.code,
+      fields: fields.length === 0 ? undefined : fields,
+      grant: grant === undefined ? undefined : { role: grant.role, project: grant.project },
+      disabled: command.type === 'userSet' ? command.disabled : undefined,
+      newKey: objectChanges.find(({ object }) => object?.kind === 'key' && object.createdIndex === index)?.name,
+    };
+  };
+}
