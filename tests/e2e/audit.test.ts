@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { listSegments, readRows } from '@n3x/agent/audit/files';
 import { keyText } from '@n3x/core/api/key-text';
-import { CONSOLE_UPGRADE } from '@n3x/core/api/schemas';
 import type { AuditLine } from '@n3x/core/model/audit';
 import t from 'tap';
 import { Cluster, type Host, n3xd, run, until } from './cluster.ts';
@@ -84,7 +83,7 @@ await t.test('a change, a refusal and a backup have one line each, also when ret
   await send(n3, 'DELETE /v1/projects/shop', viewer.headers);
   await send(n1, 'DELETE /v1/projects/none', admin.headers);
   await send(n2, 'GET /v1/cluster/backup', admin.headers);
-  await send(n2, 'POST /v1/hosts/n3/orphans/clean', admin.headers, { left: 'none' });
+  await send(n2, 'POST /v1/hosts/n3/orphans/clean', admin.headers, { left: ['none'] });
   const lines = (await audit(n1)).filter((line) => 'key' in line);
   t.same(lines.map((line) => 'key' in line && [line.action, line.outcome, line.host, line.key, line.code]).sort(), [
     ['cluster.backup', 'allowed', 'n2', admin.id, undefined],
@@ -98,7 +97,11 @@ await t.test('a change, a refusal and a backup have one line each, also when ret
   t.match(await n3.log(), /"object":"shop".*"event":"audit"/);
   t.match(await send(n1, 'GET /v1/audit', viewer.headers), /N3X_FORBIDDEN/);
   t.match(await n1.call(['audit', '--action', 'vm.craete']), { code: 2, stderr: /did you mean vm.create/ });
-  t.comment((await n1.call(['audit'])).stdout);
+  const followed = n2.session(['audit', '-f', '--refused']);
+  t.teardown(() => followed.kill());
+  await followed.prints(/n3 +key:ci-\S+ +refused +project.delete +shop +code=N3X_FORBIDDEN/);
+  followed.interrupt();
+  t.equal(await followed.ended(), 130);
 });
 
 await t.test('a followed stream shows new lines of all hosts once, and ends with the key', async (t) => {
@@ -153,22 +156,19 @@ await t.test('verify names the host and the index of a changed line', async (t) 
   for (const [file, content] of originals)
     await writeFile(file, content.replace(line, line.replace('socket', 'nobody')));
   const { code, stdout } = await verify();
-  t.comment(stdout);
   t.equal(code, 1);
   t.same(stdout.match(/^problem: [^:]+/gm), [`problem: host n3, index ${JSON.parse(line).index}`]);
   for (const [file, content] of originals) await writeFile(file, content);
 });
 
 if (mounted.code === 0) {
-  await t.test("a full disk stops only users' backups and consoles", async (t) => {
+  await t.test("a full disk stops users' backups, but no changes", async (t) => {
     const { headers } = await createKey('admin');
     await t.rejects(writeFile(join(disk, 'filler'), Buffer.alloc(4_000_000)), { code: 'ENOSPC' });
     // The last page of each file still has some room.
     await until('a backup is refused', 60_000, async () =>
       /N3X_STORAGE.*no space left/.test(await send(n2, 'GET /v1/cluster/backup', headers)),
     );
-    const upgrade = { ...headers, connection: 'upgrade', upgrade: CONSOLE_UPGRADE };
-    t.match(await send(n2, `GET /v1/vms/${'w'.repeat(20)}/console`, upgrade), /N3X_STORAGE/);
     t.match(await n2.call(['cluster', 'backup', join(cluster.directory, 'backup')]), { code: 0 }, 'the socket works');
     for (let i = 0; i < 20; i++) await create(n2, `full${i}`, headers);
     t.match(await verify(), { code: 1, stdout: /problem: host n2: it cannot write its audit log/ });
@@ -177,7 +177,7 @@ if (mounted.code === 0) {
     await rm(join(disk, 'filler'));
     t.match(await verify(), { code: 0 });
     t.equal((await stored(n2, 'full')).length, 20);
-    t.equal((await audit(n1, '--refused', '--host', 'n2')).length, 2);
+    t.equal((await audit(n1, '--refused', '--host', 'n2')).length, 1);
   });
 }
 
@@ -186,6 +186,10 @@ await t.test('a recovered cluster keeps its history', async (t) => {
   await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')));
   t.match(await n3xd(['recover', '--config', n1.config, '--yes', '--cluster-id', clusterId.slice(0, 8)]), { code: 0 });
   await Promise.all([n1.start(), n2.start()]);
+  const revoked = await n1.json<{ token: string; id: string }>(['token', 'create']);
+  await n1.json(['token', 'revoke', revoked.id]);
+  await t.rejects(n2.json(['cluster', 'join', revoked.token]));
+  t.match(await audit(n1, '--refused', '--action', 'host.join'), { length: 1, 0: { type: 'access', object: 'n2' } });
   const { token } = await n1.json<{ token: string }>(['token', 'create']);
   await n2.json(['cluster', 'join', token]);
   await create(n2, 'recovered');

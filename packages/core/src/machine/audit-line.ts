@@ -33,7 +33,9 @@ function differing(prefix: string, next: object, before: object = {}): string[] 
 
 /** All names come from schemas. Keys of labels and annotations are users' text, and stay out. */
 function fieldsOf(state: ClusterState, command: Command): string[] {
-  if (command.type === 'vmUpdate') return differing('spec', command.spec, state.vm(command.name)?.spec);
+  if (command.type === 'vmUpdate') {
+    return [...differing('spec', command.spec, state.vm(command.name)?.spec), ...(command.rebuild ? ['rebuild'] : [])];
+  }
   if (command.type === 'clusterSet') return differing('settings', command.settings);
   return Object.keys(command).filter((field) => !NAMING.has(field) && Reflect.get(command, field) !== undefined);
 }

@@ -1,0 +1,9 @@
+import t from 'tap';
+import { auditText, parseHarmless } from './audit-text.ts';
+import { painter } from './terminal.ts';
+
+t.test("users' text cannot forge a line or a column, or drive the terminal", async (t) => {
+  const line = { type: 'access', time: '2026-05-01', outcome: 'refused', object: 'a\n\x1b\x9b\u202e"  role=admin' };
+  const text = auditText(parseHarmless(JSON.stringify(line)), painter(false), true);
+  t.match(text, /^[ -~]+ "a\ufffd{4}\\" {2}role=admin"\n$/);
+});
