@@ -45,7 +45,7 @@ let
   '';
   canCheck = pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform;
 
-  # `/ip4/ADDRESS/tcp/PORT`, or `ADDRESS:PORT` for FleetLock.
+  # `/ip4/ADDRESS/tcp/PORT`, or `ADDRESS:PORT` for FleetLock and the remote API.
   portsOf =
     addresses:
     lib.unique (
@@ -57,6 +57,9 @@ let
         optional (port != null && lib.last port != "0") (lib.toInt (lib.last port))
       ) addresses
     );
+
+  # Agents never listen, so all hosts can share one setting.
+  apiAddresses = lib.optionals ((cfg.settings.role or "auto") != "agent") cfg.settings.api.listen;
 
   # Opens ports on one interface of `hostNetwork`, or on all if it has no such interface.
   names = if cfg.hostNetwork == null then { } else (import ./host-network cfg.hostNetwork).names or { };
@@ -160,6 +163,15 @@ in
             default = "n3x";
             description = "Group whose members may use n3xctl. They can do all that root can on every host of the cluster.";
           };
+          api.listen = mkOption {
+            type = types.listOf types.str;
+            default = [ ];
+            example = [
+              "0.0.0.0:7443"
+              "[::]:7443"
+            ];
+            description = "Addresses of the remote API, which is off without any. See `docs/operations/remote.md` of n3x.";
+          };
           nix.user = mkOption {
             type = types.str;
             # Nix takes some settings, such as caches, from root only.
@@ -196,7 +208,8 @@ in
       description = ''
         Whether to open the ports of `settings.listen.addresses` to the other hosts, and the one of
         `settings.listen.discovery`. If `settings.fleetlock.listen` or `settings.network.storage` is set, its port is
-        opened too. With `hostNetwork`, the ports for other hosts are open only on `cluster` and `storage`.
+        opened too, and so are the ports of `settings.api.listen` that are not on loopback.
+        With `hostNetwork`, the ports for other hosts are open only on `cluster` and `storage`.
       '';
     };
 
@@ -236,6 +249,7 @@ in
       users.groups.${cfg.settings.api.socket_group} = { };
       networking.firewall.allowedTCPPorts = mkIf cfg.openFirewall (
         portsOf (lib.toList (cfg.settings.fleetlock.listen or [ ]))
+        ++ portsOf (lib.filter (address: !lib.hasPrefix "127." address && !lib.hasPrefix "[::1]" address) apiAddresses)
       );
 
       systemd.services.n3xd = services.n3xd // {
@@ -246,6 +260,13 @@ in
       };
 
       systemd.services.n3x-rollout-boot = services.n3x-rollout-boot;
+    }
+
+    # The groups of further sockets, unless they are given by number.
+    {
+      users.groups = lib.genAttrs (lib.filter (group: builtins.match "[0-9]+" group == null) (
+        lib.catAttrs "group" (cfg.settings.api.sockets or [ ])
+      )) (_: { });
     }
 
     (openOn "cluster" {

@@ -81,6 +81,8 @@ stdenvNoCC.mkDerivation {
     runHook preInstallCheck
     "$out/bin/n3xctl" --help >/dev/null
     "$out/bin/n3xd" --help >/dev/null
+    # The bundle loads Cedar from node_modules, and only once a policy exists.
+    (cd "$out/lib/n3x/packages/agent/dist" && ${lib.getExe nodejs} -e 'require("@cedar-policy/cedar-wasm/nodejs").getCedarVersion()')
     runHook postInstallCheck
   '';
 

@@ -4,7 +4,9 @@ import { mkdir, mkdtemp, readFile, realpath, rm, symlink } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
+import { Cluster, until } from '../e2e/cluster.ts';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
 const run = promisify(execFile);
@@ -26,6 +28,7 @@ t.before(async () => {
   await mkdir(installed, { recursive: true });
   await run('tar', ['-xzf', join(directory, filename), '-C', installed, '--strip-components=1']);
   for (const name of Object.keys(dependencies)) {
+    await mkdir(dirname(join(modules, name)), { recursive: true });
     await symlink(await realpath(join(ROOT, 'node_modules', name)), join(modules, name));
   }
 });
@@ -38,6 +41,29 @@ t.test('the programs start', async (t) => {
   t.match((await program('n3xctl', ['--help'])).stdout, /Usage: n3xctl/);
   t.match((await program('n3xd', ['--version'])).stdout, /^\d+\.\d+\.\d+$/m);
   t.match((await program('n3x-sim', ['list'])).stdout, /planted bugs/);
+});
+
+t.test('n3xd finds what it loads late: Cedar, and the remote API after a reload', async (t) => {
+  const cluster = await Cluster.create(1);
+  t.teardown(() => cluster.destroy());
+  const host = cluster.host(0);
+  host.program = join(installed, bin['n3xd'] ?? '');
+  await cluster.form();
+  const text = 'forbid(principal is Key, action, resource is Host);';
+  t.match(await call(host.socket, 'PUT', '/v1/policies/hosts', { text }), { json: { changed: true } });
+  const ports = async () => (await run('ss', ['-Hltnp'])).stdout.split(`pid=${host.pid},`).length - 1;
+  t.equal(await ports(), 1, 'a new host listens only for other hosts');
+  for (const isOn of [true, false]) {
+    host.api = isOn ? 'listen = ["127.0.0.1:0"]' : '';
+    await host.configure();
+    await host.kill('SIGHUP');
+    await until(
+      'the cluster knows',
+      60_000,
+      async () => ((await call(host.socket, 'GET', '/v1/hosts/n1')).at('facts.api') !== undefined) === isOn,
+    );
+    t.equal(await ports(), isOn ? 2 : 1);
+  }
 });
 
 t.test('the simulator plants bugs in the sources that came along', async (t) => {

@@ -183,6 +183,14 @@ else
     t.match(open, { ports: [7421] });
     const fleetlock = module('{ enable = true; openFirewall = true; settings.fleetlock.listen = "[::]:7430"; }');
     t.match(fleetlock, { ports: [7420, 7430] });
+    const remote = (more: string) =>
+      module(`{ enable = true; settings.api.listen = [ "0.0.0.0:7443" "[::]:7443" "127.0.0.1:7444" ]; ${more} }`);
+    t.same(remote('openFirewall = true;')['ports'], [7420, 7443]);
+    t.same(remote('openFirewall = true; settings.role = "agent";')['ports'], [7420]);
+    t.same(
+      remote('settings.api.sockets = [ { path = "/run/n3x/ci.sock"; group = "ci"; user = "ci"; } ];')['ports'],
+      [],
+    );
     for (const release of ['', 'missingTypes = [ "externalPath" "pathWith" ];']) {
       const withToken = (path: string) => module(`{ enable = true; joinTokenFile = "${path}"; }`, release);
       t.match(withToken('/run/token'), { unit: { serviceConfig: { LoadCredential: 'join-token:/run/token' } } });

@@ -31,7 +31,9 @@ export interface OpenApiDocument {
   readonly info: { readonly title: string; readonly version: string; readonly description: string };
   readonly tags: readonly { readonly name: string; readonly description: string }[];
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+  readonly security: readonly Readonly<Record<string, readonly string[]>>[];
   readonly components: {
+    readonly securitySchemes: Readonly<Record<string, JsonSchema>>;
     readonly schemas: Readonly<Record<string, JsonSchema>>;
     readonly parameters: Readonly<Record<string, Parameter>>;
   };
@@ -112,7 +114,7 @@ export function openApiDocument(version: string): OpenApiDocument {
       title: 'n3x',
       version,
       description:
-        'The API of n3xd, over HTTP/1.1 on a Unix socket. Every member answers every request. All errors have the form of ' +
+        'The API of n3xd, over HTTP/1.1 on a Unix socket or TLS. Every member answers every request. All errors have the form of ' +
         'the schema Error, with stable codes.',
     },
     tags: [...new Set(Object.values(ROUTES).map(({ tag }) => tag))].map((name) => ({
@@ -120,7 +122,12 @@ export function openApiDocument(version: string): OpenApiDocument {
       description: TAGS[name] ?? name,
     })),
     paths,
+    // The empty entry stands for a socket, which needs no key.
+    security: [{ key: [] }, {}],
     components: {
+      securitySchemes: {
+        key: { type: 'http', scheme: 'bearer', description: 'A key from `n3xctl key create`. Required over TLS.' },
+      },
       schemas: { ...named(ANSWERS, 'output'), ...named(REQUESTS, 'input') },
       parameters: {
         Timeout: {
@@ -189,7 +196,7 @@ function answerOf(route: Route): Record<string, Response> {
       const content = { 'application/json': { schema: schemaOf(answer.schema, 'output') } };
       if (answer.created !== true) return { 200: { description: 'Done', content } };
       return {
-        200: { description: 'It already exists as requested', content },
+        200: { description: route.method === 'PUT' ? 'It existed before' : 'It already exists as requested', content },
         201: { description: 'Created', content },
       };
     }

@@ -32,15 +32,13 @@ import { SERVICE_HANDLERS } from './handlers/service.ts';
 import { SET_PLACEMENT_HANDLERS } from './handlers/set-placement.ts';
 import { SET_HANDLERS } from './handlers/sets.ts';
 import { USER_HANDLERS } from './handlers/users.ts';
+import { accessOfPut, putVm } from './handlers/vm-put.ts';
 import { getVmLogs } from './handlers/vm-streams.ts';
 import { VM_HANDLERS } from './handlers/vms.ts';
 import { VOLUME_HANDLERS } from './handlers/volumes.ts';
 import { isLargeList, listText } from './large-list.ts';
 import { readInput } from './problems.ts';
 import { startWatch, type WatchLimits } from './watch.ts';
-
-/** Maximum number of open watches, logs and consoles. */
-export const STREAMS_MAX = 256;
 
 /** Everything that the routes need. */
 export interface RouterContext {
@@ -84,6 +82,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...KEY_HANDLERS,
   ...POLICY_HANDLERS,
   ...VM_HANDLERS,
+  putVm,
   ...VOLUME_HANDLERS,
 };
 
@@ -138,18 +137,19 @@ function registerJson<Id extends JsonId>(app: FastifyInstance, backend: ApiBacke
       if (route.access.action === 'reveal') await call.caller.record();
       const result = call.caller.shown(await handler(call));
       const body = isLargeList(result) ? listText(result) : JSON.stringify(result);
-      return sendJson(reply, created && isChanged(result) ? 201 : 200, body);
+      return sendJson(reply, created && isNew(result) ? 201 : 200, body);
     },
   });
 }
 
-function isChanged(result: unknown): boolean {
-  return typeof result === 'object' && result !== null && 'changed' in result && result.changed === true;
+function isNew(result: unknown): boolean {
+  if (typeof result !== 'object' || result === null) return false;
+  return 'created' in result ? result.created === true : 'changed' in result && result.changed === true;
 }
 
 function registerStream<Id extends StreamId>(
   app: FastifyInstance,
-  { backend, endings }: RouterContext,
+  { backend }: RouterContext,
   id: Id,
   handler: StreamHandler<Id>,
 ): void {
@@ -169,9 +169,6 @@ function registerStream<Id extends StreamId>(
     method: route.method,
     url: route.path,
     handler: async (request, reply) => {
-      if (endings.size >= STREAMS_MAX) {
-        throw new N3xError('N3X_OVERLOADED', 'too many streams are open on this host: try again later');
-      }
       try {
         const call = readCall(backend, request, reply, id);
         if (route.access.action === 'reveal') await call.caller.record();
@@ -206,7 +203,12 @@ function readCall<Id extends OperationId>(
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
   const query = route.query === undefined ? noQuery(request) : readInput(route.query, request.query);
   const body = route.body === undefined ? noBody(request) : readInput(route.body, request.body ?? {});
-  callerOf(request.raw).admit(route.access, { params, query, body });
+  const caller = callerOf(request.raw);
+  caller.admit(id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access, {
+    params,
+    query,
+    body,
+  });
   return new Call<Id>(backend, request, reply, {
     // The route's own schemas have just produced these values. The table guarantees that, but the compiler cannot see
     // it.

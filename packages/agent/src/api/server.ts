@@ -1,25 +1,33 @@
 /** The HTTP API of one n3xd, on a Unix socket and, for other hosts, through tunnels. */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type FastifyInstance, fastify } from 'fastify';
+import type { Caller } from '../access/caller.ts';
 import type { Entrance } from '../access/entrance.ts';
 import { Gate, knownCaller } from '../access/gate.ts';
+import type { UserSocket } from '../config/config.ts';
 import type { ApiBackend } from './backend.ts';
+import { type BUDGETS, Budgets } from './budgets.ts';
 import { CONSOLE } from './console.ts';
+import { refuseCrossSite } from './cross-site.ts';
 import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './problems.ts';
-import { registerRoutes, routeAt, STREAMS_MAX, unknownRoute } from './router.ts';
+import { registerRoutes, routeAt, unknownRoute } from './router.ts';
 import { listenAt } from './socket-path.ts';
 import { TUNNEL } from './tunnel.ts';
 import { errorFor } from './unknown-object.ts';
 import { answerUpgrade, upgradeOf } from './upgrade.ts';
 import { WATCH_LIMITS, type WatchLimits } from './watch.ts';
 
-/** Maximum number of open connections. Further ones are closed immediately. */
-const CONNECTIONS_MAX = 1024;
+/** Time in ms for which a connection may wait for its next request. Proxies usually give theirs up after 60 s. */
+const IDLE_MS = 72_000;
+/** Time in ms for a client to read the answer to a broken request. */
+const LINGER_MS = 1_000;
+const MAIN_SOCKET: Entrance = { via: 'socket' };
 /** Protocols that a connection can upgrade to. */
 const UPGRADES = [CONSOLE, TUNNEL];
 /** Time limit in ms for a request to arrive completely. */
@@ -39,6 +47,13 @@ export interface ApiServerOptions {
   readonly socket: string;
   /** Group (name or number) that may use the socket in addition to its owner. */
   readonly socketGroup?: string | null;
+  /** Further sockets. */
+  readonly sockets?: readonly UserSocket[];
+  /** Whether a DNS name in lower case is one of this host. */
+  readonly hasName?: (name: string) => boolean;
+  readonly budgets?: Partial<typeof BUDGETS>;
+  /** Time limit in ms for a request to arrive completely. */
+  readonly arrivalMs?: number;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly watch?: Partial<WatchLimits>;
   /** Requests per second that one key may send. */
@@ -63,32 +78,66 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   const gate = new Gate(backend, journal, options.requestsPerSecond);
   // The HTTP server itself listens only on the main socket. All other connections come through `accept`.
   const entrances = new WeakMap<Duplex, Entrance>();
-  const enter = (request: IncomingMessage, route: Route | undefined) =>
-    gate.enter(request, entrances.get(request.socket) ?? { via: 'socket' }, route);
+  const budgets = new Budgets(options.budgets);
+  const { arrivalMs = REQUEST_ARRIVAL_MS, hasName = () => false } = options;
+  const enter = async (
+    request: IncomingMessage,
+    route: Route | undefined,
+    answer: ServerResponse | Duplex = request.socket,
+  ): Promise<Caller> => {
+    if (!budgets.begin(request, answer)) {
+      request.socket.destroy();
+      throw new N3xError('N3X_OVERLOADED', 'this connection has too many open requests');
+    }
+    refuseCrossSite(request.headers, hasName);
+    const caller = await gate.enter(request, entrances.get(request.socket) ?? MAIN_SOCKET, route);
+    budgets.charge(request, caller, payerOf(caller, backend), isStream(route));
+    return caller;
+  };
   const app = fastify({
     logger: false,
     bodyLimit: BODY_BYTES_MAX,
     exposeHeadRoutes: false,
-    requestTimeout: REQUEST_ARRIVAL_MS,
+    requestTimeout: arrivalMs,
+    keepAliveTimeout: IDLE_MS,
     forceCloseConnections: false,
     return503OnClosing: false,
     routerOptions: { maxParamLength: 1024 },
     schemaController: { compilersFactory: NO_COMPILERS },
-    http: { shouldUpgradeCallback: (request) => upgradeOf(request, UPGRADES) !== undefined },
+    http: {
+      // Node swaps the two limits if the one for headers is longer. By default it looks only every 30 s.
+      headersTimeout: arrivalMs,
+      connectionsCheckingInterval: Math.ceil(arrivalMs / 6),
+      shouldUpgradeCallback: (request) => upgradeOf(request, UPGRADES) !== undefined,
+    },
     frameworkErrors: (error, _request, reply) => {
       const answer = errorAnswer(error, journal, 'request');
       reply.hijack();
-      reply.raw.writeHead(answer.status, { 'content-type': 'application/json; charset=utf-8' });
+      reply.raw.writeHead(answer.status, { 'content-type': 'application/json; charset=utf-8', connection: 'close' });
       reply.raw.end(JSON.stringify(answer.body));
     },
     clientErrorHandler: (error, socket) => {
-      if (!socket.writable || socket.destroyed) return;
+      if (!socket.writable || socket.destroyed) return void socket.destroy();
+      // The client may never close its side.
+      setTimeout(() => socket.destroy(), LINGER_MS).unref();
       socket.end(rawErrorAnswer(errorAnswer(error, journal, 'request')));
     },
   });
   acceptJson(app);
-  app.addHook('onRequest', async ({ raw, method, routeOptions }) => {
-    await enter(raw, routeAt(method, routeOptions.url));
+  // Without this listener, Node asks for the body before the key is checked.
+  const waiting = new WeakSet<IncomingMessage>();
+  app.server.on('checkContinue', (request, response) => {
+    waiting.add(request);
+    app.server.emit('request', request, response);
+  });
+  app.addHook('onRequest', async ({ raw, method, routeOptions }, reply) => {
+    const route = routeAt(method, routeOptions.url);
+    const caller = await enter(raw, route, reply.raw);
+    // A stranger gets one answer.
+    if (caller.arrival.identity === 'nobody') reply.header('connection', 'close');
+    // Otherwise nginx holds lines back until its buffer is full.
+    if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
+    if (waiting.has(raw)) reply.raw.writeContinue();
   });
   app.setErrorHandler((thrown, request, reply) => {
     const caller = knownCaller(request.raw);
@@ -116,8 +165,8 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   await app.ready();
 
   const { server } = app;
-  server.maxConnections = CONNECTIONS_MAX;
   server.on('connection', (socket: Duplex) => {
+    if (!budgets.connect(socket, entrances.get(socket) ?? MAIN_SOCKET)) return void socket.destroy();
     open.add(socket);
     socket.once('close', () => open.delete(socket));
   });
@@ -127,15 +176,16 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     const end = (): void => void socket.destroy();
     endings.add(end);
     socket.once('close', () => endings.delete(end));
-    void answerUpgrade({ backend, journal, enter }, kind, request, socket, head, endings.size > STREAMS_MAX);
+    void answerUpgrade({ backend, journal, enter }, kind, request, socket, head);
   });
   await listenAt(server, options.socket, options.socketGroup ?? null);
   journal.log('info', 'api.listening', { socket: options.socket, routes: Object.keys(ROUTES).length });
 
   let closing: Promise<void> | null = null;
-  return {
+  const further: Server[] = [];
+  const api: ApiServer = {
     accept: (stream, entrance) => {
-      if (closing !== null || open.size >= CONNECTIONS_MAX) {
+      if (closing !== null || stream.destroyed) {
         stream.destroy();
         return;
       }
@@ -143,10 +193,34 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
       server.emit('connection', stream);
     },
     close: () => {
+      for (const one of further.splice(0)) one.close();
       closing ??= close(app, open, endings, options.closeGraceMs ?? 2_000);
       return closing;
     },
   };
+  try {
+    for (const { path, group, user } of options.sockets ?? []) {
+      const one = createServer({ allowHalfOpen: true }, (socket) => api.accept(socket, { via: 'socket', user }));
+      further.push(one);
+      await listenAt(one, path, group, 'api.sockets');
+    }
+  } catch (error) {
+    await api.close();
+    throw error;
+  }
+  return api;
+}
+
+function isStream(route: Route | undefined): boolean {
+  return route !== undefined && route.answer.type !== 'json';
+}
+
+/** The user whose budget a request uses, or its key if that has no user. Undefined for root and strangers. */
+function payerOf({ arrival: { identity } }: Caller, backend: ApiBackend): string | undefined {
+  if (typeof identity === 'string') return undefined;
+  return 'user' in identity
+    ? identity.user
+    : (backend.state()?.table('key').get(identity.key)?.user ?? `key:${identity.key}`);
 }
 
 /** Closes everything in order: new connections, streams, idle connections and, after the grace period, all others. */
@@ -163,10 +237,9 @@ async function close(
   const timer = setTimeout(() => {
     for (const stream of [...open]) stream.destroy();
   }, graceMs);
-  await closed;
+  // The HTTP server waits only for the connections of the main socket.
+  await Promise.all([closed, ...[...open].map((stream) => new Promise((resolve) => stream.once('close', resolve)))]);
   clearTimeout(timer);
-  // The HTTP server does not track tunnels and consoles.
-  for (const stream of [...open]) stream.destroy();
   await app.close();
 }
 

@@ -12,26 +12,32 @@ const SOCKET_UMASK = 0o117;
 
 /**
  * Makes `server` listen at `path`. Replaces the socket of a dead process. Refuses with `N3X_CONFIG` if a process
- * answers there, or if the path is another kind of file. `group` (name or number) gets access.
+ * answers there, or if the path is another kind of file. `group` (name or number) gets access. Errors name
+ * `setting`.
  */
-export async function listenAt(server: Server, path: string, group: string | null): Promise<void> {
+export async function listenAt(
+  server: Server,
+  path: string,
+  group: string | null,
+  setting = 'api.socket',
+): Promise<void> {
   const bytes = Buffer.byteLength(path);
   if (bytes > SOCKET_PATH_BYTES_MAX) {
     throw new N3xError(
       'N3X_CONFIG',
-      `api.socket: the path has ${bytes} bytes and Linux takes at most ${SOCKET_PATH_BYTES_MAX}: choose a shorter one (${path})`,
+      `${setting}: the path has ${bytes} bytes and Linux takes at most ${SOCKET_PATH_BYTES_MAX}: choose a shorter one (${path})`,
     );
   }
-  const gid = group === null ? null : await groupId(group);
+  const gid = group === null ? null : await groupId(group, setting === 'api.socket' ? 'api.socket_group' : setting);
   try {
     await mkdir(dirname(path), { recursive: true });
-    await removeDeadSocket(path);
+    await removeDeadSocket(path, setting);
     await listen(server, path);
     if (gid !== null) await chown(path, process.geteuid?.() ?? -1, gid);
     await chmod(path, SOCKET_MODE);
   } catch (cause) {
     if (cause instanceof N3xError) throw cause;
-    throw new N3xError('N3X_CONFIG', `api.socket: cannot listen at ${path}`, { cause });
+    throw new N3xError('N3X_CONFIG', `${setting}: cannot listen at ${path}`, { cause });
   }
 }
 
@@ -51,7 +57,7 @@ async function listen(server: Server, path: string): Promise<void> {
   });
 }
 
-async function removeDeadSocket(path: string): Promise<void> {
+async function removeDeadSocket(path: string, setting: string): Promise<void> {
   const found = await lstat(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw error;
@@ -60,11 +66,11 @@ async function removeDeadSocket(path: string): Promise<void> {
   if (!found.isSocket()) {
     throw new N3xError(
       'N3X_CONFIG',
-      `api.socket: ${path} exists but is not a socket: move it away or choose another path`,
+      `${setting}: ${path} exists but is not a socket: move it away or choose another path`,
     );
   }
   if (await answers(path)) {
-    const message = `api.socket: another process answers at ${path}: stop it or choose another path`;
+    const message = `${setting}: another process answers at ${path}: stop it or choose another path`;
     throw new N3xError('N3X_CONFIG', message, { details: { mayPass: true } });
   }
   await unlink(path);
@@ -89,12 +95,12 @@ async function answers(path: string): Promise<boolean> {
 }
 
 /** The id of a group, from the local group file. */
-async function groupId(group: string): Promise<number> {
+async function groupId(group: string, setting: string): Promise<number> {
   if (/^\d+$/.test(group)) return Number(group);
   const lines = (await readFile('/etc/group', 'utf8')).split('\n');
   for (const line of lines) {
     const [name, , gid] = line.split(':');
     if (name === group && gid !== undefined) return Number(gid);
   }
-  throw new N3xError('N3X_CONFIG', `api.socket_group: /etc/group has no group ${group}`);
+  throw new N3xError('N3X_CONFIG', `${setting}: /etc/group has no group ${group}`);
 }

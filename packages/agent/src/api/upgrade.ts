@@ -68,8 +68,7 @@ function encodedName(request: IncomingMessage, operation: GuestUpgrade['operatio
 }
 
 /**
- * Answers an upgrade on its connection. `head` is the data that followed the request. `full` means that no more streams
- * are accepted. Never rejects.
+ * Answers an upgrade on its connection. `head` is the data that followed the request. Never rejects.
  */
 export async function answerUpgrade(
   context: UpgradeContext,
@@ -77,7 +76,6 @@ export async function answerUpgrade(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
-  full: boolean,
 ): Promise<void> {
   const gone = new AbortController();
   socket.once('close', () => gone.abort());
@@ -85,7 +83,6 @@ export async function answerUpgrade(
   socket.on('error', () => socket.destroy());
   try {
     await context.enter(request, ROUTES[kind.operation]);
-    if (full) throw new N3xError('N3X_OVERLOADED', 'too many streams are open on this host: try again later');
     await connect(context.backend, kind, request, socket, head, gone.signal);
   } catch (error) {
     const answer = errorAnswer(

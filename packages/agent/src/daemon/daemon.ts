@@ -123,6 +123,7 @@ export class Daemon {
       daemon.#api = await startApiServer({
         backend: new DaemonBackend(daemon),
         ...config.api,
+        hasName: (name) => daemon?.remote.hasName(name) === true,
         journal,
       });
       if (config.fleetlock !== null) {

@@ -14,6 +14,7 @@ export const PROTOCOL_HEADER = 'fleet-lock-protocol';
 
 /** Short names of problems. Clients count by them, so there are only a few. */
 export type ProblemKind =
+  | 'forbidden'
   | 'not_found'
   | 'method_not_allowed'
   | 'missing_header'

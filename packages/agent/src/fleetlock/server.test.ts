@@ -105,6 +105,8 @@ t.test('a refusal has a kind and a reason', async (t) => {
   const cases: readonly (readonly [path: string, init: RequestInit, status: number, kind: string])[] = [
     ['/v1/locks', post, 404, 'not_found'],
     ['//', post, 404, 'not_found'],
+    [path, { ...post, headers: { ...headers, origin: 'http://other.example' } }, 403, 'forbidden'],
+    [path, { headers: { 'sec-fetch-site': 'cross-site' } }, 403, 'forbidden'],
     [path, { headers }, 405, 'method_not_allowed'],
     [path, { ...post, headers: {} }, 400, 'missing_header'],
     [path, { ...post, headers: { 'fleet-lock-protocol': 'yes' } }, 400, 'missing_header'],

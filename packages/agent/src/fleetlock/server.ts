@@ -42,6 +42,10 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
 }
 
 async function handle(slots: RebootSlots, request: IncomingMessage, signal: AbortSignal): Promise<void> {
+  // Machines use any DNS name for this port, so `Host` proves nothing. But a browser sends `Origin` with every POST.
+  if (request.headers.origin !== undefined || request.headers['sec-fetch-site'] !== undefined) {
+    throw new Problem(403, 'forbidden', 'web pages may not use this server');
+  }
   const [path] = (request.url ?? '').split('?');
   const isBefore = path === '/v1/pre-reboot';
   if (!isBefore && path !== '/v1/steady-state') {

@@ -55,6 +55,7 @@ export const OPERATIONS = {
   listVms: { method: 'GET', path: '/v1/vms' },
   createVm: { method: 'POST', path: '/v1/vms' },
   getVm: { method: 'GET', path: '/v1/vms/:name' },
+  putVm: { method: 'PUT', path: '/v1/vms/:name' },
   startVm: { method: 'POST', path: '/v1/vms/:name/start' },
   stopVm: { method: 'POST', path: '/v1/vms/:name/stop' },
   restartVm: { method: 'POST', path: '/v1/vms/:name/restart' },

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
+import { powerSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
 import { CHANGE, READ } from './route-errors.ts';
@@ -75,6 +76,21 @@ export const VM_ROUTES = {
     query: readQuerySchema,
     answer: { type: 'json', schema: vmViewSchema },
     errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+  putVm: {
+    method: 'PUT',
+    path: '/v1/vms/:name',
+    tag: 'vms',
+    summary: 'Create a VM, or change its spec and power',
+    description:
+      'A new VM needs `vm.create` instead of `vm.update`. A change of power also needs `vm.start` or `vm.stop`. ' +
+      'Without `power`, a new VM runs and an existing one stays as it is. The same request again changes nothing.',
+    changes: true,
+    access: { action: 'write', resource: 'vm', verb: 'update' },
+    params: vmParams,
+    body: vmCreateRequestSchema.partial({ name: true }).extend({ power: powerSchema.optional() }),
+    answer: { type: 'json', schema: vmChangeResponseSchema.extend({ created: z.boolean() }), created: true },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   startVm: {
     method: 'POST',

@@ -64,6 +64,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
     { command: 'hostReport', path: ['facts', fact], since: 4, before: 'omit' },
     { command: 'hostJoin', path: ['facts', fact], since: 4, before: 'omit' },
   ]),
+  { command: 'vmUpdate', path: ['power'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['approve'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['withdraw'], since: 4, before: 'refuse' },
 ];

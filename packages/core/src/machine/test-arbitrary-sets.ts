@@ -176,6 +176,7 @@ export const arbitrarySetCommand: fc.Arbitrary<(state: ClusterState) => Command>
           ...base,
           spec: vm?.memberOf === undefined ? template(vcpu) : memberSpec(name, template(vcpu)),
           rebuild: flag,
+          ...(ordinal === 0 ? {} : { power: ordinal === 1 ? 'running' : 'stopped' }),
         };
       case 'vmRollback': {
         const back = [...state.vms()].find(

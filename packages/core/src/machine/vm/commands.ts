@@ -44,6 +44,8 @@ export const VM_COMMANDS = [
     spec: vmSpecSchema,
     /** Build again even if the spec is unchanged, since the flake's inputs may have moved. */
     rebuild: z.boolean(),
+    /** Starts or stops the VM in the same step. */
+    power: powerSchema.optional(),
     ifModifiedIndex: z.int().optional(),
     /** Like `ifModifiedIndex`, but ignores reports of hosts. */
     ifGeneration: z.int().optional(),

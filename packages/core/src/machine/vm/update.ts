@@ -18,7 +18,7 @@ import { volumeSpecs } from '../volume/volumes.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { lastReady, type NextBuild, withSpec } from './revisions.ts';
-import { specRefusal, unknownVm } from './vm.ts';
+import { setPower, specRefusal, unknownVm } from './vm.ts';
 
 function about(name: string): { kind: 'vm'; name: string } {
   return { kind: 'vm', name };
@@ -164,7 +164,21 @@ export function applyVmUpdate(tx: Transaction, command: VmCommand<'vmUpdate'>): 
   const found = target(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
-  const { spec, rebuild } = command;
+  const { power = vm.power } = command;
+  return power === vm.power ? changeSpec(tx, vm, command) : changeBoth(tx, vm, command, power);
+}
+
+/** Changes spec and power, or neither. */
+function changeBoth(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, power: Vm['power']): Verdict {
+  // Only such a start can be refused after the spec has changed.
+  if (vm.overQuota !== undefined && power === 'running' && (command.rebuild || !same(vm.spec, command.spec))) {
+    return refused(vm, `VM ${vm.name} was stopped for exceeding a quota: change its spec first, and then start it`);
+  }
+  const verdict = changeSpec(tx, vm, command);
+  return verdict.ok ? setPower(tx, tx.state.vm(vm.name) ?? vm, power) : verdict;
+}
+
+function changeSpec(tx: Transaction, vm: Vm, { spec, rebuild }: VmCommand<'vmUpdate'>): Verdict {
   if (!rebuild && !vm.deleting && same(vm.spec, spec)) return unchanged({ generation: vm.generation });
   const message = same(vm.spec, spec) ? 'to be built anew' : 'its spec was changed';
   return update(tx, vm, { spec, rebuild }, { reason: 'UpdateRequested', message });

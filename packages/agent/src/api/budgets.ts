@@ -1,0 +1,110 @@
+/** Limits for connections, requests and streams. Each way in has its own, so that none can starve another. */
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Caller } from '../access/caller.ts';
+import type { Entrance } from '../access/entrance.ts';
+
+/** The most that may be open at the same time. */
+export const BUDGETS = {
+  /** For the main socket, the sockets of each user, the tunnels of each host, and the remote API. */
+  connections: 1024,
+  /** Requests on one connection, for clients that do not wait for answers. Root has no such limit. */
+  pipelined: 8,
+  requestsOfUser: 128,
+  /** For the main socket, and again for the sockets of all other hosts. */
+  streams: 256,
+  /** Less than the 256 tunnels to another host, so that some remain for root. */
+  streamsOfUsers: 192,
+  streamsOfUser: 48,
+};
+
+/** The budgets of one API server. */
+export class Budgets {
+  readonly #limits: typeof BUDGETS;
+  /** By way in, the least recently used first. */
+  readonly #connections = new Map<string, Set<Duplex>>();
+  /** For each connection: its way in, and a function for each open request that ends it. */
+  readonly #about = new WeakMap<
+    Duplex,
+    { readonly pool: Set<Duplex>; readonly requests: Set<() => void>; readonly isRoot: boolean }
+  >();
+  readonly #used = new Map<string, number>();
+  /** The budgets that each open request uses. */
+  readonly #held = new WeakMap<IncomingMessage, string[]>();
+
+  constructor(limits: Partial<typeof BUDGETS> = {}) {
+    this.#limits = { ...BUDGETS, ...limits };
+  }
+
+  /** Counts a new connection, or returns false. A remote one replaces an idle one if necessary. */
+  connect(stream: Duplex, entrance: Entrance): boolean {
+    const whose = 'hostId' in entrance ? entrance.hostId : 'user' in entrance && entrance.user;
+    const name = `${entrance.via} ${whose}`;
+    const pool = this.#connections.get(name) ?? new Set();
+    if (pool.size >= this.#limits.connections) {
+      const idle = [...pool].find((one) => this.#about.get(one)?.requests.size === 0);
+      if (entrance.via !== 'tls' || idle === undefined) return false;
+      pool.delete(idle.destroy());
+    }
+    this.#connections.set(name, pool.add(stream));
+    const requests = new Set<() => void>();
+    this.#about.set(stream, { pool, requests, isRoot: entrance.via !== 'tls' && !('user' in entrance) });
+    stream.once('close', () => {
+      pool.delete(stream);
+      for (const end of requests) end();
+    });
+    return true;
+  }
+
+  /** Counts a request until its answer or its connection closes. Returns false if the connection has too many. */
+  begin(request: IncomingMessage, answer: { once(event: 'close', then: () => void): unknown }): boolean {
+    const { socket } = request;
+    const about = this.#about.get(socket);
+    if (socket.destroyed || (about?.isRoot === false && about.requests.size >= this.#limits.pipelined)) return false;
+    const end = (): void => {
+      for (const name of this.#held.get(request) ?? []) this.#add(name, -1);
+      this.#held.delete(request);
+      about?.requests.delete(end);
+    };
+    this.#held.set(request, []);
+    about?.requests.add(end);
+    if (about?.pool.delete(socket)) about.pool.add(socket);
+    answer.once('close', end);
+    return true;
+  }
+
+  /** Charges a request to its caller. The keys of a user share that user's budget. Throws `N3X_OVERLOADED`. */
+  charge(request: IncomingMessage, caller: Caller, user: string | undefined, isStream: boolean): void {
+    const limits = this.#limits;
+    const full = 'too many streams are open on this host: try again later';
+    if (user === undefined) {
+      if (isStream) this.#take(request, caller.arrival.isForwarded ? 'hosts' : 'socket', limits.streams, full);
+      return;
+    }
+    const own = (most: number, what: string): void =>
+      this.#take(
+        request,
+        `${what} ${user}`,
+        most,
+        `you have ${most} ${what} open on this host: end one, or try again later`,
+      );
+    own(limits.requestsOfUser, 'requests');
+    if (!isStream) return;
+    own(limits.streamsOfUser, 'streams');
+    this.#take(request, 'users', limits.streamsOfUsers, full);
+  }
+
+  #take(request: IncomingMessage, name: string, most: number, message: string): void {
+    if ((this.#used.get(name) ?? 0) >= most)
+      throw new N3xError('N3X_OVERLOADED', message, { details: { outcome: 'none' } });
+    // The client may have gone while its key was checked.
+    if (this.#held.get(request)?.push(name) !== undefined) this.#add(name, 1);
+  }
+
+  #add(name: string, amount: number): void {
+    const used = (this.#used.get(name) ?? 0) + amount;
+    if (used === 0) this.#used.delete(name);
+    else this.#used.set(name, used);
+  }
+}

@@ -1,0 +1,35 @@
+/** Keeps web pages out. A browser reaches every listener, even the socket once `ssh -L` forwards a port to it. */
+import type { IncomingHttpHeaders } from 'node:http';
+import { isIP } from 'node:net';
+import { N3xError } from '@n3x/core/base/errors';
+
+/** Whether a stranger's DNS could have led a browser here. Public names have a dot. */
+function isForeign(host: string, hasName: (name: string) => boolean): boolean {
+  if (!host.includes('.')) return false;
+  const name = host
+    .toLowerCase()
+    .replace(/:\d*$/, '')
+    .replace(/^\[(.*)\]$/, '$1');
+  // Some clients of Unix sockets send the path. No browser takes that for a name.
+  if (/^(?:\/|%2f)/.test(name)) return false;
+  return isIP(name) === 0 && !hasName(name.replace(/\.$/, ''));
+}
+
+function isSameOrigin(origin: string, host: string): boolean {
+  const page = URL.parse(origin);
+  return page !== null && page.host !== '' && page.host === URL.parse(`${page.protocol}//${host}`)?.host;
+}
+
+/** Throws `N3X_FORBIDDEN` for a request to a foreign name, or from a page of another origin. */
+export function refuseCrossSite(headers: IncomingHttpHeaders, hasName: (name: string) => boolean): void {
+  const { host = '', origin, 'sec-fetch-site': site = 'none' } = headers;
+  if (isForeign(host, hasName)) {
+    const message = `${JSON.stringify(host.slice(0, 100))} is not a name of this host: use its address, or add the name to api.names in its configuration`;
+    throw new N3xError('N3X_FORBIDDEN', message);
+  }
+  if ((site !== 'none' && site !== 'same-origin') || (origin !== undefined && !isSameOrigin(origin, host))) {
+    const message =
+      'web pages of another origin may not use this API: a proxy must pass on the header Host, with a name from api.names';
+    throw new N3xError('N3X_FORBIDDEN', message);
+  }
+}

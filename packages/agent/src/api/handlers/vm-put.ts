@@ -1,0 +1,61 @@
+/** Brings a VM to a given state with one command, whether or not it exists. */
+import { randomUUID } from 'node:crypto';
+import type { Access } from '@n3x/core/api/route';
+import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { digestOf } from '@n3x/core/machine/command-digest';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { Caller } from '../../access/caller.ts';
+import type { ApiBackend } from '../backend.ts';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { vmView } from '../views.ts';
+import { checkVmRequest, notesOn } from '../vm-request.ts';
+
+/** The permission to check first. A caller without any gets the same refusal whether or not the VM exists. */
+export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): Access {
+  const creates =
+    backend.state()?.vm(name) === undefined && caller.allows({ action: 'vm.create', name, project: projectOf(name) });
+  return (creates ? ROUTES.createVm : ROUTES.putVm).access;
+}
+
+function commandFor(call: Call<'putVm'>, state: ClusterState) {
+  const { name } = call.params;
+  const { spec, power } = call.body;
+  const create = { type: 'vmCreate', name, uid: randomUUID(), spec, power: power ?? 'running' } as const;
+  const update = { type: 'vmUpdate', name, spec, rebuild: false } as const;
+  const both = power === undefined ? update : { ...update, power };
+  // A retry must repeat the command of its first attempt, which has changed the state since.
+  const first = state.request(call.options().requestId);
+  const repeated = first && [create, update, both].find((one) => digestOf(one) === first.digest);
+  if (repeated !== undefined) return repeated;
+  const vm = state.vm(name);
+  if (vm === undefined) return create;
+  return vm.power === power ? update : both;
+}
+
+/** `PUT /v1/vms/:name` */
+export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> {
+  const { name } = call.params;
+  const { caller, body } = call;
+  if ((body.name ?? name) !== name) {
+    throw new N3xError(
+      'N3X_INVALID',
+      `name: the body says ${body.name}, but the path says ${name}: a VM cannot be renamed`,
+    );
+  }
+  const before = await call.stateFor('linearizable');
+  const command = commandFor(call, before);
+  const creates = command.type === 'vmCreate';
+  caller.admit((creates ? ROUTES.createVm : ROUTES.putVm).access, call);
+  if (!creates && 'power' in command) {
+    caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
+  }
+  checkVmRequest(body, before.vm(name)?.spec);
+  const { changed, index } = await call.command(command);
+  const state = await call.stateAt(index);
+  const vm = state.vm(name);
+  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  return { vm: vmView(state, vm), changed, created: creates && changed, index, ...notesOn(state, body.spec) };
+}
