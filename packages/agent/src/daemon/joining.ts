@@ -10,6 +10,7 @@ import {
   TOKEN_RANDOM_BYTES,
 } from '@n3x/core/join/token';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { HostRole } from '@n3x/core/model/host';
 import type { RequestOptions } from '../api/backend.ts';
@@ -103,7 +104,7 @@ export async function createToken(
 /**
  * Addresses for a joining host. The best address of each member comes first, beginning with this host and then
  * reachable voters. Their other addresses follow if there is room. While hosts with an older build may join, the number
- * is limited to what they can read.
+ * is limited to what they can read. Confined hosts cannot admit anybody, and must not see the token's secret.
  */
 export function tokenAddresses(
   state: ClusterState,
@@ -113,6 +114,7 @@ export function tokenAddresses(
     id === self.id ? 0 : membership === 'voter' && reachable ? 1 : reachable ? 2 : 3;
   const members = [...state.hosts()]
     .filter(({ id, membership, addresses }) => id === self.id || (membership !== 'lost' && addresses.length > 0))
+    .filter(({ id, removed }) => id === self.id || (removed === undefined && !isConfined(state, id)))
     .sort((a, b) => rank(a.id, a.membership, a.reachable) - rank(b.id, b.membership, b.reachable) || a.id - b.id)
     .slice(0, MAX_TOKEN_MEMBERS)
     .map(({ id, addresses, peerId }) => ({ addresses: id === self.id ? self.addresses : addresses, peerId }));

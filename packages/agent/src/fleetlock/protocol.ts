@@ -100,6 +100,9 @@ export function problemOf(error: unknown): Problem {
     if (code === ERROR_CODES.noQuorum || code === ERROR_CODES.timeout) {
       return new Problem(503, 'no_quorum', message, error);
     }
+    if (code === ERROR_CODES.forbidden) {
+      return new Problem(503, 'unavailable', 'this n3xd is an agent, and cannot change locks: ask a server', error);
+    }
     if (UNAVAILABLE.has(code)) return new Problem(503, 'unavailable', message, error);
   }
   return new Problem(500, 'internal_error', 'a bug in n3xd: see its journal for details', error);

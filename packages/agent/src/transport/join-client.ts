@@ -38,6 +38,7 @@ const PASSING: ReadonlySet<ErrorCode> = new Set([
   ERROR_CODES.unreachable,
   ERROR_CODES.internal,
   ERROR_CODES.notInitialised,
+  ERROR_CODES.forbidden,
 ]);
 
 /**

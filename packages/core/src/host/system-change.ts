@@ -8,9 +8,10 @@
  */
 import type { RolloutReport } from '../machine/rollout/commands.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
+import { revisionStep } from '../machine/rollout/revision.ts';
 import { activeOf } from '../machine/rollout/rollout.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { needsRevision, type Rollout } from '../model/rollout.ts';
+import type { Rollout } from '../model/rollout.ts';
 import type { RolloutHost } from '../model/rollout-host.ts';
 import type { ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../ports/system.ts';
 
@@ -35,19 +36,19 @@ function cleanUp({ token, decision, isOver }: ObservedChange): SystemStep {
 }
 
 /** All hosts build the same revision of the flake, also when its branch moves on meanwhile. */
-function beforeBuild(rollout: Rollout, { locked }: ObservedSystem): SystemStep {
+function beforeBuild(rollout: Rollout, { locked }: ObservedSystem, mustLock: boolean): SystemStep {
   const { name, createdIndex, spec } = rollout;
   const flake = rollout.locked ?? spec.flake;
-  if (flake === undefined || !needsRevision(rollout)) {
+  if (flake === undefined || !mustLock) {
     return act({ type: 'build', name, createdIndex, spec: flake === undefined ? spec : { ...spec, flake } });
   }
   if (locked?.createdIndex !== createdIndex) return act({ type: 'lock', createdIndex, flake });
   return { type: 'report', rollout, report: { type: 'locked', flake: locked.flake } };
 }
 
-function reportBuilt(rollout: Rollout, system: ObservedSystem): SystemStep {
+function reportBuilt(rollout: Rollout, system: ObservedSystem, mustLock: boolean): SystemStep {
   const { built, running, next } = system;
-  if (built?.createdIndex !== rollout.createdIndex) return beforeBuild(rollout, system);
+  if (built?.createdIndex !== rollout.createdIndex) return beforeBuild(rollout, system, mustLock);
   const { to, way, message } = built;
   const { action } = rollout.spec;
   if (to === null) return { type: 'report', rollout, report: { type: 'failed', message } };
@@ -120,6 +121,9 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
   if (rollout === undefined || one === undefined) return undefined;
   if (change !== undefined) return goOn(rollout, one, change, system);
-  if (one.step === 'building') return reportBuilt(rollout, system);
+  if (one.step === 'building') {
+    const step = revisionStep(state, rollout, hostId);
+    return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');
+  }
   return one.step === 'updated' ? stayWell(rollout, one, system) : undefined;
 }

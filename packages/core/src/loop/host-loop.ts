@@ -17,8 +17,8 @@ import type { ReadOutcome } from '../ports/client.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
 import { type ConfState, NONE, type NodeId, type SnapshotMeta } from '../raft/types.ts';
-import type { PeerMessage } from '../wire/peer-message.ts';
 import { NOTICE_MS } from './commit-notices.ts';
+import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
 import { HostAgent } from './host-agent.ts';
 import type { LoopInput } from './input.ts';
@@ -34,6 +34,7 @@ import { isPlausible } from './plausible.ts';
 import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
 import { Replica } from './replica.ts';
+import { type Arrived, Screening } from './screening.ts';
 import { successor } from './successor.ts';
 import { SystemAgent } from './system-agent.ts';
 import { VolumeAgent } from './volume-agent.ts';
@@ -79,6 +80,7 @@ export class HostLoop {
   readonly #leases: Leases;
   readonly #address = new LeaderAddress();
   readonly #introductions: Introductions;
+  readonly #screening: Screening;
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
@@ -96,14 +98,14 @@ export class HostLoop {
     this.#quorum = new QuorumView(options, this.#heard);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
-    this.#own = new OwnProposals(`h${options.hostId}.${options.bootId}`, OWN_PROPOSALS_LIMIT);
+    this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     this.#volumes = new VolumeAgent(options.hostId, ports, this.#own);
     this.#system = new SystemAgent(options.hostId, ports, this.#own);
     this.#networks = new NetworkAgent(options.hostId, ports);
     this.#agent = new HostAgent(options.hostId, ports, this.#own, { volumes: this.#volumes, networks: this.#networks });
     this.#leases = new Leases(options.hostId, options.bootId, ports, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
-    this.#introductions = new Introductions(options, ports.transport);
+    this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#leaderLoss = new LeaderLoss(ports.random.fork('leader loss'));
     this.#consensus = new Consensus(options, ports, stored, {
       encode: (key, object) => codec.encode(key, object),
@@ -119,6 +121,8 @@ export class HostLoop {
       isHeard: (peer) =>
         this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
     });
+    const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
+    this.#screening = new Screening({ replica, consensus, introductions, journal });
     this.#introductions.update(this.state);
   }
 
@@ -180,7 +184,7 @@ export class HostLoop {
         this.#consensus.wake();
         return;
       case 'received':
-        this.#received(input.from, input.message);
+        this.#received(input);
         return;
       case 'peer':
         this.#control.stream(input.id, input.connected);
@@ -197,7 +201,7 @@ export class HostLoop {
         this.#consensus.stored(input.token, input.outcome);
         return;
       case 'command':
-        this.#commands.add({ ...input, receivedAtMs: this.#nowMs });
+        this.#asked(input);
         return;
       case 'read':
         this.#read(input.deadlineMs, (outcome) => this.#ports.client.readDone(input.id, outcome), input.id);
@@ -300,14 +304,23 @@ export class HostLoop {
     this.#networks.tick();
   }
 
-  #received(from: NodeId, message: PeerMessage): void {
+  #asked(input: Extract<LoopInput, { type: 'command' }>): void {
+    const screened = screenOwn(this.state, this.#options.hostId, input);
+    if (typeof screened === 'string') this.#commands.add({ ...input, requestId: screened, receivedAtMs: this.#nowMs });
+    else this.#ports.client.commandDone(input.id, { type: 'result', result: screened });
+  }
+
+  #received(arrived: Arrived): void {
+    const { from } = arrived;
     this.#heard.heard(from, this.#nowMs);
-    if (!isPlausible(message, this.#consensus.node.term, this.state.index)) {
-      this.#ports.journal.log('warn', 'loop.implausible', { from, type: message.type });
+    if (!isPlausible(arrived.message, this.#consensus.node.term, this.state.index)) {
+      this.#ports.journal.log('warn', 'loop.implausible', { from, type: arrived.message.type });
       return;
     }
+    const message = this.#screening.pass(arrived, this.#nowMs);
+    if (message === undefined) return;
     if (message.type === 'members') {
-      this.#introductions.told(this.state, message, this.#nowMs);
+      this.#introductions.told(this.state, from, message, this.#nowMs);
       return;
     }
     if (message.type === 'leaseRenew' || message.type === 'leaseGrant') {
@@ -317,15 +330,6 @@ export class HostLoop {
     if (message.type === 'raft' && message.message.type === 'MsgPreVote' && message.message.index < this.state.index) {
       // A candidate hears from no leader. It may not know the leader as a member yet.
       this.#introductions.introduce(this.state, from);
-    }
-    if (message.type === 'raft' && message.message.type === 'MsgProp') {
-      // A peer's proposals are checked before they enter the log, because an entry must be readable on all hosts.
-      const { entries } = message.message;
-      const sound = entries.every((entry) => entry.type === 'normal' && this.#replica.mayPropose(entry.data));
-      if (!sound) {
-        this.#ports.journal.log('warn', 'loop.proposalRefused', { from, entries: entries.length });
-        return;
-      }
     }
     this.#consensus.receive(from, message);
   }

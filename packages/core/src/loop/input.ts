@@ -32,7 +32,13 @@ export type LoopInput =
   | { readonly type: 'tick'; readonly nowMs: number; readonly wallMs: number }
   /** The wake-up that the loop requested with `wakeMs`. */
   | { readonly type: 'wake' }
-  | { readonly type: 'received'; readonly from: NodeId; readonly message: PeerMessage }
+  /** `peerId` is the key that the sender's connection has proven. */
+  | {
+      readonly type: 'received';
+      readonly from: NodeId;
+      readonly peerId?: string | undefined;
+      readonly message: PeerMessage;
+    }
   /** The stream to a peer has opened or broken. */
   | { readonly type: 'peer'; readonly id: NodeId; readonly connected: boolean }
   | { readonly type: 'stored'; readonly token: number; readonly outcome: StorageOutcome }

@@ -1,5 +1,6 @@
 /** The other hosts, and when they were last heard from. */
 import type { ClusterState } from '../machine/state/state.ts';
+import { isConfined } from '../machine/user/guarded.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
 
@@ -7,11 +8,43 @@ import type { ConfState, NodeId } from '../raft/types.ts';
 export interface Introduced {
   readonly index: number;
   readonly members: readonly PeerAddress[];
+  /** The host that has sent them. */
+  readonly from: NodeId;
+  /** The members that may lead. Absent if all may. */
+  readonly leaders?: readonly NodeId[];
+}
+
+function votes({ voters, votersOutgoing }: ConfState, id: NodeId): boolean {
+  return voters.includes(id) || votersOutgoing.includes(id);
+}
+
+/**
+ * Whether nobody talks to a removed host any more. Its record may stay much longer, until its lease has ended. A
+ * compromised voter is cut off before it has lost its vote, unless the others need it for that change.
+ */
+function isCutOff(state: ClusterState, conf: ConfState, id: NodeId): boolean {
+  const removed = state.host(id)?.removed;
+  if (removed === undefined) return false;
+  if (!votes(conf, id)) return true;
+  const stays = (voter: NodeId): boolean => {
+    const host = state.host(voter);
+    return host?.reachable === true && host.removed === undefined;
+  };
+  const canSpare = (half: readonly NodeId[]): boolean =>
+    !half.includes(id) || half.filter(stays).length * 2 > half.length;
+  return removed === 'compromised' && canSpare(conf.voters) && canSpare(conf.votersOutgoing);
+}
+
+/** Whether a host may act as leader or candidate. A voter that became an agent may, until it has lost its vote. */
+export function mayLead(state: ClusterState, conf: ConfState, id: NodeId): boolean {
+  return !isConfined(state, id) || (votes(conf, id) && !isCutOff(state, conf, id));
 }
 
 /** The members in the state. A host that was lost in a recovery is not a member until it has joined again. */
-export function membersOf(state: ClusterState): PeerAddress[] {
-  const members = [...state.hosts()].filter(({ membership }) => membership !== 'lost');
+export function membersOf(state: ClusterState, conf: ConfState): PeerAddress[] {
+  const members = [...state.hosts()].filter(
+    ({ id, membership }) => membership !== 'lost' && !isCutOff(state, conf, id),
+  );
   return members.map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
 }
 
@@ -21,14 +54,15 @@ export function membersOf(state: ClusterState): PeerAddress[] {
  */
 export function peersOf(
   state: ClusterState,
+  conf: ConfState,
   self: NodeId,
   bootstrap: readonly PeerAddress[],
   introduced: Introduced | null,
 ): PeerAddress[] {
-  const known = membersOf(state);
+  const known = membersOf(state, conf);
   const peers = new Map((known.length === 0 ? bootstrap : known).map((peer) => [peer.id, peer]));
   if (introduced !== null && introduced.index > state.index) {
-    for (const peer of introduced.members) peers.set(peer.id, peer);
+    for (const peer of introduced.members) if (!isCutOff(state, conf, peer.id)) peers.set(peer.id, peer);
   }
   peers.delete(self);
   return [...peers.values()];

@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { applyConfState, applyEmpty, applyProposal } from '../machine/apply.ts';
 import { auditLineFor } from '../machine/audit-line.ts';
-import { ACTOR_SINCE, type Command, PERMIT_SINCE } from '../machine/command.ts';
+import { ACTOR_SINCE, type Command, PERMIT_SINCE, type Proposal } from '../machine/command.ts';
 import { unreadable } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { writtenIn } from '../machine/fields-since.ts';
@@ -137,10 +137,10 @@ export class Replica {
     return this.#state.cluster === undefined ? undefined : unreadable(this.#state, this.#formatInForce, command);
   }
 
-  /** Whether this host and every voter can read a peer's proposal. A faulty build might send another format. */
-  mayPropose(data: Uint8Array): boolean {
+  /** A peer's proposal, if this host and every voter can read it. A faulty build might send another format. */
+  readable(data: Uint8Array): Proposal | undefined {
     const decoded = this.#parts.codec.proposal(data, this.#parts.options.commandFormats);
-    return decoded.ok && decoded.proposal.format <= this.#formatInForce;
+    return decoded.ok && decoded.proposal.format <= this.#formatInForce ? decoded.proposal : undefined;
   }
 
   get #formatInForce(): number {

@@ -59,6 +59,8 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'clusterSet', path: ['settings', 'address'], since: 3, before: 'refuse' },
   ...ofFormat3('networkCreate', 'spec', ['link', 'rules', 'open', 'shape'], 'refuse'),
   ...ofFormat3('networkSet', 'changes', ['rules', 'addRule', 'force', 'removeRule', 'default', 'shape'], 'refuse'),
+  { command: 'hostRemove', path: ['compromised'], since: 4, before: 'refuse' },
+  { command: 'hostJoin', path: ['formerPeerId'], since: 4, before: 'refuse' },
   { command: 'lockAcquire', path: ['hostId'], since: 3, before: 'refuse' },
   ...['api', 'policyLanguage'].flatMap((fact): FieldSince[] => [
     { command: 'hostReport', path: ['facts', fact], since: 4, before: 'omit' },

@@ -8,6 +8,7 @@ import type { Command } from './command.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
+import { hostKeyCommands } from './test-arbitrary-host-keys.ts';
 import { arbitraryMove } from './test-arbitrary-moves.ts';
 import { arbitraryRollout } from './test-arbitrary-rollouts.ts';
 import { arbitrarySetCommand } from './test-arbitrary-sets.ts';
@@ -130,6 +131,7 @@ const always = fc.oneof(
   fc.record({ type: fc.constant('vmRestart' as const), name: vmName, ifModifiedIndex: fc.nat(30) }),
   fc.record({ type: fc.constant('hostLeave' as const), name: fc.constantFrom(...HOST_NAMES) }),
   fc.record({ type: fc.constant('hostRemove' as const), name: fc.constantFrom(...HOST_NAMES), force: fc.boolean() }),
+  hostKeyCommands(HOST_NAMES, hostId),
   fc.record({ type: fc.constant('hostRemoved' as const), hostId }),
   fc.record({ type: fc.constant('hostJoinExpired' as const), hostId }),
   fc.record({

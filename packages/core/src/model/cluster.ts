@@ -52,6 +52,19 @@ export type Recovery = z.infer<typeof recoverySchema>;
 /** Most recoveries that are kept. The oldest is dropped first. */
 export const RECOVERIES_MAX = 64;
 
+/** A host that has left or was removed. The key of a compromised one cannot join again. */
+export const formerHostSchema = z.strictObject({
+  id: z.int().min(1),
+  name: nameSchema,
+  peerId: z.string().max(128),
+  compromised: z.boolean(),
+});
+/** A host that has left or was removed. */
+export type FormerHost = z.infer<typeof formerHostSchema>;
+
+/** Most former hosts that are kept. Compromised ones are dropped last. */
+export const FORMER_HOSTS_MAX = 64;
+
 /** The cluster. It has exactly one record. */
 export const clusterSchema = z.strictObject({
   kind: z.literal('cluster'),
@@ -73,6 +86,8 @@ export const clusterSchema = z.strictObject({
   accessIndex: z.int().optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
+  /** Oldest first; absent before the first. */
+  formerHosts: z.array(formerHostSchema).max(FORMER_HOSTS_MAX).optional(),
   /** Oldest first; absent when the cluster was never recovered. */
   recoveries: z.array(recoverySchema).max(RECOVERIES_MAX).optional(),
 });

@@ -99,12 +99,16 @@ export const hostSchema = z.strictObject({
   createdAtMs: z.number(),
   /** libp2p peer id, derived from the host's Ed25519 key. */
   peerId: z.string().max(128),
+  /** Index of the request for new keys. Absent once the host has them. */
+  rekeyIndex: z.int().optional(),
   /** Multiaddrs without the peer id. */
   addresses: z.array(z.string().max(256)).max(16),
   settings: hostSettingsSchema,
   /** Absent until its first report. */
   facts: hostFactsSchema.optional(),
   membership: membershipSchema,
+  /** Set while it is leaving because of `host remove`. */
+  removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */
   reachable: z.boolean(),
   /** Wall clock when `reachable` last changed. Equals the time of the join while the host was never lost. */

@@ -48,6 +48,7 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         MESSAGE_CODES.members,
         message.index,
         message.members.map(({ id, peerId, addresses }) => [id, peerId, addresses]),
+        ...(message.leaders === undefined ? [] : [message.leaders]),
       ];
     case 'leaseRenew':
       return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence];

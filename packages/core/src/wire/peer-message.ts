@@ -46,6 +46,8 @@ export interface MembersMessage {
   readonly type: 'members';
   readonly index: number;
   readonly members: readonly PeerAddress[];
+  /** The members that may lead. Only in a cluster that confines its agents, so older builds never get it. */
+  readonly leaders?: readonly NodeId[];
 }
 
 /** A host asks the leader to renew its lease. */

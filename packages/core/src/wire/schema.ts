@@ -117,8 +117,10 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
     return { type: 'snapshotAck', index: r.uint(), term: r.uint(), next: r.uint() };
   }
   if (code === MESSAGE_CODES.members) {
-    expectFields(fields, 2);
-    return { type: 'members', index: r.uint(), members: readList(r, WIRE_LIMITS.introduced, readIntroduced) };
+    if (fields !== 3) expectFields(fields, 2);
+    const [index, members] = [r.uint(), readList(r, WIRE_LIMITS.introduced, readIntroduced)];
+    const leaders = fields === 3 ? { leaders: readList(r, WIRE_LIMITS.introduced, readMember) } : {};
+    return { type: 'members', index, members, ...leaders };
   }
   if (code === MESSAGE_CODES.leaseRenew) {
     expectFields(fields, 2);

@@ -4,7 +4,11 @@ import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driverVm } from '@n3x/core/host/want';
+import type { CommandResult } from '@n3x/core/machine/command-result';
+import { isConfined } from '@n3x/core/machine/user/guarded';
+import type { Host } from '@n3x/core/model/host';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import { z } from 'zod';
 import type { Call } from '../call.ts';
 import { elsewhere, pass } from '../on-host.ts';
 import { readInput } from '../problems.ts';
@@ -49,33 +53,69 @@ export async function cleanOrphans(call: Call<'cleanOrphans'>): Promise<RouteRes
   return { host: call.params.name, cleaned, failed };
 }
 
+/** The facts about a microVM that its spec is made from. */
+const foundSchema = z.object({ flake: z.string(), pid: z.int().nullable(), vcpu: z.int(), memoryMib: z.int() });
+
+/** Whether a host has refused to propose a command because it is a confined agent. */
+function isOfAgent(error: unknown): error is N3xError {
+  return error instanceof N3xError && error.code === 'N3X_FORBIDDEN' && error.details?.['agent'] !== undefined;
+}
+
+/** Whether a server has passed the request to this host, and must also propose its command. */
+function serverProposes(call: Call<'adoptVm'> | Call<'releaseVm'>): boolean {
+  return call.caller.arrival.isForwarded === true && isConfined(call.stateNow(), call.backend.local().hostId ?? 0);
+}
+
+/** Passes an adoption on. A confined agent only says what it has found. This host then proposes, and asks it again. */
+async function adoptThere(call: Call<'adoptVm'>, host: Host): Promise<RouteResult<'adoptVm'>> {
+  const ask = async () => (await pass(call, host)) as RouteResult<'adoptVm'>;
+  try {
+    return await ask();
+  } catch (error) {
+    if (!isOfAgent(error)) throw error;
+    const wanted = asFound(call, readInput(foundSchema, error.details?.['found']));
+    const { changed, index } = await proposeAdoption(call, host.id, wanted);
+    return { ...(await ask()), changed, index };
+  }
+}
+
+function proposeAdoption(call: Call<'adoptVm'>, hostId: number, { spec, power }: Pick<Vm, 'spec' | 'power'>) {
+  return call.command({ type: 'vmAdopt', name: call.body.vm, uid: randomUUID(), spec, power, hostId });
+}
+
+/** Makes a microVM of this host a VM of the cluster. */
+async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true }> {
+  const hostId = call.backend.local().hostId ?? 0;
+  const before = call.stateNow().vm(call.body.vm);
+  // An earlier attempt was interrupted. The host already has its VM, so continue from there.
+  if (before?.assignment?.hostId === hostId && before.adoptedAt === before.assignment.epoch) {
+    if (!serverProposes(call)) return await proposeAdoption(call, hostId, before);
+    return { ok: true, changed: false, index: call.stateNow().index, values: { epoch: before.assignment.epoch } };
+  }
+  const found = await call.backend.adoption.adoptable(call.body.vm);
+  try {
+    return await proposeAdoption(call, hostId, asFound(call, found));
+  } catch (error) {
+    if (!isOfAgent(error)) throw error;
+    throw new N3xError(error.code, error.message, { details: { ...error.details, found: foundSchema.parse(found) } });
+  }
+}
+
 /** `POST /v1/hosts/:name/adopt` */
 async function adoptVm(call: Call<'adoptVm'>): Promise<RouteResult<'adoptVm'>> {
   const other = await elsewhere(call, call.params.name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'adoptVm'>;
-  const { vm: name, failover = 'stay' } = call.body;
-  const { hostId } = call.backend.local();
-  const before = call.stateNow().vm(name);
-  // An earlier attempt was interrupted. The host already has its VM, so continue from there.
-  const again = before?.assignment?.hostId === hostId && before.adoptedAt === before.assignment.epoch;
-  const wanted = again && before !== undefined ? before : await asFound(call, name, failover);
-  const { spec, power } = wanted;
-  const { changed, index, values } = await call.command({
-    ...{ type: 'vmAdopt', name, uid: randomUUID(), spec, power, hostId: hostId ?? 0 },
-  });
+  if (other !== undefined) return await adoptThere(call, other);
+  const { changed, index, values } = await recordAdoption(call);
   const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  const vm = state.vm(call.body.vm);
+  if (vm === undefined) throw unknownObject(state, 'vm', call.body.vm);
   await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])));
   return { vm: vmView(state, vm), changed, index };
 }
 
-async function asFound(
-  call: Call<'adoptVm'>,
-  name: string,
-  failover: 'stay' | 'restart',
-): Promise<Pick<Vm, 'spec' | 'power'>> {
-  const { flake, pid, vcpu, memoryMib } = await call.backend.adoption.adoptable(name);
+function asFound(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pick<Vm, 'spec' | 'power'> {
+  const { flake, pid, vcpu, memoryMib } = found;
+  const { vm: name, failover = 'stay' } = call.body;
   const spec = readInput(vmSpecSchema, {
     source: { kind: 'flake', ref: flake, attribute: name },
     ...{ vcpu, memoryMib, failover },
@@ -89,6 +129,29 @@ async function asFound(
 const LOOK_MS = 50;
 const ANSWER_MS = 250;
 
+function proposeRelease(call: Call<'releaseVm'>) {
+  const { ifModifiedIndex } = call.query;
+  return call.command({
+    ...{ type: 'vmRelease', name: call.params.name },
+    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+  });
+}
+
+/** Passes a release on, like {@link adoptThere}. */
+async function releaseThere(call: Call<'releaseVm'>, host: Host): Promise<RouteResult<'releaseVm'>> {
+  try {
+    return (await pass(call, host)) as RouteResult<'releaseVm'>;
+  } catch (error) {
+    if (!isOfAgent(error)) throw error;
+  }
+  const { changed, index } = await proposeRelease(call);
+  await pass(call, host).catch((error: unknown) => {
+    // The host had no files of the VM, and has reported that already.
+    if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || error.details?.['kind'] !== 'vm') throw error;
+  });
+  return { changed, index };
+}
+
 /** `POST /v1/vms/:name/release`: answers once n3x has forgotten the VM. */
 async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseVm'>> {
   const { name } = call.params;
@@ -97,14 +160,9 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const vm = before.vm(name);
   if (vm === undefined) throw unknownObject(before, 'vm', name);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
-  if (host !== undefined && host.id !== call.backend.local().hostId) {
-    return (await pass(call, host)) as RouteResult<'releaseVm'>;
-  }
-  const { ifModifiedIndex } = call.query;
-  const { changed, index } = await call.command({
-    ...{ type: 'vmRelease', name },
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
-  });
+  if (host !== undefined && host.id !== call.backend.local().hostId) return await releaseThere(call, host);
+  const isProposed = vm.releasing === true && serverProposes(call);
+  const { changed, index } = isProposed ? { changed: false, index: before.index } : await proposeRelease(call);
   await call.backend.adoption.release(name, vm.uid);
   while (call.stateNow().vm(name)?.uid === vm.uid || call.stateNow().index < index) {
     if (call.signal.aborted || performance.now() > deadline) {

@@ -5,6 +5,7 @@ import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
 import { hostId, uid } from '../command-fields.ts';
 
+const peerId = z.string().min(1).max(128);
 const addresses = z.array(z.string().max(256)).max(16);
 
 /** The commands about hosts and their join tokens. */
@@ -22,7 +23,9 @@ export const HOST_COMMANDS = [
     type: z.literal('hostJoin'),
     tokenId: z.string().max(64),
     secretHash: z.string().max(128),
-    peerId: z.string().min(1).max(128),
+    peerId,
+    /** The key under which a recovered cluster knows this host. It has signed the way to `peerId`. */
+    formerPeerId: peerId.optional(),
     uid,
     name: nameSchema,
     addresses,
@@ -83,7 +86,17 @@ export const HOST_COMMANDS = [
   /** Asks a host to leave the cluster. Refused while it has VMs, and for the last host. */
   z.strictObject({ type: z.literal('hostLeave'), name: nameSchema }),
   /** Removes a dead host and gives up the VMs on it. `force`: even if it is reachable. */
-  z.strictObject({ type: z.literal('hostRemove'), name: nameSchema, force: z.boolean() }),
+  z.strictObject({
+    type: z.literal('hostRemove'),
+    name: nameSchema,
+    force: z.boolean(),
+    /** Also revokes everything that it may have seen. It may have left already. */
+    compromised: z.literal(true).optional(),
+  }),
+  /** Asks a host to replace its keys. */
+  z.strictObject({ type: z.literal('hostRekeyAsk'), name: nameSchema }),
+  /** A host has replaced its peer key. The leader takes this only from a connection with the new key. */
+  z.strictObject({ type: z.literal('hostRekey'), hostId, from: peerId, to: peerId }),
   /** The membership controller has removed a leaving host from the Raft group. */
   z.strictObject({ type: z.literal('hostRemoved'), hostId }),
 ] as const;

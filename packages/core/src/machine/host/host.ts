@@ -10,6 +10,7 @@ import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
+import { bannedKey } from './compromised.ts';
 import { stopEmptying } from './drain.ts';
 import { mayVote } from './leave.ts';
 
@@ -71,8 +72,9 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
 
 /** `hostJoin`. A host that is already joining, or that was lost when the cluster was recovered, keeps its id. */
 export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>, { cluster }: Entry): Verdict {
-  const member = tx.state.hostByPeer(command.peerId);
-  const refused = member === undefined ? undefined : memberRefusal(member);
+  const former = command.formerPeerId === undefined ? undefined : tx.state.hostByPeer(command.formerPeerId);
+  const member = tx.state.hostByPeer(command.peerId) ?? (former?.membership === 'lost' ? former : undefined);
+  const refused = bannedKey(tx, command.peerId) ?? (member === undefined ? undefined : memberRefusal(member));
   if (refused !== undefined) return refused;
   if (member !== undefined && member.membership !== 'lost') return unchanged({ hostId: member.id });
   const token = tx.state.table('token').get(command.tokenId);

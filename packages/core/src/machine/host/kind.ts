@@ -6,6 +6,7 @@ import { applyHostJoin, applyHostReachable, applyHostReport, applyHostSet } from
 import { checkHosts } from './invariants.ts';
 import { applyHostJoinExpired } from './join-expired.ts';
 import { applyHostLeave, applyHostRemove, applyHostRemoved } from './leave.ts';
+import { applyHostRekey, applyHostRekeyAsk } from './rekey.ts';
 import { applyHostRestarting, applyHostRestartOver } from './restart.ts';
 import { applyTokenCreate, applyTokenRevoke } from './token.ts';
 
@@ -27,6 +28,8 @@ export const HOST = kind({
     hostDrainNote: { since: 2, needs: 'server', apply: applyHostDrainNote },
     hostLeave: { since: 1, needs: 'govern', apply: applyHostLeave },
     hostRemove: { since: 1, needs: 'govern', apply: applyHostRemove },
+    hostRekeyAsk: { since: 4, needs: 'govern', apply: applyHostRekeyAsk },
+    hostRekey: { since: 4, needs: 'host', apply: applyHostRekey },
     hostRemoved: { since: 1, needs: 'server', apply: applyHostRemoved },
   },
   invariants: { all: checkHosts },

@@ -11,6 +11,7 @@ import { removeVm } from '../vm/vm.ts';
 import { giveUpVolumeMoves } from '../volume/move.ts';
 import { unsettleVolumes } from '../volume/volumes.ts';
 import type { HostCommand } from './commands.ts';
+import { distrust, rememberHost } from './compromised.ts';
 
 /** Most VMs or hosts named in one message. */
 const SHOWN = 8;
@@ -120,10 +121,30 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   return done({ hostId: host.id });
 }
 
+/** `hostRemove` of a compromised host, which may be up, leaving or gone. */
+function removeCompromised(tx: Transaction, name: string): Verdict {
+  const former = tx.state.cluster?.formerHosts?.findLast((one) => one.name === name);
+  const host = tx.state.hostByName(name);
+  if (host === undefined) {
+    if (former === undefined) return notFound('host', name, '`n3xctl host list` shows those that do');
+    const again = tx.state.hostByPeer(former.peerId)?.name;
+    if (again === undefined) return distrust(tx, former);
+    return no(ERROR_CODES.refused, `host ${name} has joined again as ${again}: remove it under that name`, { name });
+  }
+  const refusal = host.membership === 'leaving' ? undefined : departureRefusal(tx, host);
+  if (refusal !== undefined) return refusal;
+  if (host.removed !== 'compromised') {
+    startLeaving(tx, { ...host, removed: 'compromised' });
+    tx.event(about(host), 'Removing', `given up as compromised; ${fateText(tx, host)}`, 'warning');
+  }
+  return distrust(tx, host);
+}
+
 /**
  * `hostRemove`. Its VMs stay assigned until it is out: if it comes back before that, it must not treat them as orphans.
  */
 export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemove'>): Verdict {
+  if (command.compromised === true) return removeCompromised(tx, command.name);
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
   const { name } = host;
@@ -139,7 +160,7 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
   }
   const refusal = departureRefusal(tx, host);
   if (refusal !== undefined) return refusal;
-  startLeaving(tx, host);
+  startLeaving(tx, inForce(tx.state, 4) ? { ...host, removed: 'givenUp' } : host);
   const given = `given up${host.reachable ? ' although it is heard from' : ''}`;
   tx.event(about(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
   return done(values);
@@ -196,6 +217,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   giveUpVolumeMoves(tx, host);
   for (const vm of vms) abandon(tx, vm, host);
   tx.delete(host);
+  if (inForce(tx.state, 4)) rememberHost(tx, host, false);
   tx.event(about(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);
   return done();
 }

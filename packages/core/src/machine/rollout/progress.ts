@@ -9,6 +9,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { RolloutCommand, RolloutControl, RolloutReport } from './commands.ts';
 import { hostOf, hostsOf, whyNeeded } from './guard.ts';
+import { revisionStep } from './revision.ts';
 import { aboutRollout, setState, setStep, takeBack } from './rollout.ts';
 import { whyNotYet } from './turns.ts';
 
@@ -69,7 +70,7 @@ function failedBefore(tx: Transaction, { hostId, rollout }: RolloutHost, to: str
 }
 
 function built(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'built'>): Verdict {
-  if (host.step !== 'building' || needsRevision(rollout)) return movedOn(rollout);
+  if (host.step !== 'building' || revisionStep(tx.state, rollout, host.hostId) !== 'build') return movedOn(rollout);
   const { from, to, way, changes, unchanged: isUnchanged } = report;
   const found = { from, to, way, ...(changes === '' ? {} : { changes }) };
   if (isUnchanged) {

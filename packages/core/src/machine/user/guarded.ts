@@ -4,12 +4,17 @@ import type { ClusterState } from '../state/state.ts';
 /** A cluster with an object of one of these kinds has something to protect. */
 const GUARDING = ['user', 'key'] as const;
 
+/** Whether the cluster has something to protect. */
+export function isGuarded(state: ClusterState): boolean {
+  return GUARDING.some((kind) => state.table(kind).size > 0);
+}
+
 /**
  * Whether a host may only do what concerns itself. This is true for agents and for former members, but only while the
- * cluster has something to protect. Until then every host may do everything.
+ * cluster has something to protect. Until then every host may do everything, unless it is known to be compromised.
  */
 export function isConfined(state: ClusterState, hostId: number): boolean {
-  if (GUARDING.every((kind) => state.table(kind).size === 0)) return false;
   const host = state.host(hostId);
-  return host === undefined || host.settings.role === 'agent';
+  if (isGuarded(state)) return host === undefined || host.settings.role === 'agent' || host.removed !== undefined;
+  return state.cluster?.formerHosts?.some(({ id, compromised }) => compromised && id === hostId) === true;
 }

@@ -127,7 +127,11 @@ export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>
 export function applyKeyUsed(tx: Transaction, { id, hostId }: UserCommand<'keyUsed'>): Verdict {
   const key = tx.state.table('key').get(id);
   if (key === undefined || key.expiresAtMs <= tx.atMs) return unchanged();
-  const hostIds = [...new Set([...key.hostIds, hostId])].filter((one) => tx.state.host(one) !== undefined);
+  // A former host may still turn out to be compromised.
+  const former = new Set(tx.state.cluster?.formerHosts?.map((host) => host.id));
+  const hostIds = [...new Set([...key.hostIds, hostId])].filter(
+    (one) => former.has(one) || tx.state.host(one) !== undefined,
+  );
   const expiresAtMs = key.type === 'login' ? Math.max(key.expiresAtMs, tx.atMs + LOGIN_LIFE_MS) : key.expiresAtMs;
   tx.put({ ...key, hostIds, expiresAtMs, usedAtMs: Math.max(key.usedAtMs ?? 0, tx.atMs) });
   return done();

@@ -1,0 +1,78 @@
+/** What a confined host may propose. Its own loop checks this to give an answer, and the other hosts to enforce it. */
+import { ERROR_CODES } from '../base/errors.ts';
+import type { Command, Proposal } from '../machine/command.ts';
+import { digestOf } from '../machine/command-digest.ts';
+import { needsOf } from '../machine/command-needs.ts';
+import type { CommandResult } from '../machine/command-result.ts';
+import { recordHash } from '../machine/state/record-hash.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { isConfined } from '../machine/user/guarded.ts';
+import { SOCKET_PRINCIPAL, type Stamp } from '../model/actor.ts';
+import type { Host } from '../model/host.ts';
+import type { NodeId } from '../raft/types.ts';
+
+/** Commands that the socket of a confined host may send about that host, with their actions in the audit log. */
+const OWN_ACTIONS: { readonly [T in Command['type']]?: string } = {
+  hostLeave: 'cluster.leave',
+  hostDrain: 'host.drain',
+  hostUndrain: 'host.drain',
+};
+const REQUEST_ID_MAX = 64;
+
+/** The beginning of all request ids of a confined host. With any other id it could make others' commands look repeated. */
+export function requestPrefix(hostId: NodeId): string {
+  return `h${hostId}.`;
+}
+
+function concernsOnly(host: Host, command: Command): boolean {
+  if (OWN_ACTIONS[command.type] !== undefined) return 'name' in command && command.name === host.name;
+  if (needsOf(command) !== 'host' || !('hostId' in command) || command.hostId !== host.id) return false;
+  // All hosts of a rollout would build the flake that it names.
+  return command.type !== 'rolloutReport' || command.report.type !== 'locked';
+}
+
+function isOwnSocket({ name }: Host, by: Stamp, action: string): boolean {
+  const { principal, host, via = 'socket', object = name, action: named = action, ...others } = by;
+  const isHere = principal === SOCKET_PRINCIPAL && host === name && via === 'socket';
+  return isHere && object === name && named === action && Object.keys(others).length === 0;
+}
+
+/** Whether a proposal from this host may enter the log. */
+export function mayComeFrom(
+  state: ClusterState,
+  hostId: NodeId,
+  { requestId, by, command }: Pick<Proposal, 'requestId' | 'by' | 'command'>,
+): boolean {
+  if (!isConfined(state, hostId)) return true;
+  const host = state.host(hostId);
+  if (host === undefined || host.removed !== undefined) return false;
+  if (!requestId.startsWith(requestPrefix(hostId)) || !concernsOnly(host, command)) return false;
+  const action = OWN_ACTIONS[command.type];
+  return action === undefined ? by === undefined : by !== undefined && isOwnSocket(host, by, action);
+}
+
+/** A command of this host's client. */
+interface Asked {
+  readonly requestId: string;
+  readonly command: Command;
+  readonly principal?: string;
+  readonly permit?: Omit<Stamp, 'principal' | 'host'>;
+}
+
+/** The request id under which this host proposes a client's command, or the answer if the leader would not take it. */
+export function screenOwn(state: ClusterState, hostId: NodeId, asked: Asked): string | CommandResult {
+  const { requestId: given, command, principal, permit } = asked;
+  const host = state.host(hostId);
+  if (host === undefined || host.removed !== undefined || !isConfined(state, hostId)) return given;
+  // The first attempt took effect before this host was confined.
+  const seen = state.request(given);
+  if (seen?.digest === digestOf(command)) return seen.result;
+  const whole = `${requestPrefix(hostId)}:${given}`;
+  const requestId =
+    whole.length <= REQUEST_ID_MAX ? whole : `${whole.slice(0, 48)}:${recordHash(given, {}).toString(36)}`;
+  const by = principal === undefined ? undefined : { ...permit, principal, host: host.name };
+  if (mayComeFrom(state, hostId, { requestId, by, command })) return requestId;
+  const message = `host ${host.name} is an agent, and may only do what concerns itself: run this on a server, or log in to one with \`n3xctl login\``;
+  const details = { outcome: 'none', agent: host.name };
+  return { ok: false, index: state.index, error: { code: ERROR_CODES.forbidden, message, details } };
+}

@@ -1,0 +1,106 @@
+/** Checks each message of a peer against what that peer may do, before any other part of the loop sees it. */
+import type { JournalPort } from '../ports/journal.ts';
+import type { Message, NodeId } from '../raft/types.ts';
+import type { PeerMessage } from '../wire/peer-message.ts';
+import { mayComeFrom } from './confinement.ts';
+import type { Consensus } from './consensus.ts';
+import type { Introductions } from './introductions.ts';
+import type { Replica } from './replica.ts';
+
+/** Least time in ms between two lines in the journal about the same peer. */
+const QUIET_MS = 10_000;
+/** Least time in ms between two elections that followers without a vote force on this host. */
+const DEPOSE_MS = 60_000;
+/** Most terms by which they raise the term at a time. */
+const TERMS_MAX = 1024;
+
+/** The parts of a loop that the checks need. */
+export interface ScreeningParts {
+  readonly replica: Pick<Replica, 'state' | 'readable'>;
+  readonly consensus: Pick<Consensus, 'node'>;
+  readonly introductions: Pick<Introductions, 'mayLead' | 'askAround'>;
+  readonly journal: Pick<JournalPort, 'log'>;
+}
+
+/** A message with its sender. `peerId` is the key that the sender's connection has proven. */
+export interface Arrived {
+  readonly from: NodeId;
+  readonly peerId?: string | undefined;
+  readonly message: PeerMessage;
+}
+
+/** The checks of one host. */
+export class Screening {
+  readonly #parts: ScreeningParts;
+  readonly #loggedAtMs = new Map<string, number>();
+  #deposedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ScreeningParts) {
+    this.#parts = parts;
+  }
+
+  /** The part of a message that its sender may send; undefined if there is none. */
+  pass(arrived: Arrived, nowMs: number): PeerMessage | undefined {
+    const { from, message } = arrived;
+    const { introductions, replica } = this.#parts;
+    if (message.type === 'raft' && message.message.type === 'MsgProp') {
+      return this.#proposals(arrived, message.message, nowMs);
+    }
+    if (introductions.mayLead(replica.state, from)) return message;
+    // `Introductions` decides whom it believes.
+    if (message.type === 'members' || message.type === 'leaseRenew' || message.type === 'snapshotAck') return message;
+    const passed = message.type === 'raft' ? this.#ofFollower(from, message.message, nowMs) : undefined;
+    if (passed !== undefined) return { type: 'raft', message: passed };
+    const type = message.type === 'raft' ? message.message.type : message.type;
+    this.#log('loop.messageRefused', from, { type }, nowMs);
+    // The sender may have become a server while this host was away.
+    introductions.askAround(replica.state, nowMs);
+    return undefined;
+  }
+
+  #ofFollower(from: NodeId, message: Message, nowMs: number): Message | undefined {
+    if (message.type === 'MsgReadIndex') {
+      return message.from === from && message.term === 0 && message.context.startsWith(`${from}.`)
+        ? message
+        : undefined;
+    }
+    if (message.type !== 'MsgAppResp' && message.type !== 'MsgHeartbeatResp') return undefined;
+    const { term, role } = this.#parts.consensus.node;
+    if (message.term <= term) return message;
+    // A former voter may be ahead in terms. It follows again only after an election in a later term.
+    if (role !== 'leader' || nowMs - this.#deposedAtMs < DEPOSE_MS) return undefined;
+    this.#deposedAtMs = nowMs;
+    return { ...message, term: Math.min(message.term, term + TERMS_MAX) };
+  }
+
+  #proposals(
+    { from, peerId }: Arrived,
+    message: Extract<Message, { type: 'MsgProp' }>,
+    nowMs: number,
+  ): PeerMessage | undefined {
+    const { replica, consensus } = this.#parts;
+    const { state } = replica;
+    // A follower may not know yet that the sender is confined. It forwards only under the sender's own id, so that the
+    // leader can check again.
+    if (message.from !== from && consensus.node.role !== 'leader') return undefined;
+    const entries = message.entries.filter((entry) => {
+      const proposal = entry.type === 'normal' ? replica.readable(entry.data) : undefined;
+      if (proposal === undefined) return false;
+      const { command } = proposal;
+      // Only a connection with the new key proves that the host has it.
+      if (command.type === 'hostRekey' && (command.hostId !== from || command.to !== peerId)) return false;
+      return mayComeFrom(state, from, proposal) && mayComeFrom(state, message.from, proposal);
+    });
+    const refused = message.entries.length - entries.length;
+    if (refused > 0) this.#log('loop.proposalRefused', from, { entries: refused }, nowMs);
+    // A proposal has no term. A high one would depose the leader.
+    return entries.length === 0 ? undefined : { type: 'raft', message: { ...message, term: 0, entries } };
+  }
+
+  #log(event: string, from: NodeId, fields: Readonly<Record<string, string | number>>, nowMs: number): void {
+    const key = `${event}/${from}`;
+    if (nowMs - (this.#loggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return;
+    this.#loggedAtMs.set(key, nowMs);
+    this.#parts.journal.log('warn', event, { from, ...fields });
+  }
+}

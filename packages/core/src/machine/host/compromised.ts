@@ -1,0 +1,83 @@
+/** Former hosts, and what a compromised one takes with it. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { FORMER_HOSTS_MAX, type FormerHost } from '../../model/cluster.ts';
+import { principalOf } from '../../model/user.ts';
+import type { Vm } from '../../model/vm.ts';
+import { same } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { revokeKey } from '../user/key.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+
+/** Most revoked keys that a result names. */
+const NAMED = 32;
+
+/** Records a former host. Returns false if that is no news. */
+export function rememberHost(
+  tx: Transaction,
+  { id, name, peerId }: Omit<FormerHost, 'compromised'>,
+  compromised: boolean,
+): boolean {
+  const { cluster } = tx.state;
+  const known = cluster?.formerHosts ?? [];
+  if (cluster === undefined || known.some((one) => one.id === id && (one.compromised || !compromised))) return false;
+  const formerHosts = [...known.filter((one) => one.id !== id), { id, name, peerId, compromised }];
+  const harmless = formerHosts.findIndex((one) => !one.compromised);
+  if (formerHosts.length > FORMER_HOSTS_MAX) formerHosts.splice(Math.max(0, harmless), 1);
+  tx.put({ ...cluster, formerHosts });
+  return true;
+}
+
+/** The refusal for the key of a compromised host; undefined for any other key. */
+export function bannedKey(tx: Transaction, peerId: string): Verdict | undefined {
+  const name = tx.state.cluster?.formerHosts?.find((one) => one.compromised && one.peerId === peerId)?.name;
+  if (name === undefined) return undefined;
+  const message = `this is the key of host ${name}, which was removed as compromised: reinstall the machine, and join with an empty data directory`;
+  return no(ERROR_CODES.refused, message, { name });
+}
+
+function unbuilt<T extends { built?: unknown; runner?: unknown }>({
+  built: _built,
+  runner: _runner,
+  ...rest
+}: T): Omit<T, 'built' | 'runner'> {
+  return rest;
+}
+
+/** The next host of a VM would run the builds that this host has reported. It must build from the spec instead. */
+function forgetBuilds(tx: Transaction, vm: Vm): void {
+  const { status, revision, revisions } = vm;
+  const next: Vm = {
+    ...vm,
+    status: unbuilt(status),
+    ...(revision === undefined ? {} : { revision: unbuilt(revision) }),
+    ...(revisions === undefined ? {} : { revisions: revisions.map(unbuilt) }),
+  };
+  if (!same(vm, next)) tx.put(next);
+}
+
+/** Bans the key of a host, and revokes the keys that it has seen and all unused join tokens. It does that only once. */
+export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>): Verdict {
+  const { state } = tx;
+  const { id: hostId, name } = host;
+  const vms = [...state.vmsOnHost(hostId)].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const values = { hostId, vms: vms.length };
+  // The machine may have been a member before, under another id.
+  const earlier = (state.cluster?.formerHosts ?? []).filter(({ peerId }) => peerId === host.peerId);
+  const ids = new Set([hostId, ...earlier.map(({ id }) => id)]);
+  if (!rememberHost(tx, host, true)) return unchanged(values);
+  const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1);
+  const why = `host ${name} is compromised`;
+  const before = [...state.table('key').all()].sort(byId);
+  for (const key of before) if (key.hostIds.some((id) => ids.has(id))) revokeKey(tx, key, why);
+  const keys = before.filter(({ id }) => state.table('key').get(id) === undefined);
+  const tokens = [...state.table('token').all()].filter(({ usedBy }) => usedBy === undefined).sort(byId);
+  for (const token of tokens) {
+    tx.delete(token);
+    tx.event({ kind: 'token', name: token.id }, 'TokenRevoked', `revoked: ${why}`);
+  }
+  for (const vm of vms) forgetBuilds(tx, vm);
+  const message = `its key is banned; revoked keys: ${keys.length}, revoked join tokens: ${tokens.length}`;
+  tx.event({ kind: 'host', name }, 'Compromised', message, 'error');
+  const named = keys.slice(0, NAMED).map((key) => `${key.id} ${key.type} ${principalOf(key)}`);
+  return done({ ...values, keys: keys.length, tokens: tokens.length, named: named.join('\n') });
+}
