@@ -21,8 +21,8 @@ const { secretHash } = newKey();
 /** A route gets the first body that fits its schema, or else its example from the docs. */
 const BODIES = [
   {},
-  { name: 'shop.new', spec: PLAIN },
   { spec: PLAIN },
+  { name: 'shop.new', spec: PLAIN },
   { name: 'shop.new', template: PLAIN, replicas: 1 },
   { template: PLAIN },
   { replicas: 2 },
