@@ -53,7 +53,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     if (index <= this.#written) return;
     const line: AuditLine = { v: 1, time: timeText(atMs), type: 'change', ...change };
     this.#parts.publish(line);
-    // A host that catches up may apply more than the limit at once. Only a failing disk is a reason to drop lines.
+    // A host that catches up may apply more than the limit in one turn. Only a failing disk is a reason to drop lines.
     if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) {
       this.#waiting.push({ index, text: lineText(line) });
     } else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
@@ -78,7 +78,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     return this.batches.now();
   }
 
-  /** Holds back the applied state and compactions, for which nobody waits. Entries and votes pass at once. */
+  /** Holds back the applied state and compactions, for which nobody waits. Entries and votes pass immediately. */
   write(write: StorageWrite): void {
     const { store } = this.#parts;
     if (write.applied === undefined && write.compact === undefined) {
