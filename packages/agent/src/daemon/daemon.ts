@@ -107,7 +107,7 @@ export class Daemon {
       const loaded = underName(configured, known?.name);
       const { config } = loaded;
       node = await PeerNode.start({
-        identity: { peerId: data.identity.peerId, privateKey: data.privateKey },
+        identity: { peerId: data.identity.peerId, privateKey: data.privateKey, formerKeys: data.identity.formerKeys },
         listen: config.listen.addresses,
         log: journal.log.bind(journal),
       });
@@ -368,6 +368,7 @@ export class Daemon {
         pace: this.#pace,
         audit: this.audit,
         journal: this.#journal,
+        rotateTls: () => this.remote.rotate(),
         onTunnel: (duplex, hostId) => this.#api?.accept(duplex, { via: 'tunnel', hostId }),
       },
       membership,

@@ -16,6 +16,7 @@ import type { HostRole } from '@n3x/core/model/host';
 import type { RequestOptions } from '../api/backend.ts';
 import type { JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
+import { provenFormer } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for the cluster's decision on a join. */
@@ -49,12 +50,15 @@ export async function acceptJoin(shell: LoopShell, request: JoinRequest, peerId:
       `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${low} to ${high}: install the cluster’s n3x version on it`,
     );
   }
+  const former = await provenFormer(peerId, request.formerKeys ?? []);
+  const formerPeerId = former.find((key) => shell.state.hostByPeer(key) !== undefined);
   const result = await shell.command(
     {
       type: 'hostJoin',
       tokenId: request.tokenId,
       secretHash: hashTokenSecret(request.secret),
       peerId,
+      ...(formerPeerId === undefined ? {} : { formerPeerId }),
       uid: request.uid,
       name: request.name,
       addresses: [...request.addresses],

@@ -43,6 +43,7 @@ import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
 import { Processes } from './processes.ts';
+import { Rekeying } from './rekeying.ts';
 
 /** Time in ms for which a stopping leader waits for its successor. */
 const HAND_OVER_MS = 2_000;
@@ -68,6 +69,8 @@ export interface MemberComponents {
   readonly pace: Pace;
   readonly audit: AuditLog;
   readonly journal: Journal;
+  /** Puts the next TLS key into use. */
+  rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
   onTunnel(duplex: Duplex, hostId: number): void;
 }
@@ -102,6 +105,7 @@ export class Member {
   readonly #volumeStreams: StorageStreams;
   readonly #storeStreams: MemberStreams;
   readonly #joins: JoinServer;
+  readonly #rekeying: Rekeying;
   readonly #recorder: ChangeRecorder;
   readonly #exclusion: Exclusion;
   /** Its connections to the other members. */
@@ -127,7 +131,11 @@ export class Member {
     this.contacts = contacts;
     this.#recorder = components.recorder;
     this.networks = new NetworkDriver({
-      ...{ peerId: node.peerId, journal, directory: dirname(config.api.socket) },
+      ...{
+        peerId: components.data.identity.firstPeerId ?? node.peerId,
+        journal,
+        directory: dirname(config.api.socket),
+      },
       trunk: config.network.trunk ?? undefined,
       // Only a service of the system shares its network with other units.
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
@@ -179,10 +187,20 @@ export class Member {
       log,
       handle: (request, peerId) => components.audit.noteJoin(request.name, acceptJoin(this.shell, request, peerId)),
     });
+    this.#rekeying = new Rekeying({
+      ...{ hostId: membership.hostId, shell: this.shell, data: components.data, node, journal },
+      rotateTls: () => components.rotateTls(),
+      beforePeerKey: async () => {
+        await this.handOver();
+      },
+    });
     this.#discovery = !config.listen.discovery
       ? null
       : new LanDiscovery({
-          ...{ clusterId: membership.clusterId, peerId: node.peerId, log },
+          ...{ clusterId: membership.clusterId, log },
+          get peerId() {
+            return node.peerId;
+          },
           exits: () => clusterExits(config, this.#addresses),
           isMissing: () => transport.isMissingPeers,
           tokenHash: (id) => this.shell.state.table('token').get(id)?.secretHash,
@@ -211,7 +229,7 @@ export class Member {
       clusterId: membership.clusterId,
       hostId: membership.hostId,
       log: journal.log.bind(journal),
-      onMessage: (from, message) => member?.shell.handle({ type: 'received', from, message }),
+      onMessage: (from, message, peerId) => member?.shell.handle({ type: 'received', from, peerId, message }),
       onPeer: (id, connected) => {
         exclusion.connected(id, connected);
         contacts.changed(id, connected);
@@ -238,6 +256,7 @@ export class Member {
     member.tell(info);
     member.shell.start();
     member.#volumeStreams.prepare();
+    member.#rekeying.start();
     return member;
   }
 
@@ -359,6 +378,7 @@ export class Member {
   /** Ends the loop and all its connected parts. VMs are not touched. */
   async stop(): Promise<void> {
     this.shell.stop();
+    await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);
     await this.networks.close();
     this.#discovery?.stop();

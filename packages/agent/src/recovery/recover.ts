@@ -10,6 +10,11 @@ import { type Agreed, agree, type Console } from './consent.ts';
 import { readReport } from './report-file.ts';
 import { openStoppedMember, type StoppedMember } from './stopped-host.ts';
 
+const REVOCATIONS_TEXT = `
+Warning: the lost end of the log may have revoked keys or grants, disabled users, or removed a compromised host.
+Those keys and rights work again. Check n3xctl key list, user list and host list, and repeat what is missing.
+`;
+
 /** How to recover. */
 export interface RecoverOptions extends Agreed {
   readonly dataDir: string;
@@ -41,8 +46,9 @@ export async function recover(options: RecoverOptions, console: Console): Promis
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
     await agree(console, options, { kind: 'cluster', name: assessment.clusterName, clusterId: assessment.clusterId });
-    const clusterId = await apply(assessment, member, nowMs);
+    const { clusterId, hasUsers } = await apply(assessment, member, nowMs);
     console.stdout.write(nextStepsText(assessment, clusterId));
+    if (hasUsers) console.stdout.write(REVOCATIONS_TEXT);
     return clusterId;
   } finally {
     await member.data.close();
@@ -72,7 +78,11 @@ async function refuseIfAlive({ missing }: Assessment, { data }: StoppedMember): 
 }
 
 /** Writes the new database next to the old one and switches to it with one rename. */
-async function apply(assessment: Assessment, { data, membership }: StoppedMember, nowMs: number): Promise<string> {
+async function apply(
+  assessment: Assessment,
+  { data, membership }: StoppedMember,
+  nowMs: number,
+): Promise<{ clusterId: string; hasUsers: boolean }> {
   const clusterId = randomBytes(16).toString('hex');
   const { state, last } = replayLog(data.stored);
   const term = Math.max(...assessment.ranking.map((report) => Math.max(report.hardState.term, report.last.term))) + 1;
@@ -85,5 +95,5 @@ async function apply(assessment: Assessment, { data, membership }: StoppedMember
     successor: { type: 'member', hostId: membership.hostId },
   });
   await data.changeCluster({ clusterId, hostId, name: membership.name, peers: [] }, { meta, records });
-  return clusterId;
+  return { clusterId, hasUsers: state.table('user').size + state.table('key').size > 0 };
 }

@@ -57,6 +57,8 @@ export interface DataDirectoryOptions extends StoreOptions {
   readonly n3xVersion: string;
 }
 
+type KeyChange = Partial<Omit<Identity, 'cluster' | 'database'>>;
+
 /** An open data directory. */
 export interface DataDirectory {
   readonly path: string;
@@ -73,6 +75,8 @@ export interface DataDirectory {
   becomeMember(cluster: ClusterMembership, bootstrap?: StorageWrite['snapshot']): Promise<StoredState>;
   /** Records the current addresses of the other members. Throws N3X_STORAGE. */
   rememberPeers(peers: ClusterMembership['peers']): Promise<void>;
+  /** Changes the host's key, or what belongs to it, with one rename. Throws N3X_STORAGE. */
+  changeKey(change: KeyChange): Promise<void>;
   /** Ends this host's membership durably and drops its state. Its key stays. Throws N3X_STORAGE. */
   leaveCluster(): Promise<void>;
   /**
@@ -126,7 +130,6 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
 
 class OpenDataDirectory implements DataDirectory {
   readonly path: string;
-  readonly privateKey: PrivateKey;
   readonly #options: StoreOptions;
   #store: LevelStore;
   #stored: StoredState;
@@ -138,7 +141,10 @@ class OpenDataDirectory implements DataDirectory {
     this.#store = store;
     this.#stored = stored;
     this.#identity = identity;
-    this.privateKey = identityKey(identity, this.#identityPath);
+  }
+
+  get privateKey(): PrivateKey {
+    return identityKey(this.#identity, this.#identityPath);
   }
 
   get #identityPath(): string {
@@ -174,6 +180,10 @@ class OpenDataDirectory implements DataDirectory {
     const { cluster } = this.#identity;
     assert(cluster !== undefined, 'peers of a host without a cluster');
     await this.#replace({ ...this.#identity, cluster: { ...cluster, peers } });
+  }
+
+  async changeKey(change: KeyChange): Promise<void> {
+    await this.#replace({ ...this.#identity, ...change });
   }
 
   async leaveCluster(): Promise<void> {

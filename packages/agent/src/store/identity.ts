@@ -4,6 +4,7 @@ import type { PrivateKey } from '@libp2p/interface';
 import { N3xError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import { createIdentity as createKey, identityFromBytes, identityToBytes } from '../transport/identity.ts';
+import { formerKeysSchema } from '../transport/succession.ts';
 import { writeFileAtomically } from './atomic-file.ts';
 
 const IDENTITY_MODE = 0o600;
@@ -35,6 +36,12 @@ export const identitySchema = z.strictObject({
   privateKey: z.base64().min(1),
   /** The peer id, derived from the key. For people who read the file. */
   peerId: z.string(),
+  /** Absent while the host has its first key. */
+  formerKeys: formerKeysSchema.optional(),
+  /** The peer id of its first key, once that is replaced. The host's network links keep it as their mark. */
+  firstPeerId: z.string().optional(),
+  /** Hash of the TLS keys from before a change of keys that is not complete yet. */
+  formerTls: z.string().optional(),
   /** Name of the database directory; `db` when absent. A host that changes its cluster gets a new one. */
   database: z
     .string()

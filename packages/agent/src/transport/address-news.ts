@@ -53,11 +53,10 @@ export interface AddressNewsOptions {
 export class AddressNews {
   readonly #options: AddressNewsOptions;
   readonly #known = new Map<string, HostNews>();
-  #own: HostNews;
+  #own: Omit<HostNews, 'peerId'> = { change: 1, addresses: [] };
 
   constructor(options: AddressNewsOptions) {
     this.#options = options;
-    this.#own = { peerId: options.node.peerId, change: 1, addresses: [] };
   }
 
   async start(): Promise<void> {
@@ -92,7 +91,7 @@ export class AddressNews {
 
   /** A connection with a member has opened. One side starts an exchange, and both learn the other's news. */
   met(peerId: string): void {
-    if (this.#own.peerId < peerId) void this.#tell(peerId);
+    if (this.#options.node.peerId < peerId) void this.#tell(peerId);
   }
 
   /** An address from another source than a member's own message. Only the peer's key proves whether it is correct. */
@@ -162,7 +161,7 @@ export class AddressNews {
   }
 
   #all(): z.infer<typeof newsSchema> {
-    const own = this.#own.addresses.length === 0 ? [] : [this.#own];
+    const own = this.#own.addresses.length === 0 ? [] : [{ peerId: this.#options.node.peerId, ...this.#own }];
     return { hosts: [...own, ...[...this.#known.values()].slice(1 - MAX_HOSTS)] };
   }
 
@@ -175,7 +174,7 @@ export class AddressNews {
     let passOn = false;
     let corrected = false;
     for (const news of parsed.data.hosts) {
-      if (news.peerId === this.#own.peerId) {
+      if (news.peerId === this.#options.node.peerId) {
         if (news.change < this.#own.change) continue;
         const isTrue = same(news.addresses, this.#own.addresses);
         this.#own = { ...this.#own, change: isTrue ? news.change : news.change + 1 };

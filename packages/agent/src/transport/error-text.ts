@@ -15,6 +15,11 @@ export function isTakenOver(text: string): boolean {
   return text.split('; ').every((part) => part.endsWith(ANOTHER_HOST));
 }
 
+/** Whether an error text says that another key has answered at some address. */
+export function hasOtherKey(text: string): boolean {
+  return text.includes(ANOTHER_HOST);
+}
+
 /** Translates noise's error for an address that another machine now has. */
 function plain(text: string): string {
   return text.replace(/Payload identity key \S+ does not match expected remote identity key \S+/, ANOTHER_HOST);

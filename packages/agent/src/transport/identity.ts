@@ -10,6 +10,8 @@ export interface Identity {
   /** Text form of the peer id: `12D3KooW...`. */
   readonly peerId: string;
   readonly privateKey: PrivateKey;
+  /** The keys that it has replaced, see `succession.ts`. */
+  readonly formerKeys?: { peerId: string; signature: string }[] | undefined;
 }
 
 /** Creates a new identity. */

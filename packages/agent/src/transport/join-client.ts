@@ -54,7 +54,9 @@ export async function joinCluster(
   timeoutMs = 15_000,
 ): Promise<JoinAccepted> {
   const { id: tokenId, secret, clusterPrefix } = token;
-  const request: JoinRequest = { version: JOIN_VERSION, tokenId, secret, clusterPrefix, ...host };
+  const { formerKeys } = node;
+  const proof = host.formerClusterId === undefined || formerKeys.length === 0 ? {} : { formerKeys };
+  const request: JoinRequest = { version: JOIN_VERSION, tokenId, secret, clusterPrefix, ...host, ...proof };
   // A member may now have the address that another one had when the token was created.
   const members = new Set(token.addresses.map(({ peerId }) => peerId));
   const addresses = token.addresses.map(({ address }) => address);

@@ -3,6 +3,7 @@ import { ERROR_CODES, type ErrorBody, type ErrorCode } from '@n3x/core/base/erro
 import { hostFactsSchema, hostSettingsSchema } from '@n3x/core/model/host';
 import { nameSchema } from '@n3x/core/model/names';
 import { z } from 'zod';
+import { formerKeysSchema } from './succession.ts';
 
 /** Version of these messages. Both sides must have the same one. */
 export const JOIN_VERSION = 1;
@@ -26,6 +27,8 @@ export const joinRequestSchema = z.strictObject({
     .string()
     .regex(/^[0-9a-f]{32}$/)
     .optional(),
+  /** Only with `formerClusterId`. The recovered cluster may know the host under one of these. */
+  formerKeys: formerKeysSchema.optional(),
   /** Unique id of the host. Retries keep it. */
   uid: z.string().min(1).max(64),
   name: nameSchema,

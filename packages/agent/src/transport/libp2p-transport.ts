@@ -6,6 +6,7 @@ import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { AddressNews } from './address-news.ts';
+import { KeyNews } from './key-news.ts';
 import type { Log, PeerNode } from './node.ts';
 import { PeerAcceptor } from './peer-acceptor.ts';
 import { PEER_PROTOCOL, PeerLink, type PeerLinkStats } from './peer-link.ts';
@@ -18,8 +19,8 @@ export interface Libp2pTransportOptions {
   readonly clusterId: string;
   readonly hostId: NodeId;
   readonly log: Log;
-  /** A checked message from a member. Called synchronously while receiving. */
-  onMessage(from: NodeId, message: PeerMessage): void;
+  /** A checked message from a member, with its key. Called synchronously while receiving. */
+  onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
   /** The connection to a peer has opened or closed. */
   onPeer(id: NodeId, connected: boolean): void;
   /** Whether this host's cluster is a recovered version of the one with that id. Default: never. */
@@ -47,6 +48,7 @@ export class Libp2pTransport implements TransportPort {
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #byPeerId = new Map<string, PeerAddress>();
   readonly #news: AddressNews;
+  readonly #keys: KeyNews;
   #endConnectionNews: (() => void) | undefined;
   #checks: NodeJS.Timeout | undefined;
   #lastCheck = 0;
@@ -67,8 +69,9 @@ export class Libp2pTransport implements TransportPort {
       tuning: this.#tuning,
       memberOf: (peerId) => this.#byPeerId.get(peerId),
       supersedes: (clusterId) => options.supersedes?.(clusterId) ?? false,
-      onMessage: (from, message) => options.onMessage(from, message),
+      onMessage: (from, message, peerId) => options.onMessage(from, message, peerId),
     });
+    this.#keys = new KeyNews(options.node, options.log, (peers) => this.#connectTo(peers));
     this.#news = new AddressNews({
       node: options.node,
       log: options.log,
@@ -87,6 +90,7 @@ export class Libp2pTransport implements TransportPort {
       maxOutboundStreams: 4,
     });
     await this.#news.start();
+    await this.#keys.start();
     this.#endConnectionNews = node.onConnection((peerId) => {
       const peer = this.#byPeerId.get(peerId);
       if (peer === undefined) return;
@@ -115,6 +119,10 @@ export class Libp2pTransport implements TransportPort {
 
   setPeers(peers: readonly PeerAddress[]): void {
     if (!this.#running) throw new N3xError(ERROR_CODES.internal, 'the transport is not started');
+    this.#connectTo(this.#keys.latest(peers));
+  }
+
+  #connectTo(peers: readonly PeerAddress[]): void {
     const { node, hostId } = this.#options;
     const others = new Map(peers.filter((peer) => peer.id !== hostId).map((peer) => [peer.id, peer]));
     for (const [id, link] of this.#links) {
@@ -189,6 +197,7 @@ export class Libp2pTransport implements TransportPort {
     this.#links.clear();
     this.#byPeerId.clear();
     this.#acceptor.close();
+    await this.#keys.stop();
     await this.#news.stop();
     await this.#options.node.unserve(PEER_PROTOCOL);
     this.#options.node.dismissMembers();
@@ -208,6 +217,7 @@ export class Libp2pTransport implements TransportPort {
   }
 
   #newLink(peer: PeerAddress): PeerLink {
+    const compareKeys = (): void => void this.#keys.ask(this.peer(peer.id) ?? peer);
     return new PeerLink({
       node: this.#options.node,
       peer,
@@ -216,7 +226,11 @@ export class Libp2pTransport implements TransportPort {
       tuning: this.#tuning,
       onConnected: (connected) => this.#options.onPeer(peer.id, connected),
       onSuperseded: () => this.#options.onSuperseded?.(peer.id),
-      onUnknown: () => this.#options.onUnknown?.(peer.id),
+      onUnknown: () => {
+        if (this.#options.node.formerKeys.length > 0) compareKeys();
+        this.#options.onUnknown?.(peer.id);
+      },
+      onOtherKey: compareKeys,
     });
   }
 

@@ -44,29 +44,68 @@ export type StreamTaker = (stream: Stream, connection: Connection) => void;
 /** Window of a stream: the maximum amount of unread data in transit. The minimum of yamux is 256 KiB. */
 const MAX_STREAM_WINDOW = 1024 * 1024;
 
+/** A libp2p node that is not started yet. */
+function newLibp2p(
+  options: PeerNodeOptions,
+  listen: string[],
+  gate: Gate,
+  dialled: ReadonlyMap<string, readonly Multiaddr[]>,
+): Promise<Libp2p> {
+  // libp2p passes these options on to `net.connect`.
+  const dialOpts = { noDelay: true, localAddress: options.dialFrom };
+  return createLibp2p({
+    start: false,
+    privateKey: options.identity.privateKey,
+    addresses: { listen },
+    transports: [racingDials(tcp({ dialOpts, listenOpts: { noDelay: true } }), (peerId) => dialled.get(peerId) ?? [])],
+    connectionEncrypters: [leanFrames(noise({ crypto: thriftyCrypto() }))],
+    streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } })],
+    // Each peer link detects a dead connection itself, without opening a stream for each check.
+    connectionMonitor: { enabled: false },
+    connectionManager: {
+      maxConnections: 4_096,
+      maxParallelDials: 32,
+      dialTimeout: 6_000,
+      // One dial tries all addresses, each for a shorter time.
+      addressDialTimeout: 6_000,
+      // The default is 5 per second from one address, which is too low for a few hosts behind one address.
+      inboundConnectionThreshold: 200,
+      maxIncomingPendingConnections: 64,
+      // Peer links reconnect themselves. libp2p's own attempts would only be additional.
+      reconnectRetries: 0,
+    },
+    connectionGater: {
+      denyInboundEncryptedConnection: (peer: PeerId) => !gate.admits(peer.toString()),
+    },
+  });
+}
+
 /** The running libp2p node of a host. */
 export class PeerNode {
-  readonly #libp2p: Libp2p;
+  #libp2p: Libp2p;
   readonly #gate: Gate;
-  readonly #listeners: ReadonlySet<Listener>;
+  readonly #listeners = new Set<Listener>();
+  readonly #served = new Map<string, readonly [StreamTaker, StreamHandlerOptions]>();
+  readonly #watchers = new Set<(peerId: string) => void>();
+  /** Its addresses while it changes its key. */
+  #kept: string[] | undefined;
+  #stopped = false;
   readonly #configured: readonly string[];
   /** Addresses of peers that are being dialled, by peer id. */
   readonly #dialled: Map<string, readonly Multiaddr[]>;
-  readonly #options: PeerNodeOptions;
+  #options: PeerNodeOptions;
   #sibling: PeerNode | undefined;
 
   private constructor(
     options: PeerNodeOptions,
     libp2p: Libp2p,
     gate: Gate,
-    listeners: ReadonlySet<Listener>,
     configured: readonly string[],
     dialled: Map<string, readonly Multiaddr[]>,
   ) {
     this.#options = options;
     this.#libp2p = libp2p;
     this.#gate = gate;
-    this.#listeners = listeners;
     this.#configured = configured;
     this.#dialled = dialled;
   }
@@ -78,49 +117,46 @@ export class PeerNode {
   static async start(options: PeerNodeOptions): Promise<PeerNode> {
     const gate = new Gate(options);
     const listen = options.listen.map((text) => parseAddress(text).toString());
-    const listeners = new Set<Listener>();
     const dialled = new Map<string, readonly Multiaddr[]>();
-    // libp2p passes these options on to `net.connect`.
-    const dialOpts = { noDelay: true, localAddress: options.dialFrom };
-    let libp2p: Libp2p;
     try {
-      libp2p = await createLibp2p({
-        start: false,
-        privateKey: options.identity.privateKey,
-        addresses: { listen },
-        transports: [
-          racingDials(tcp({ dialOpts, listenOpts: { noDelay: true } }), (peerId) => dialled.get(peerId) ?? []),
-        ],
-        connectionEncrypters: [leanFrames(noise({ crypto: thriftyCrypto() }))],
-        streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } })],
-        // Each peer link detects a dead connection itself, without opening a stream for each check.
-        connectionMonitor: { enabled: false },
-        connectionManager: {
-          maxConnections: 4_096,
-          maxParallelDials: 32,
-          dialTimeout: 6_000,
-          // One dial tries all addresses, each for a shorter time.
-          addressDialTimeout: 6_000,
-          // The default is 5 per second from one address, which is too low for a few hosts behind one address.
-          inboundConnectionThreshold: 200,
-          maxIncomingPendingConnections: 64,
-          // Peer links reconnect themselves. libp2p's own attempts would only be additional.
-          reconnectRetries: 0,
-        },
-        connectionGater: {
-          denyInboundEncryptedConnection: (peer: PeerId) => !gate.admits(peer.toString()),
-        },
-      });
-      libp2p.addEventListener('transport:listening', (event) => listeners.add(event.detail));
-      libp2p.addEventListener('transport:close', (event) => listeners.delete(event.detail));
-      await libp2p.start();
+      const node = new PeerNode(options, await newLibp2p(options, listen, gate, dialled), gate, listen, dialled);
+      await node.#listen();
+      return node;
     } catch (cause) {
       throw listenError(listen, cause, options.keys);
     }
-    const node = new PeerNode(options, libp2p, gate, listeners, listen, dialled);
-    libp2p.addEventListener('connection:open', (event) => gate.opened(event.detail));
-    libp2p.addEventListener('connection:close', (event) => gate.closed(event.detail));
-    return node;
+  }
+
+  async #listen(): Promise<void> {
+    const libp2p = this.#libp2p;
+    libp2p.addEventListener('transport:listening', (event) => this.#listeners.add(event.detail));
+    libp2p.addEventListener('transport:close', (event) => this.#listeners.delete(event.detail));
+    libp2p.addEventListener('connection:open', ({ detail }) => {
+      this.#gate.opened(detail);
+      for (const watcher of this.#watchers) watcher(detail.remotePeer.toString());
+    });
+    libp2p.addEventListener('connection:close', (event) => this.#gate.closed(event.detail));
+    for (const [protocol, [taker, limits]] of this.#served) await libp2p.handle(protocol, taker, limits);
+    await libp2p.start();
+  }
+
+  /**
+   * Continues under another key, with the same addresses, members and protocols. All connections end. Do not stop the
+   * node meanwhile. If this rejects, the node no longer works.
+   */
+  async rekey(identity: Identity): Promise<void> {
+    if (this.#stopped) return;
+    const options = { ...this.#options, identity };
+    this.#kept = this.addresses();
+    const next = await newLibp2p(options, this.#kept, this.#gate, this.#dialled);
+    for (const connection of this.#libp2p.getConnections()) connection.abort(new Error('this host changes its key'));
+    await this.#libp2p.stop();
+    this.#listeners.clear();
+    this.#libp2p = next;
+    this.#options = options;
+    await this.#listen();
+    this.#kept = undefined;
+    await this.#sibling?.rekey(identity);
   }
 
   /**
@@ -133,6 +169,11 @@ export class PeerNode {
     return this.#sibling;
   }
 
+  /** The keys that this host has replaced. */
+  get formerKeys(): NonNullable<Identity['formerKeys']> {
+    return this.#options.identity.formerKeys ?? [];
+  }
+
   /** Peer id of this host. */
   get peerId(): string {
     return this.#libp2p.peerId.toString();
@@ -143,6 +184,7 @@ export class PeerNode {
    * machine's addresses replace them, and public ones are missing until others have confirmed them.
    */
   addresses(): string[] {
+    if (this.#kept !== undefined) return this.#kept;
     const out = new Set<string>();
     for (const listener of this.#listeners) {
       for (const address of listener.getAddrs()) out.add(this.#asConfigured(address.toString()));
@@ -164,6 +206,8 @@ export class PeerNode {
     this.#sibling?.setMembers(peerIds);
     for (const connection of this.#libp2p.getConnections()) {
       const peerId = connection.remotePeer.toString();
+      // It no longer takes the place of a stranger.
+      if (peerIds.has(peerId)) this.#gate.closed(connection);
       if (former.has(peerId) && !peerIds.has(peerId)) connection.abort(new Error('this peer is no longer a member'));
     }
   }
@@ -225,23 +269,25 @@ export class PeerNode {
 
   /** Calls `listener` for each new connection, whichever side opened it. Returns a function that ends this. */
   onConnection(listener: (peerId: string) => void): () => void {
-    const handler = (event: CustomEvent<Connection>): void => listener(event.detail.remotePeer.toString());
-    this.#libp2p.addEventListener('connection:open', handler);
-    return () => this.#libp2p.removeEventListener('connection:open', handler);
+    this.#watchers.add(listener);
+    return () => void this.#watchers.delete(listener);
   }
 
   /** Accepts streams of `protocol` from now on. `limits` applies per connection. */
   async serve(protocol: string, taker: StreamTaker, limits: StreamHandlerOptions): Promise<void> {
+    this.#served.set(protocol, [taker, limits]);
     await this.#libp2p.handle(protocol, taker, limits);
   }
 
   /** Stops accepting streams of `protocol`. */
   async unserve(protocol: string): Promise<void> {
+    this.#served.delete(protocol);
     await this.#libp2p.unhandle(protocol);
   }
 
   /** Closes every connection and stops listening. */
   async stop(): Promise<void> {
+    this.#stopped = true;
     this.#gate.stop();
     await this.#libp2p.stop();
   }

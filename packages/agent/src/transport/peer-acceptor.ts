@@ -21,7 +21,7 @@ export interface PeerAcceptorOptions {
   memberOf(peerId: string): PeerAddress | undefined;
   /** Whether this host's cluster is a recovered version of the one with that id. */
   supersedes(clusterId: string): boolean;
-  onMessage(from: NodeId, message: PeerMessage): void;
+  onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
 }
 
 /** Minimum time in ms between two log lines about the same peer and reason. */
@@ -124,7 +124,7 @@ export class PeerAcceptor {
     const message = decodePeerMessage(payload);
     checkAddressing(message, member.id, this.#options.hello.hostId);
     this.#received++;
-    this.#options.onMessage(member.id, message);
+    this.#options.onMessage(member.id, message, member.peerId);
   }
 
   #refuse(peerId: string, frames: FrameStream, reason: RefusalReason): void {

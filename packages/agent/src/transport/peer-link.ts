@@ -8,7 +8,7 @@ import type { Connection } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG } from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { errorText, isTakenOver } from './error-text.ts';
+import { errorText, hasOtherKey, isTakenOver } from './error-text.ts';
 import { FrameStream } from './frame-stream.ts';
 import type { Log, PeerNode } from './node.ts';
 import type { TransportTuning } from './tuning.ts';
@@ -29,6 +29,8 @@ export interface PeerLinkOptions {
   onSuperseded(): void;
   /** The authenticated peer says that this host is not a member. */
   onUnknown(): void;
+  /** Another key has answered at an address of the peer. */
+  onOtherKey(): void;
 }
 
 /** Totals of one link, and its current queue. */
@@ -190,6 +192,7 @@ export class PeerLink {
       if (this.#closed) return;
       if (this.#sessions > sessions) pause = tuning.backoffFirstMs;
       this.#report(problem);
+      if (hasOtherKey(problem)) this.#options.onOtherKey();
       await this.#sleep((isTakenOver(problem) ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
       pause = Math.min(pause * 2, tuning.backoffLastMs);
     }

@@ -39,6 +39,7 @@ export const OPERATIONS = {
   getHost: { method: 'GET', path: '/v1/hosts/:name' },
   setHost: { method: 'POST', path: '/v1/hosts/:name/settings' },
   removeHost: { method: 'DELETE', path: '/v1/hosts/:name' },
+  rekeyHost: { method: 'POST', path: '/v1/hosts/:name/rekey' },
   getHostAnnotations: { method: 'GET', path: '/v1/hosts/:name/annotations' },
   annotateHost: { method: 'POST', path: '/v1/hosts/:name/annotations' },
   listGenerations: { method: 'GET', path: '/v1/hosts/:name/generations' },

@@ -166,6 +166,7 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['n3x', facts === undefined ? undefined : printable(facts.n3xVersion)],
     ['Addresses', printable(host.addresses.join(', '))],
     ['Peer id', printable(host.peerId)],
+    ['Keys', host.rekeyIndex === undefined ? undefined : 'the host was asked to replace them'],
     ['Modified', `index ${host.modifiedIndex}`],
     ['Joined', `${formatTime(host.createdAtMs)} (${formatAge(host.createdAtMs, nowMs)} ago)`],
     ['UID', host.uid],

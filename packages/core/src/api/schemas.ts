@@ -216,9 +216,25 @@ export const hostSetRequestSchema = z
 export const hostRemoveQuerySchema = z.strictObject({
   /** Remove the host even if it is reachable. */
   force: z.stringbool().default(false),
+  /** Also ban its key, and revoke what it may have seen. It may be up, or removed already. */
+  compromised: z.stringbool().default(false),
 });
 /** Response to the removal of a host. `vms` counts the VMs lost with it. */
-export const hostRemoveResponseSchema = z.object({ changed: z.boolean(), index: z.int(), vms: z.int() });
+export const hostRemoveResponseSchema = z.object({
+  changed: z.boolean(),
+  index: z.int(),
+  vms: z.int(),
+  /** Only for a compromised host: the numbers of revoked keys and join tokens, and the first 32 of those keys. */
+  revoked: z
+    .object({
+      keys: z.int(),
+      tokens: z.int(),
+      named: z.array(z.object({ id: z.string(), type: z.string(), principal: z.string() })),
+    })
+    .optional(),
+  /** Only for a compromised host: whether its record is still there, for example until its lease has ended. */
+  leaving: z.boolean().optional(),
+});
 /** Response to init and join. */
 export const membershipResponseSchema = z.object({
   clusterId: z.string(),

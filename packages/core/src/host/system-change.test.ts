@@ -112,3 +112,23 @@ t.test('a system that somebody else has switched is left alone', (t) => {
   t.equal(next({ step: 'keeping' }, undefined), 'ended old: the record of the change was lost');
   t.end();
 });
+
+t.test('a confined agent leaves the choice of the revision to a server', async (t) => {
+  const cluster = new SampleCluster();
+  const { state } = cluster;
+  cluster.join('n2', { settings: { role: 'agent' } });
+  const made = { modifiedIndex: 3, createdAtMs: 0, message: '' };
+  state.put({
+    ...{ ...made, kind: 'rollout', name: 'r', createdIndex: 3, spec: sampleRolloutSpec({ flake: 'github:me/infra' }) },
+    ...{ state: 'running', hosts: [1, 2], accepted: [], commandFormat: 4 },
+  });
+  for (const hostId of [1, 2]) {
+    state.put({ ...made, kind: 'rollouthost', rollout: 'r', hostId, host: `n${hostId}`, step: 'building', sinceMs: 0 });
+  }
+  const step = () => nextSystemStep(state, 2, { running: OLD, next: OLD });
+  t.match(step(), { action: { type: 'lock' } });
+  cluster.apply({ type: 'userCreate', name: 'ops' });
+  t.equal(step(), undefined);
+  cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
+  t.match(step(), { action: { type: 'build', spec: { flake: 'github:me/infra' } } }, 'unless none builds');
+});

@@ -39,8 +39,38 @@ async function setHost(call: Call<'setHost'>): Promise<RouteResult<'setHost'>> {
 const LOOK_MS = 50;
 const ANSWER_MS = 250;
 
+/** Longest wait in ms for a compromised host to be gone. The answer must arrive, because the caller may have no key left. */
+const GONE_MS = 3_000;
+
+async function removeCompromised(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
+  const { name } = call.params;
+  if (name === call.backend.local().name) {
+    throw new N3xError('N3X_REFUSED', `this request went to host ${name} itself: run it on another server`);
+  }
+  const deadline = performance.now() + Math.min(GONE_MS, call.timeoutMs / 2);
+  const {
+    changed,
+    index,
+    values = {},
+  } = await call.command({ type: 'hostRemove', name, force: true, compromised: true });
+  const count = (what: string): number => Number(values[what] ?? 0);
+  const isLeaving = (): boolean => call.stateNow().host(count('hostId')) !== undefined;
+  while (isLeaving() && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  const lines = String(values['named'] ?? '').matchAll(/^(\S+) (\S+) (.+)$/gm);
+  const named = [...lines].map(([, id = '', type = '', principal = '']) => ({ id, type, principal }));
+  const revoked = { keys: count('keys'), tokens: count('tokens'), named };
+  return { changed, index, vms: count('vms'), revoked, leaving: isLeaving() };
+}
+
+/** `POST /v1/hosts/:name/rekey` */
+async function rekeyHost(call: Call<'rekeyHost'>): Promise<RouteResult<'rekeyHost'>> {
+  const { changed, index, values } = await call.command({ type: 'hostRekeyAsk', name: call.params.name });
+  return { changed, index, formerPeerId: String(values?.['peerId']) };
+}
+
 /** `DELETE /v1/hosts/:name`: answers once the host has left the cluster. */
 async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
+  if (call.query.compromised) return await removeCompromised(call);
   const { name } = call.params;
   if (name === call.backend.local().name) {
     throw new N3xError('N3X_REFUSED', `a host cannot remove itself: use \`n3xctl cluster leave\` on ${name}`);
@@ -72,4 +102,4 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
 }
 
 /** Handlers for hosts and events, by operation id. */
-export const HOST_HANDLERS = { listHosts, getHost, setHost, removeHost, listEvents };
+export const HOST_HANDLERS = { listHosts, getHost, setHost, removeHost, rekeyHost, listEvents };

@@ -3,18 +3,20 @@ import type { Context } from '../../context.ts';
 import { formatAge } from '../../output/age.ts';
 import { agree } from '../../output/consent.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { removeCompromised } from './compromised.ts';
 
 /** VMs named in one warning. */
 const SHOWN_VMS = 8;
 
-/** `host remove NAME [--force] [--yes]`. */
+/** `host remove NAME [--force] [--compromised] [--yes]`. */
 export async function remove(
   context: Context,
   args: readonly string[],
-  options: { readonly force?: true; readonly yes?: true },
+  options: { readonly force?: true; readonly compromised?: true; readonly yes?: true },
 ): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
+  if (options.compromised === true) return await removeCompromised(context, name, options.yes === true);
   const force = options.force === true;
   if (options.yes !== true) await agree(context.terminal, await warning(context, name, force), name, false);
   const answer = await context.client.call('removeHost', {

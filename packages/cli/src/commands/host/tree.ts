@@ -121,14 +121,24 @@ function addMaintenance(add: AddVerb): void {
     load: async () => (await import('./drain.ts')).undrain,
   }).argument(...HOST);
   add({
+    name: 'rekey',
+    description: 'replace the keys of a host while its VMs keep running',
+    examples: ['n3xctl host rekey n1'],
+    notes: 'A host that is away does it when it returns. Consoles that lead through the host end.',
+    load: async () => (await import('./rekey.ts')).rekey,
+  })
+    .argument(...HOST)
+    .option('--no-wait', 'ask the host and return');
+  add({
     name: 'remove',
     description: 'remove a lost host, with its VMs and their data',
-    examples: ['n3xctl host remove n3', 'n3xctl host remove n3 --yes'],
+    examples: ['n3xctl host remove n3', 'n3xctl host remove n3 --yes', 'n3xctl host remove n3 --compromised'],
     notes: 'For a host that is up, use "n3xctl cluster leave".',
     load: async () => (await import('./remove.ts')).remove,
   })
     .argument(...HOST)
     .option('--force', 'remove the host even if it is up')
+    .option('--compromised', 'cut the host off, ban its key, and revoke the keys and join tokens that it may know')
     .option('--yes', 'do not ask');
 }
 

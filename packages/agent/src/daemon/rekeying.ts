@@ -1,0 +1,134 @@
+/**
+ * Replaces this host's keys when the cluster asks for it. Each step follows from the host's record and from its data
+ * directory, so n3xd may end at any moment, and the next one continues.
+ */
+import { createHash, randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import type { Host } from '@n3x/core/model/host';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { DataDirectory } from '../store/data-directory.ts';
+import { identityToBytes } from '../transport/identity.ts';
+import type { PeerNode } from '../transport/node.ts';
+import { succeed } from '../transport/succession.ts';
+import type { LoopShell } from './loop-shell.ts';
+
+/** Time limit in ms for each answer of the cluster. */
+const CLUSTER_MS = 10_000;
+/** First and longest pause in ms after a failure. */
+const [RETRY_FIRST_MS, RETRY_LAST_MS] = [500, 30_000];
+
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The parts of a member that hold or use its keys. */
+export interface RekeyingParts {
+  readonly hostId: number;
+  readonly shell: Pick<LoopShell, 'state' | 'subscribe' | 'readBarrier' | 'command'>;
+  readonly data: Pick<DataDirectory, 'path' | 'identity' | 'privateKey' | 'changeKey'>;
+  readonly node: Pick<PeerNode, 'rekey'>;
+  readonly journal: JournalPort;
+  rotateTls(): Promise<unknown>;
+  /** Replaces all further keys, and prepares for the end of all connections. It may be repeated. */
+  beforePeerKey(limits: Limits): Promise<void>;
+}
+
+/** Follows the cluster's requests for new keys. */
+export class Rekeying {
+  readonly #parts: RekeyingParts;
+  readonly #end = new AbortController();
+  #running: Promise<void> | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #pauseMs = RETRY_FIRST_MS;
+
+  constructor(parts: RekeyingParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    this.#parts.shell.subscribe({ changed: () => this.#look(), reset: () => this.#look() });
+    this.#look();
+  }
+
+  /** Waits for the current step. */
+  async stop(): Promise<void> {
+    this.#end.abort();
+    clearTimeout(this.#retry);
+    await this.#running;
+  }
+
+  /** The host's record, if it asks for new keys or has a former one. */
+  #due(): Host | undefined {
+    const { shell, hostId, data } = this.#parts;
+    const host = shell.state.host(hostId);
+    if (host === undefined || host.removed !== undefined) return undefined;
+    return host.rekeyIndex !== undefined || host.peerId !== data.identity.peerId ? host : undefined;
+  }
+
+  #look(): void {
+    const isBusy = this.#running !== undefined || this.#retry !== undefined;
+    if (isBusy || this.#end.signal.aborted || this.#due() === undefined) return;
+    this.#running = this.#step({ timeoutMs: CLUSTER_MS, signal: AbortSignal.any([this.#end.signal]) })
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => {
+        this.#running = undefined;
+        this.#look();
+      });
+  }
+
+  #failed(error: unknown): void {
+    if (this.#end.signal.aborted) return;
+    this.#parts.journal.log('warn', 'rekey.delayed', { message: describeError(error) });
+    this.#retry = setTimeout(() => {
+      this.#retry = undefined;
+      this.#look();
+    }, this.#pauseMs);
+    this.#pauseMs = Math.min(2 * this.#pauseMs, RETRY_LAST_MS);
+  }
+
+  async #step(limits: Limits): Promise<void> {
+    const { shell, hostId, data, journal } = this.#parts;
+    // After a start, the state may be older than the last change of keys.
+    await shell.readBarrier(limits);
+    const from = this.#due()?.peerId;
+    if (from === undefined) return;
+    if (from === data.identity.peerId) {
+      await this.#replaceTlsKey();
+      await this.#parts.beforePeerKey(limits);
+      await this.#replacePeerKey();
+      // A proposal would be lost until the leader knows the new key.
+      return;
+    }
+    const to = data.identity.peerId;
+    await shell.command({ type: 'hostRekey', hostId, from, to }, { ...limits, requestId: `rekey.${randomUUID()}` });
+    this.#pauseMs = RETRY_FIRST_MS;
+    journal.log('info', 'rekey.done', { from, to });
+  }
+
+  /** Clients know only one key in advance. A second rotation for the same request would lock them out. */
+  async #replaceTlsKey(): Promise<void> {
+    const { data } = this.#parts;
+    const { TLS_KEYS_FILE } = await import('../remote/tls-keys.ts');
+    const keys = await readFile(join(data.path, TLS_KEYS_FILE)).catch((error: unknown) => {
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+      throw error;
+    });
+    if (keys === undefined) return;
+    const hash = createHash('sha256').update(keys).digest('hex');
+    if (data.identity.formerTls === undefined) await data.changeKey({ formerTls: hash });
+    if (data.identity.formerTls === hash) await this.#parts.rotateTls();
+  }
+
+  /** The new key and its proof are on the disk before anybody sees them. */
+  async #replacePeerKey(): Promise<void> {
+    const { data, node, journal } = this.#parts;
+    const { peerId, formerKeys, firstPeerId = peerId } = data.identity;
+    const next = await succeed({ peerId, privateKey: data.privateKey, formerKeys });
+    const privateKey = Buffer.from(identityToBytes(next)).toString('base64');
+    await data.changeKey({ ...next, privateKey, firstPeerId, formerTls: undefined });
+    await node.rekey(next).catch((error: unknown) => journal.fatal('rekey.failed', { message: describeError(error) }));
+  }
+}

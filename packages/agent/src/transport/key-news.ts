@@ -1,0 +1,103 @@
+/**
+ * News about members' keys, outside the log. A host needs its connections to get a new key into the log, and a host that
+ * was away needs them to read the log. So two hosts that do not recognise each other show their former keys.
+ */
+import type { Connection, Stream } from '@libp2p/interface';
+import type { PeerAddress } from '@n3x/core/ports/transport';
+import type { NodeId } from '@n3x/core/raft/types';
+import { approaches } from './approaches.ts';
+import { asError, errorText } from './error-text.ts';
+import { jsonExchange } from './json-exchange.ts';
+import type { Log, PeerNode } from './node.ts';
+import { RateLimit } from './rate-limit.ts';
+import { formerKeysSchema, provenFormer } from './succession.ts';
+
+const KEYS_PROTOCOL = '/n3x/keys/1';
+const MAX_BYTES = 16 * 1024;
+/** Time limit in ms for a connection, and for an exchange. */
+const EXCHANGE_MS = 5_000;
+/** Proofs per second that are checked for one peer. Strangers can send them too. */
+const PROOFS_PER_SECOND = 4;
+
+/** The new keys that one member knows. */
+export class KeyNews {
+  readonly #node: PeerNode;
+  readonly #log: Log;
+  readonly #onNews: (peers: readonly PeerAddress[]) => void;
+  readonly #known = new Map<NodeId, { readonly peerId: string; readonly former: readonly string[] }>();
+  readonly #asking = new Set<NodeId>();
+  readonly #proofs = new RateLimit(PROOFS_PER_SECOND, 1_000);
+  #stated: readonly PeerAddress[] = [];
+
+  /** `onNews` gets all peers when one of them has proven a new key. */
+  constructor(node: PeerNode, log: Log, onNews: (peers: readonly PeerAddress[]) => void) {
+    this.#node = node;
+    this.#log = log;
+    this.#onNews = onNews;
+  }
+
+  async start(): Promise<void> {
+    const limits = { maxInboundStreams: 4, maxOutboundStreams: 4 };
+    await this.#node.serve(KEYS_PROTOCOL, (stream, connection) => void this.#exchange(connection, stream), limits);
+  }
+
+  async stop(): Promise<void> {
+    this.#stated = [];
+    await this.#node.unserve(KEYS_PROTOCOL);
+  }
+
+  /** The peers with their latest keys. News counts only while the log still has a key that it replaces. */
+  latest(stated: readonly PeerAddress[]): PeerAddress[] {
+    this.#stated = stated;
+    for (const [id, { former }] of this.#known) {
+      if (!stated.some((peer) => peer.id === id && former.includes(peer.peerId))) this.#known.delete(id);
+    }
+    return stated.map((peer) => ({ ...peer, peerId: this.#known.get(peer.id)?.peerId ?? peer.peerId }));
+  }
+
+  /** Exchanges former keys with the host at a peer's addresses. Never rejects. */
+  async ask({ id, peerId, addresses }: PeerAddress): Promise<void> {
+    if (this.#asking.has(id)) return;
+    this.#asking.add(id);
+    const [open] = this.#node.connections(peerId);
+    const ways = open === undefined ? approaches(this.#node, addresses, EXCHANGE_MS) : [{ connection: open }];
+    for await (const { connection } of ways) {
+      if (connection === null) continue;
+      await this.#exchange(connection);
+      if (this.#known.get(id)?.peerId === connection.remotePeer.toString()) break;
+    }
+    this.#asking.delete(id);
+  }
+
+  /** The host that was asked answers last, so that it already accepts the other one by then. */
+  async #exchange(connection: Connection, inbound?: Stream): Promise<void> {
+    const peerId = connection.remotePeer.toString();
+    const signal = AbortSignal.timeout(EXCHANGE_MS);
+    let stream = inbound;
+    try {
+      stream ??= await connection.newStream([KEYS_PROTOCOL], { signal });
+      const exchange = jsonExchange(stream, MAX_BYTES);
+      signal.addEventListener('abort', () => exchange.abort(new Error('no message in time')), { once: true });
+      if (inbound === undefined) exchange.send(this.#node.formerKeys);
+      await this.#take(peerId, await exchange.receive());
+      if (inbound !== undefined) exchange.send(this.#node.formerKeys);
+      await exchange.close();
+    } catch (error) {
+      stream?.abort(asError(error));
+      this.#log('debug', 'transport.keysNotTold', { peerId, problem: errorText(error) });
+    }
+  }
+
+  async #take(peerId: string, message: unknown): Promise<void> {
+    const claimed = formerKeysSchema.parse(message);
+    const ownerOf = (keys: readonly string[]) => this.#stated.find((peer) => keys.includes(peer.peerId));
+    if (ownerOf(claimed.map((key) => key.peerId)) === undefined || !this.#proofs.take(peerId, performance.now()))
+      return;
+    const former = await provenFormer(peerId, claimed);
+    const peer = ownerOf(former);
+    if (peer === undefined || this.#node.isMember(peerId)) return;
+    this.#known.set(peer.id, { peerId, former });
+    this.#log('info', 'transport.keyChanged', { peer: peer.id, from: peer.peerId, to: peerId });
+    this.#onNews(this.latest(this.#stated));
+  }
+}

@@ -1,0 +1,39 @@
+/** Replaces the keys of a host. */
+import type { Context } from '../../context.ts';
+import { printable } from '../../output/table.ts';
+import { poll } from '../../wait/poll.ts';
+
+/** Time in ms to wait for the host, unless `--timeout` is given. */
+const WAIT_MS = 60_000;
+
+/** `host rekey NAME [--no-wait]`. */
+export async function rekey(
+  context: Context,
+  args: readonly string[],
+  options: { readonly wait?: boolean },
+): Promise<void> {
+  context.refuseStale();
+  const name = args[0] ?? '';
+  const params = { name };
+  const asked = await context.client.call('rekeyHost', { deadline: context.requestDeadline(), params });
+  if (options.wait === false) {
+    await context.show({ name, ...asked }, { names: [name], text: () => `host ${name}: asked to replace its keys\n` });
+    return;
+  }
+  const deadline = context.deadline(WAIT_MS);
+  let why = 'asked';
+  const peerId = await poll(context, {
+    deadline,
+    look: async () => {
+      const host = await context.client.call('getHost', { deadline, params, query: {} });
+      why = host.reachable ? 'its journal has the reason' : 'it is unreachable';
+      return host.peerId === asked.formerPeerId ? undefined : host.peerId;
+    },
+    onTrouble: (text) => {
+      why = text;
+    },
+    standing: () => ({ what: `host ${name} to replace its keys (${why})`, show: `n3xctl host show ${name}` }),
+  });
+  const text = () => `host ${name}: keys replaced, its peer id is now ${printable(peerId)}\n`;
+  await context.show({ name, ...asked, peerId }, { names: [name], text });
+}

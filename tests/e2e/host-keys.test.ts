@@ -1,0 +1,128 @@
+/** Trust between real daemons: the limits of an agent, new keys, and the removal of a compromised leader. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t from 'tap';
+import { Cluster, GUEST, type Host, until } from './cluster.ts';
+import { processOf } from './processes.ts';
+
+const WAIT_MS = 120_000;
+
+const cluster = await Cluster.formed(1);
+t.teardown(() => cluster.destroy());
+const [n1, n2, n3] = [cluster.host(0), await cluster.add('n2'), await cluster.add('n3')];
+
+async function token(on: Host, ...flags: string[]): Promise<string> {
+  return (await on.json<{ token: string }>(['token', 'create', ...flags])).token;
+}
+
+async function keyOnDisk(host: Host): Promise<string> {
+  return JSON.parse(await readFile(join(host.dataDirectory, 'identity.json'), 'utf8')).peerId;
+}
+
+/** Waits until `viewer` is current, and knows the host under the key on its disk. */
+function settled(viewer: Host, host: Host): Promise<string> {
+  return until(`${viewer.name} knows the key of ${host.name}`, WAIT_MS, async () => {
+    const { peerId, rekeyIndex } = await viewer.json<{ peerId: string; rekeyIndex?: number }>([
+      'host',
+      'show',
+      host.name,
+    ]);
+    return rekeyIndex === undefined && peerId === (await keyOnDisk(host)) && peerId;
+  });
+}
+
+function running(): Promise<number> {
+  return until('hello runs', WAIT_MS, async () => {
+    const { phase, status } = await n1.json<{ phase: string; status: { pid?: number } }>(['vm', 'show', 'hello']);
+    return phase === 'running' && status.pid;
+  });
+}
+
+await t.test('the only host replaces its key, and others join it', async (t) => {
+  const before = await keyOnDisk(n1);
+  t.match(await n1.call(['host', 'rekey', 'n1']), { code: 0, stdout: /^host n1: keys replaced/ });
+  t.not(await settled(n1, n1), before);
+  t.match(await n1.call(['host', 'rekey', 'n7']), { code: 3, stderr: /n7/ });
+  await Promise.all([n2.start(), n3.start()]);
+  await n2.json(['cluster', 'join', await token(n1, '--role', 'agent')]);
+});
+
+await t.test('from the first user on, an agent only does what concerns itself', async (t) => {
+  await n2.json(['user', 'create', 'ops']);
+  for (const args of [
+    ['token', 'create'],
+    ['host', 'set', 'n2', '--role', 'server'],
+    ['host', 'drain', 'n1'],
+  ]) {
+    t.match((await n2.call(args)).stderr, /host n2 is an agent.*run this on a server/, args.join(' '));
+  }
+  t.match(await n2.call(['host', 'drain', 'n2']), { code: 0 });
+  t.match(await n2.call(['host', 'undrain', 'n2']), { code: 0 });
+});
+
+await t.test('a host learns the keys that its only server got while it was away', async (t) => {
+  const before = await keyOnDisk(n2);
+  await n2.kill('SIGKILL');
+  await n1.json(['host', 'rekey', 'n1']);
+  await n1.json(['host', 'rekey', 'n1']);
+  await n1.json(['host', 'rekey', 'n2', '--no-wait']);
+  await n2.start();
+  t.not(await settled(n2, n2), before, 'and follows the request that has waited for it');
+});
+
+await t.test('a fenced VM runs on while all hosts replace their keys; a server releases and adopts it', async (t) => {
+  await n1.json(['host', 'cordon', 'n1']);
+  await n1.json([
+    'vm',
+    'create',
+    'hello',
+    '--flake',
+    `path:${GUEST}#hello`,
+    '--failover',
+    'restart',
+    '--ready',
+    'process',
+  ]);
+  const pid = await running();
+  const before = await processOf(pid);
+  await Promise.all([n1.json(['host', 'rekey', 'n2']), n1.json(['host', 'rekey', 'n1'])]);
+  await settled(n2, n1);
+  t.equal(await running(), pid);
+  t.match((await n2.call(['vm', 'release', 'hello'])).stderr, /is an agent/);
+  t.match(await n1.json(['vm', 'release', 'hello']), { changed: true });
+  t.match((await n1.call(['vm', 'adopt', 'hello', '--host', 'n2'])).stdout, /adopted on n2/);
+  t.equal(await running(), pid);
+  t.same(await processOf(pid), before);
+  await n1.json(['vm', 'release', 'hello']);
+  process.kill(pid, 'SIGKILL');
+});
+
+await t.test('a compromised leader is out, with the keys and tokens that it knew', async (t) => {
+  await n1.json(['host', 'set', 'n2', '--role', 'server']);
+  await n3.json(['cluster', 'join', await token(n1)]);
+  await until('all vote', WAIT_MS, async () => {
+    const { items } = await n1.json<{ items: { membership: string; reachable: boolean }[] }>(['host', 'list']);
+    return items.every(({ membership, reachable }) => membership === 'voter' && reachable);
+  });
+  const bad = await cluster.leader();
+  const good = bad === n3 ? n2 : n3;
+  await bad.json(['key', 'create', 'seen', '--role', 'viewer']);
+  await good.json(['key', 'create', 'unseen', '--role', 'viewer']);
+  await token(good);
+  const remove = ['host', 'remove', bad.name, '--compromised'];
+  t.match((await good.call(remove)).stderr, /nothing was changed/);
+  t.match((await bad.call([...remove, '--yes'])).stderr, /run it on another server/);
+  t.match(await good.call([...remove, '--yes']), {
+    code: 0,
+    stdout: /Revoked 1 join token and 1 key:\n +\w+ +key:seen \(machine\)\n.*secret exposed/s,
+  });
+  const { items } = await good.json<{ items: { name: string }[] }>(['key', 'list']);
+  t.same(
+    items.map(({ name }) => name),
+    ['unseen'],
+  );
+  t.match((await good.call([...remove, '--yes'])).stdout, /already removed/);
+  await until('it is refused', WAIT_MS, async () => (await bad.log()).includes('cluster.takenOut'));
+  await bad.json(['cluster', 'leave']);
+  t.match((await bad.call(['cluster', 'join', await token(good)])).stderr, /removed as compromised: reinstall/);
+});
