@@ -97,10 +97,11 @@ function putSuccessor(tx: Transaction, cluster: Cluster, { successor, atMs }: Re
   const up = { membership: 'voter', reachable: true, reachableSinceMs: atMs } as const;
   if (successor.type === 'member') {
     const host = tx.state.host(successor.hostId);
-    if (host === undefined) {
+    if (host === undefined || host.removed === 'compromised') {
       throw new N3xError(ERROR_CODES.refused, 'this host had been removed from the cluster: recover on another one');
     }
-    return tx.put({ ...host, ...up, settings: { ...host.settings, role: votingRole(host) } });
+    const { removed: _, ...kept } = host;
+    return tx.put({ ...kept, ...up, settings: { ...host.settings, role: votingRole(host) } });
   }
   const { host } = successor;
   const known = tx.state.hostByName(host.name);
