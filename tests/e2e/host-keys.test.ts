@@ -1,6 +1,9 @@
 /** Trust between real daemons: the limits of an agent, new keys, and the removal of a compromised leader. */
+
+import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
 import { Cluster, GUEST, type Host, until } from './cluster.ts';
 import { processOf } from './processes.ts';
@@ -13,6 +16,12 @@ const [n1, n2, n3] = [cluster.host(0), await cluster.add('n2'), await cluster.ad
 
 async function token(on: Host, ...flags: string[]): Promise<string> {
   return (await on.json<{ token: string }>(['token', 'create', ...flags])).token;
+}
+
+async function createKey(on: Host, name: string): Promise<void> {
+  const body = { name, secretHash: randomBytes(32).toString('hex'), grant: { role: 'viewer' } };
+  const { status, text } = await call(on.socket, 'POST', '/v1/keys', body);
+  if (status !== 201) throw new Error(text);
 }
 
 async function keyOnDisk(host: Host): Promise<string> {
@@ -47,8 +56,8 @@ await t.test('the only host replaces its key, and others join it', async (t) => 
   await n2.json(['cluster', 'join', await token(n1, '--role', 'agent')]);
 });
 
-await t.test('from the first user on, an agent only does what concerns itself', async (t) => {
-  await n2.json(['user', 'create', 'ops']);
+await t.test('from the first key on, an agent only does what concerns itself', async (t) => {
+  await createKey(n2, 'first');
   for (const args of [
     ['token', 'create'],
     ['host', 'set', 'n2', '--role', 'server'],
@@ -106,8 +115,9 @@ await t.test('a compromised leader is out, with the keys and tokens that it knew
   });
   const bad = await cluster.leader();
   const good = bad === n3 ? n2 : n3;
-  await bad.json(['key', 'create', 'seen', '--role', 'viewer']);
-  await good.json(['key', 'create', 'unseen', '--role', 'viewer']);
+  await createKey(bad, 'seen');
+  await createKey(good, 'unseen');
+  t.equal((await call(good.socket, 'DELETE', '/v1/keys/first')).status, 200);
   await token(good);
   const remove = ['host', 'remove', bad.name, '--compromised'];
   t.match((await good.call(remove)).stderr, /nothing was changed/);
@@ -116,11 +126,7 @@ await t.test('a compromised leader is out, with the keys and tokens that it knew
     code: 0,
     stdout: /Revoked 1 join token and 1 key:\n +\w+ +key:seen \(machine\)\n.*secret exposed/s,
   });
-  const { items } = await good.json<{ items: { name: string }[] }>(['key', 'list']);
-  t.same(
-    items.map(({ name }) => name),
-    ['unseen'],
-  );
+  t.same((await call(good.socket, 'GET', '/v1/keys')).text.match(/"(un)?seen"/g), ['"unseen"']);
   t.match((await good.call([...remove, '--yes'])).stdout, /already removed/);
   await until('it is refused', WAIT_MS, async () => (await bad.log()).includes('cluster.takenOut'));
   await bad.json(['cluster', 'leave']);

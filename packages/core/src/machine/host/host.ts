@@ -74,8 +74,8 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
 export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>, { cluster }: Entry): Verdict {
   const former = command.formerPeerId === undefined ? undefined : tx.state.hostByPeer(command.formerPeerId);
   const member = tx.state.hostByPeer(command.peerId) ?? (former?.membership === 'lost' ? former : undefined);
-  const refused =
-    bannedKey(tx, member?.peerId ?? command.peerId) ?? (member === undefined ? undefined : memberRefusal(member));
+  const banned = bannedKey(tx, command.peerId) ?? (former && bannedKey(tx, former.peerId));
+  const refused = banned ?? (member === undefined ? undefined : memberRefusal(member));
   if (refused !== undefined) return refused;
   if (member !== undefined && member.membership !== 'lost') return unchanged({ hostId: member.id });
   const token = tx.state.table('token').get(command.tokenId);
