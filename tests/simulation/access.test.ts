@@ -24,3 +24,8 @@ t.test('rights hold at the index of each change, and the races really happen', a
     ...{ logins: 20, secondLogins: 20, escalationsRefused: 20, lastAdminsKept: 1 },
   });
 });
+
+t.test('no forbidden proposal of an agent reaches the log, and the cluster settles while roles change', async (t) => {
+  const least = { forbiddenProposals: 100, ownProposalsTaken: 5, roleChanges: 5 };
+  holds(t, 'agents', ['default', 'flaky', 'restarting', 'lossy'], least);
+});

@@ -32,6 +32,7 @@ import type { RunOptions, RunResult } from './run-types.ts';
 import { Trace } from './trace/trace.ts';
 import { AccessClients } from './workloads/access.ts';
 import { Adopters } from './workloads/adopters.ts';
+import { Agents } from './workloads/agents.ts';
 import { attachers as makeAttachers } from './workloads/attachers.ts';
 import { Casualties } from './workloads/casualties.ts';
 import { Clients } from './workloads/clients.ts';
@@ -121,6 +122,7 @@ class Run {
   #networks: NetworkClients | undefined;
   #reinstalls: Reinstalls | undefined;
   #access: AccessClients | undefined;
+  #agents: Agents | undefined;
   #nextLookMs = 0;
 
   constructor(options: RunOptions) {
@@ -238,8 +240,8 @@ class Run {
 
   /** Founds the cluster and lets the other hosts join, without faults. */
   #setUp(): void {
-    const { hosts, profile } = this.#options;
-    const { agents = 0 } = profile;
+    const { hosts, profile, workload } = this.#options;
+    const agents = Math.max(profile.agents ?? 0, workload.agents ?? 0);
     this.#world.found();
     for (let number = 2; number <= hosts + agents; number++) {
       let joined = false;
@@ -313,6 +315,10 @@ class Run {
       this.#access = new AccessClients(world, this.#random.fork('access'), this.#trace, this.#checkers.access);
       this.#access.start();
     }
+    if (workload.agents !== undefined) {
+      this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents);
+      this.#agents.start();
+    }
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
@@ -329,6 +335,7 @@ class Run {
     keepers.finish();
     adopters.finish();
     reinstalls.finish();
+    this.#agents?.finish();
     this.#access?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
     this.#dead = casualties.dead;
@@ -447,6 +454,7 @@ class Run {
         ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
+        ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),
         restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.held, 0),
         startsWithData: this.#volumeData.starts,

@@ -72,7 +72,7 @@ export class ReferenceMachine {
   readonly #requests = new Map<string, Request>();
   /** Request ids of the entries with an outdated permit, by index. Such a request may still get another result. */
   readonly #outdated = new Map<LogIndex, string>();
-  readonly #acknowledged: { host: string; requestId: string; result: CommandResult }[] = [];
+  readonly #acknowledged: { host: ObservedHost; requestId: string; result: CommandResult }[] = [];
 
   /** `first` is the initial state of the founding host. `watch` receives the changes of each entry. */
   constructor(log: CommittedLog, first: StoredState, codec: StateCodec, watch: Watch) {
@@ -100,7 +100,7 @@ export class ReferenceMachine {
 
   /** A client got an answer. It is checked once the host's entries are known here. */
   answered(host: ObservedHost, requestId: string, outcome: CommandOutcome): void {
-    if (outcome.type === 'result') this.#acknowledged.push({ host: host.name, requestId, result: outcome.result });
+    if (outcome.type === 'result') this.#acknowledged.push({ host, requestId, result: outcome.result });
   }
 
   /** A host has the state `status`. */
@@ -171,9 +171,19 @@ export class ReferenceMachine {
     if (found.length > 0) throw new Violation(INVARIANTS, `at index ${this.#state.index}: ${found.join('; ')}`);
   }
 
-  #judge({ host, requestId, result }: { host: string; requestId: string; result: CommandResult }): void {
+  #judge({
+    host: { id, name: host },
+    requestId,
+    result,
+  }: {
+    host: ObservedHost;
+    requestId: string;
+    result: CommandResult;
+  }): void {
     if (!result.ok && isOutdated(result.error) && this.#outdated.get(result.index) === requestId) return;
-    const known = this.#requests.get(requestId);
+    // A confined agent refuses most commands itself, and proposes the others under its own prefix.
+    if (!result.ok && result.error.code === ERROR_CODES.forbidden && result.error.details?.['agent'] === host) return;
+    const known = this.#requests.get(`h${id}.:${requestId}`) ?? this.#requests.get(requestId);
     if (known === undefined) {
       // Commands that some host cannot read yet are refused before they reach the log.
       if (!result.ok && result.error.code === ERROR_CODES.version) return;

@@ -9,6 +9,7 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, WorldObserver } from '../world/observer.ts';
 import { AccessRules } from './access.ts';
 import { AddressRules } from './addresses.ts';
+import { AgentRules } from './agents.ts';
 import { CommittedLog } from './committed-log.ts';
 import { ConfigurationChanges } from './configuration-changes.ts';
 import { DurablePromises } from './durable-promises.ts';
@@ -38,6 +39,8 @@ export class SafetyCheckers implements WorldObserver {
   readonly sets = new SetRules();
   /** Checks each change against the rights of its sender. */
   readonly access = new AccessRules();
+  /** Checks the proposals of agents. */
+  readonly agents = new AgentRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -72,7 +75,10 @@ export class SafetyCheckers implements WorldObserver {
     if (this.#reference === undefined) {
       this.#committed = new CommittedLog(stored.applied.index);
       this.#reference = new ReferenceMachine(this.#committed, stored, this.#codec, (changes, proposal) => {
-        if (proposal !== undefined) this.access.applied(proposal);
+        if (proposal !== undefined) {
+          this.access.applied(proposal);
+          this.agents.applied(proposal);
+        }
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);

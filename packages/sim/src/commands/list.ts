@@ -3,6 +3,7 @@
 import { INVITATION_ONCE, LAST_ADMIN, NO_ESCALATION, PERMITTED } from '../checkers/access.ts';
 import { ADDRESS_HOLD, ADDRESS_ONCE } from '../checkers/addresses.ts';
 import { LEFT_ALONE } from '../checkers/adoption.ts';
+import { AGENTS_CONFINED } from '../checkers/agents.ts';
 import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.ts';
 import { CAUGHT_UP, ONE_CHANGE } from '../checkers/configuration-changes.ts';
 import { CONVERGENCE } from '../checkers/convergence.ts';
@@ -61,6 +62,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [INVITATION_ONCE]: 'an invitation gives one client a login',
   [NO_ESCALATION]: 'nobody gives or takes a role that they do not have',
   [LAST_ADMIN]: 'only root on a server can remove the last admin',
+  [AGENTS_CONFINED]: 'in a cluster with users, an agent gets only commands about its own host into the log',
   [LEFT_ALONE]: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
   [OTHERS_LEFT_ALONE]: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',
   [ANSWERED_ONCE]: 'a request is answered once, by its deadline',

@@ -314,6 +314,12 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'A user left the cluster without an admin. Look at the last changes of the other admins.',
     shows: ['applies'],
   },
+  'access agents-confined': {
+    promise: 'In a cluster with users, hosts take only those proposals from an agent that concern its own host.',
+    broken:
+      'A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?',
+    shows: ['entries', 'applies'],
+  },
   'no-crash': {
     promise:
       'A daemon ends when it is told to, and restarts when its disk fails. It never reaches an impossible state.',

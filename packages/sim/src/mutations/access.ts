@@ -176,4 +176,32 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
     summary: 'a disabled admin counts as another admin',
     rewrites: [{ find: 'return !disabled && covers(', replace: 'return covers(' }],
   },
+  {
+    ...WHERE,
+    workload: 'agents',
+    name: 'agent-speaks-for-others',
+    summary: 'an agent may report about other hosts',
+    rewrites: [{ find: 'command.hostId !== host.id', replace: 'false', file: 'loop/confinement' }],
+  },
+  {
+    ...WHERE,
+    workload: 'agents',
+    name: 'agent-acts-as-leader',
+    summary: "an agent may propose the leader's commands about its host",
+    rewrites: [{ find: "needsOf(command) !== 'host'", replace: 'false', file: 'loop/confinement' }],
+  },
+  {
+    ...WHERE,
+    workload: 'agents',
+    name: 'agent-names-its-sender',
+    summary: 'the leader believes the sender that a proposal names',
+    rewrites: [{ find: 'mayComeFrom(state, from, proposal) && ', replace: '' }],
+  },
+  {
+    ...WHERE,
+    workload: 'agents',
+    name: 'agent-cannot-report',
+    summary: 'the leader takes no reports from agents',
+    rewrites: [{ find: "needsOf(command) !== 'host'", replace: 'true', file: 'loop/confinement' }],
+  },
 ];

@@ -355,6 +355,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'access', summary: 'users and keys that get rights, and use them while they are taken away' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, access: true, next: vmRead },
   },
+  agents: {
+    ...{ name: 'agents', summary: 'agents that propose more than they may, while hosts change their roles' },
+    ...{ clients: 1, pauseMs: 1_000, membership: false, voters: 3, agents: 2, next: vmRead },
+  },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },
     ...{ clients: 1, pauseMs: 3_000, membership: false },

@@ -1,0 +1,143 @@
+/**
+ * Agents that propose more than they may, while hosts change their roles. Their proposals go straight to the receiving
+ * loop, because a broken agent runs no checks of its own.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import { encodeProposal } from '@n3x/core/machine/proposal-codec';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { AgentRules } from '../checkers/agents.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { World } from '../world/world.ts';
+
+/** Mean time between two steps, in ms. */
+const PAUSE_MS = 100;
+/** Time limit for a command, in ms. */
+const TIMEOUT_MS = 5_000;
+/** Number of servers below which no host becomes an agent. */
+const SERVERS_MIN = 3;
+const VMS = 8;
+const SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64 });
+
+/** A command that a host may propose about itself, and that changes nothing. */
+function harmless(hostId: number): Command {
+  return { type: 'hostRestartOver', hostId, index: 1, cause: 'back' };
+}
+
+/** Commands about another host, of the leader, and of users. */
+function forbidden(agent: Host, other: Host): Command[] {
+  const { id: hostId, addresses, settings, facts } = other;
+  return [
+    harmless(hostId),
+    ...(facts === undefined ? [] : [{ type: 'hostReport', hostId, addresses, settings, facts } as const]),
+    { type: 'hostRestarting', hostId, bootId: 'b1' },
+    { type: 'vmRemoved', hostId, name: 'guest-0', uid: 'g1', epoch: 1 },
+    { type: 'hostReachable', hostId: agent.id, reachable: true },
+    { type: 'hostSet', name: agent.name, role: 'server' },
+    { type: 'hostSet', name: other.name, cordoned: true },
+    { type: 'hostLeave', name: other.name },
+    { type: 'userGrant', name: 'ops', grant: { role: 'admin' } },
+    { type: 'vmCreate', name: 'foreign', uid: 'foreign', spec: SPEC, power: 'running' },
+  ];
+}
+
+/** Sends proposals and commands until it must stop. */
+export class Agents {
+  readonly counts = { roleChanges: 0 };
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #trace: Trace;
+  readonly #rules: AgentRules;
+  /** The last host of the setup. It is an agent for the whole run, so even a stale state has its role right. */
+  readonly #alwaysAgent: number | undefined;
+  #stopping = false;
+  #sequence = 1;
+
+  constructor(world: World, random: Random, trace: Trace, rules: AgentRules) {
+    this.#world = world;
+    this.#random = random;
+    this.#trace = trace;
+    this.#rules = rules;
+    this.#alwaysAgent = world.hosts.at(-1)?.id;
+  }
+
+  /** Begins. */
+  start(): void {
+    this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
+      if (this.#stopping) return;
+      this.#step();
+      this.start();
+    });
+  }
+
+  /** Sends nothing new. */
+  finish(): void {
+    this.#stopping = true;
+  }
+
+  #step(): void {
+    const host = this.#pick([this.#world.leader, ...this.#world.hosts]);
+    const state = host?.loop?.state;
+    if (host === undefined || host.isStalled || state?.cluster === undefined) return;
+    const kind = this.#random.below(20);
+    if (state.table('user').size === 0) this.#ask(host, { type: 'userCreate', name: 'ops' });
+    else if (kind < 2) this.#changeRole(host, state);
+    else if (kind < 6) this.#ask(host, this.#vmCommand(state));
+    else this.#propose(host, state, state.cluster.commandFormat);
+  }
+
+  /** VMs give the agents something to report. */
+  #vmCommand(state: ClusterState): Command {
+    const name = `guest-${this.#random.below(VMS)}`;
+    if (state.vm(name) !== undefined) return { type: this.#random.below(2) === 0 ? 'vmRestart' : 'vmDelete', name };
+    return { type: 'vmCreate', name, uid: `g${this.#sequence}`, spec: SPEC, power: 'running' };
+  }
+
+  #changeRole(through: SimulatedHost, state: ClusterState): void {
+    const hosts = [...state.hosts()].filter(({ id }) => id !== this.#alwaysAgent);
+    const agents = hosts.filter(({ settings }) => settings.role === 'agent');
+    const host = this.#pick(hosts.length - agents.length > SERVERS_MIN ? hosts : agents);
+    if (host === undefined) return;
+    const role = agents.includes(host) ? 'server' : 'agent';
+    this.#trace.record({ type: 'note', text: `somebody gives ${host.name} the role ${role}` });
+    this.#ask(through, { type: 'hostSet', name: host.name, role }, () => this.counts.roleChanges++);
+  }
+
+  #ask(host: SimulatedHost, command: Command, changed?: () => void): void {
+    if (host.loop?.state.host(host.id)?.settings.role === 'agent') return;
+    host.command(`agents.${this.#sequence++}`, command, TIMEOUT_MS, (outcome) => {
+      if (outcome?.type === 'result' && outcome.result.ok && outcome.result.changed) changed?.();
+    });
+  }
+
+  /** `state` belongs to the receiver. A follower must not pass the proposal on as its own. */
+  #propose(to: SimulatedHost, state: ClusterState, format: number): void {
+    const hosts = [...state.hosts()];
+    const leads = to.loop?.status.role === 'leader';
+    const agents = hosts.filter(({ id, settings }) => (leads ? settings.role === 'agent' : id === this.#alwaysAgent));
+    const agent = this.#pick(agents.filter(({ id }) => id !== to.id));
+    const other = this.#pick(hosts.filter((one) => one !== agent));
+    if (agent === undefined || other === undefined) return;
+    const own = harmless(agent.id);
+    const wrong = this.#pick(forbidden(agent, other)) ?? own;
+    const commands = this.#pick([[wrong], [wrong], [own, wrong], [own]]) ?? [];
+    const from = this.#random.below(4) === 0 ? other.id : agent.id;
+    const way = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
+    const entries = commands.map((command) => {
+      const requestId = `h${agent.id}.broken.${this.#sequence++}`;
+      if (command === own) this.#rules.allow(requestId);
+      else this.#rules.forbid(requestId, way);
+      this.#trace.record({ type: 'note', text: `${command.type} (request ${requestId}) is sent ${way}` });
+      return { type: 'normal', data: encodeProposal({ format, requestId, atMs: to.clock.wallMs, command }) } as const;
+    });
+    const message = { type: 'MsgProp', from, to: to.id, term: 0, entries } as const;
+    to.input({ type: 'received', from: agent.id, message: { type: 'raft', message } });
+  }
+
+  #pick<T>(from: readonly T[]): T | undefined {
+    return from[this.#random.below(Math.max(1, from.length))];
+  }
+}
