@@ -312,13 +312,14 @@ export class HostLoop {
 
   #received(arrived: Arrived): void {
     const { from } = arrived;
-    this.#heard.heard(from, this.#nowMs);
     if (!isPlausible(arrived.message, this.#consensus.node.term, this.state.index)) {
       this.#ports.journal.log('warn', 'loop.implausible', { from, type: arrived.message.type });
       return;
     }
     const message = this.#screening.pass(arrived, this.#nowMs);
     if (message === undefined) return;
+    // A host whose answers are all dropped gets no lease. It must not count as reachable, or it would get VMs.
+    this.#heard.heard(from, this.#nowMs);
     if (message.type === 'members') {
       this.#introductions.told(this.state, from, message, this.#nowMs);
       return;
