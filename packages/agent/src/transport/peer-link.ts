@@ -193,7 +193,9 @@ export class PeerLink {
       if (this.#sessions > sessions) pause = tuning.backoffFirstMs;
       this.#report(problem);
       if (hasOtherKey(problem)) this.#options.onOtherKey();
-      await this.#sleep((isTakenOver(problem) ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
+      // Both hosts may have new keys. If their first exchange fails, a long pause would cost them their leases.
+      const isHopeless = isTakenOver(problem) && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
+      await this.#sleep((isHopeless ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
       pause = Math.min(pause * 2, tuning.backoffLastMs);
     }
   }

@@ -18,7 +18,7 @@ function statement(from: string, to: string): Uint8Array {
   return Buffer.from(`n3x host key ${from} is replaced by ${to}`);
 }
 
-/** A new identity, signed by the one that it replaces. */
+/** A new identity, signed by its predecessor. */
 export async function succeed({ peerId, privateKey, formerKeys = [] }: Identity): Promise<Identity> {
   const next = await createIdentity();
   const signature = Buffer.from(await privateKey.sign(statement(peerId, next.peerId))).toString('hex');

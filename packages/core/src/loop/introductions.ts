@@ -47,7 +47,7 @@ export class Introductions {
     return introduced === null ? mayLead(state, this.#conf(), id) : (introduced.leaders?.includes(id) ?? true);
   }
 
-  /** Tells the hosts that may lead what this host knows. Those that know better answer. */
+  /** Tells the hosts that may lead what this host knows. They answer if they know better. */
   askAround(state: ClusterState, nowMs: number): void {
     if (nowMs - this.#askedAtMs < ASK_MS) return;
     this.#askedAtMs = nowMs;

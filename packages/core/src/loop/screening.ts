@@ -39,7 +39,7 @@ export class Screening {
     this.#parts = parts;
   }
 
-  /** The part of a message that its sender may send; undefined if there is none. */
+  /** The part of a message that its sender may send; undefined if nothing is left. */
   pass(arrived: Arrived, nowMs: number): PeerMessage | undefined {
     const { from, message } = arrived;
     const { introductions, replica } = this.#parts;

@@ -126,7 +126,7 @@ function removeCompromised(tx: Transaction, name: string): Verdict {
   const former = tx.state.cluster?.formerHosts?.findLast((one) => one.name === name);
   const host = tx.state.hostByName(name);
   if (host === undefined) {
-    if (former === undefined) return notFound('host', name, '`n3xctl host list` shows those that do');
+    if (former === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
     const again = tx.state.hostByPeer(former.peerId)?.name;
     if (again === undefined) return distrust(tx, former);
     return no(ERROR_CODES.refused, `host ${name} has joined again as ${again}: remove it under that name`, { name });

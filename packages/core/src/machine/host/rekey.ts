@@ -8,7 +8,7 @@ import { bannedKey } from './compromised.ts';
 /** `hostRekeyAsk`. The request stays until the host has followed it, so the host may be away. */
 export function applyHostRekeyAsk(tx: Transaction, { name }: HostCommand<'hostRekeyAsk'>): Verdict {
   const host = tx.state.hostByName(name);
-  if (host === undefined) return notFound('host', name, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
   const { membership, peerId } = host;
   if (membership !== 'voter' && membership !== 'learner') {
     const message = `host ${name} is ${membership}, and only members replace their keys: see \`n3xctl host list\``;
