@@ -1,6 +1,6 @@
 /**
  * Agents that propose more than they may, while hosts change their roles. Their proposals go straight to the receiving
- * loop, because a broken agent runs no checks of its own.
+ * loop, because a broken agent checks nothing.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';

@@ -153,7 +153,7 @@ export class SimulatedHost implements ObservedHost {
     return this.#formats;
   }
 
-  /** Installs this build, or else a later one that reads one more format, and restarts it like a supervisor. */
+  /** Installs this build, or else a later build with one more format, and restarts it like a supervisor. */
   upgrade(): void {
     const [lowest, highest] = this.#formats;
     this.replaceBuild([lowest, Math.max(highest + 1, COMMAND_FORMATS[1])]);
