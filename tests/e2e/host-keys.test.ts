@@ -107,6 +107,8 @@ await t.test('a fenced VM runs on while all hosts replace their keys; a server r
 });
 
 await t.test('a compromised leader is out, with the keys and tokens that it knew', async (t) => {
+  // A host that was lost must be back for this long before it votes.
+  await n1.json(['cluster', 'set', 'replace-after=5s']);
   await n1.json(['host', 'set', 'n2', '--role', 'server']);
   await n3.json(['cluster', 'join', await token(n1)]);
   await until('all vote', WAIT_MS, async () => {

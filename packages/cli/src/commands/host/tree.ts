@@ -132,7 +132,7 @@ function addMaintenance(add: AddVerb): void {
   add({
     name: 'remove',
     description: 'remove a lost host, with its VMs and their data',
-    examples: ['n3xctl host remove n3', 'n3xctl host remove n3 --yes', 'n3xctl host remove n3 --compromised'],
+    examples: ['n3xctl host remove n3', 'n3xctl host remove n3 --yes', 'n3xctl host remove n3 --compromised --yes'],
     notes: 'For a host that is up, use "n3xctl cluster leave".',
     load: async () => (await import('./remove.ts')).remove,
   })
