@@ -29,7 +29,7 @@ function certifies(issued: X509Certificate, name: string): boolean {
   return isCertifiable(name) && (isIP(name) === 0 ? issued.checkHost(name) : issued.checkIP(name)) !== undefined;
 }
 
-/** The names that clients will accept with a certificate: those of the host, or else those that it lists. */
+/** The names that clients will accept with a certificate. The host's own names are preferred. */
 function certifiedNames(issued: X509Certificate, situation: Situation): string[] {
   const own = ownNames(situation).filter((name) => certifies(issued, name));
   const listed = (issued.subjectAltName ?? '').split(', ').map((entry) => entry.replace(/^DNS:/, '').toLowerCase());
