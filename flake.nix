@@ -36,6 +36,7 @@
       overlays.default = final: _: { n3x = final.callPackage ./nix/package.nix { }; };
 
       nixosModules.default = ./nix/module.nix;
+      nixosModules.guest-secrets = ./nix/guest-secrets.nix;
 
       packages = forEach (pkgs: rec {
         n3x = pkgs.callPackage ./nix/package.nix { };

@@ -112,6 +112,7 @@ let
       )
       ++ cfg.extraPackages;
       environment = lib.optionalAttrs config.nix.enable { NIX_REMOTE = "daemon"; };
+      runDir = dirOf (cfg.settings.api.socket or "/run/n3x/n3xd.sock");
       shell = pkgs.runtimeShell;
     })
     services
@@ -260,6 +261,7 @@ in
       };
 
       systemd.services.n3x-rollout-boot = services.n3x-rollout-boot;
+      systemd.services."n3x-secret@" = services."n3x-secret@";
     }
 
     # The groups of further sockets, unless they are given by number.

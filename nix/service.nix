@@ -20,6 +20,8 @@
   joinTokenFile ? null,
   # Whether all VMs run in separate units, from microvm.nix's host module. VMs that n3xd starts itself inherit its limits.
   separateUnits ? false,
+  # Directory of n3xd's socket.
+  runDir ? "/run/n3x",
   shell ? "/bin/sh",
   rolloutBoot ? ./rollout-boot.sh,
 }:
@@ -174,6 +176,22 @@ let
     };
   };
 
+  # Other units require an instance of this one to wait for a secret of the host.
+  secret = {
+    description = "n3x: secret %i of this host";
+    wantedBy = [ ];
+    wants = [ ];
+    after = [ ];
+    path = [ coreutils ];
+    environment = { };
+    unitConfig = { };
+    serviceConfig = {
+      Type = "oneshot";
+      TimeoutStartSec = 300;
+      ExecStart = "${shell} -c 'until [ -e ${runDir}/secrets/%i ]; do sleep 0.5; done'";
+    };
+  };
+
   # The text of a unit file; systemd.syntax(7).
   value = v: if isBool v then (if v then "yes" else "no") else toString v;
   all = v: if isList v then v else [ v ];
@@ -208,9 +226,13 @@ let
     '';
 in
 {
-  services = { inherit n3xd n3x-rollout-boot; };
+  services = {
+    inherit n3xd n3x-rollout-boot;
+    "n3x-secret@" = secret;
+  };
   files = {
     "n3xd.service" = unitFile n3xd;
+    "n3x-secret@.service" = unitFile secret;
   };
   nixosFiles = {
     "n3x-rollout-boot.service" = unitFile (

@@ -35,6 +35,12 @@ for entry in $mounts; do
   fi
 done
 
+if [ -n "$secrets_script" ] && sh -ec "$secrets_script"; then
+  say "has the secrets" $(ls /run/n3x/secrets)
+  # For tests only: the digest gives a short value away.
+  has tiny.digests && sha256sum /run/n3x/secrets/*
+fi
+
 # Test data on the first volume: some MiB that are written once.
 bytes=$(value tiny.bytes)
 first=${mounts%% *}

@@ -134,6 +134,7 @@
           inherit (config) microvm;
           inherit (config.networking) hostName;
           networks = config.systemd.network.networks or { };
+          secretsScript = config.systemd.services.n3x-secrets.script or "";
           sshKeys =
             if config.services.openssh.enable or false then
               config.users.users.root.openssh.authorizedKeys.keys or [ ]

@@ -10,6 +10,8 @@
   networks ? { },
   # Keys that may log in as root. Without any, no ssh server runs.
   sshKeys ? [ ],
+  # The script of the service that unpacks the VM's secrets.
+  secretsScript ? "",
 }:
 let
   arch = builtins.head (builtins.split "-" system);
@@ -72,6 +74,7 @@ let
         ) (lib.attrValues networks)
       )
     }
+    secrets_script=${lib.escapeShellArg secretsScript}
     user_net=${if lib.filter (i: i.type == "user") microvm.interfaces == [ ] then "no" else "yes"}
   '';
 

@@ -19,6 +19,7 @@ import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../access/access-host.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
+import type { Keyring } from '../secrets/keyring.ts';
 import type { Sight } from './sight.ts';
 
 /** Time limit and id of a request. */
@@ -124,6 +125,8 @@ export interface ApiBackend extends AccessHost {
   vmConsole(name: string, signal: AbortSignal): Promise<{ output: Readable; input: Writable | null }>;
   /** A connection to a TCP port of a guest on this host, and the start time of the guest (wall clock, ms). */
   vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }>;
+  /** The keys with which this member opens secrets. */
+  keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
   readonly audit: AuditLog;
   readonly systems: HostSystems;

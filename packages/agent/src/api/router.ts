@@ -28,6 +28,7 @@ import { PROJECT_HANDLERS } from './handlers/projects.ts';
 import { REVISION_HANDLERS } from './handlers/revisions.ts';
 import { getRolloutLog } from './handlers/rollout-log.ts';
 import { ROLLOUT_HANDLERS } from './handlers/rollouts.ts';
+import { SECRET_HANDLERS } from './handlers/secrets.ts';
 import { SERVICE_HANDLERS } from './handlers/service.ts';
 import { SET_PLACEMENT_HANDLERS } from './handlers/set-placement.ts';
 import { SET_HANDLERS } from './handlers/sets.ts';
@@ -75,6 +76,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...PROJECT_HANDLERS,
   ...REVISION_HANDLERS,
   ...ROLLOUT_HANDLERS,
+  ...SECRET_HANDLERS,
   ...SERVICE_HANDLERS,
   ...SET_PLACEMENT_HANDLERS,
   ...SET_HANDLERS,

@@ -21,6 +21,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
+import { Keyring } from '../secrets/keyring.ts';
 import type { ApiBackend, ChangeListener, HostAdoption, HostSystems, LogOptions, RequestOptions } from './backend.ts';
 import { type ApiServer, startApiServer } from './server.ts';
 import type { Sight } from './sight.ts';
@@ -129,6 +130,21 @@ export class TestHost implements ApiBackend {
     far.write(`${port} of ${vm.name}\n`);
     far.pipe(far);
     return { stream: near, startedAtMs: 1234 };
+  };
+  #keyring: Keyring | undefined;
+  /** Real keys, next to the socket. */
+  keyring = async (): Promise<Keyring> => {
+    const { state } = this.cluster;
+    if (state === null) throw new Error('no cluster');
+    const calls = {
+      command: this.command.bind(this),
+      readBarrier: this.readBarrier.bind(this),
+      subscribe: this.subscribe.bind(this),
+    };
+    const places = { dataDir: join(this.socket, '..'), runDir: join(this.socket, '..') };
+    const shell = { ...calls, state, status: this.local() };
+    this.#keyring ??= new Keyring({ ...places, hostId: this.hostId, journal: { log: () => undefined }, shell });
+    return this.#keyring;
   };
   /** MicroVMs on this host that n3x does not manage, and adopted ones. */
   foundVms: FoundVmView[] = [];

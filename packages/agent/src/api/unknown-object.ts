@@ -16,6 +16,7 @@ const NAMES_MAX = 1000;
 const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
   vm: { word: 'VM' },
   vmset: { word: 'set', hint: () => '`n3xctl vm sets` shows those that do' },
+  secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
   rollout: { hint: () => '`n3xctl rollout history` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {

@@ -20,6 +20,7 @@ import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { rolloutView } from './rollout-view.ts';
+import { secretView } from './secret-view.ts';
 import { setView } from './set-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
@@ -183,6 +184,8 @@ export function objectView(state: ClusterState, object: ClusterObject, leaderId:
       return tokenView(state, object, nowMs);
     case 'key':
       return keyView(state, object, nowMs);
+    case 'secret':
+      return secretView(state, object);
     case 'lock':
       return lockView(object);
     case 'network':

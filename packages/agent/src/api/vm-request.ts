@@ -1,8 +1,11 @@
 /** Refuses VMs early that pass their schema but would fail on every host. */
+
+import { parseKey } from '@n3x/core/api/key-text';
 import type { RouteBody } from '@n3x/core/api/routes';
 import { findImpossible, hypervisorNotes } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Issue } from '@n3x/core/model/issues';
+import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { invalid } from './problems.ts';
 
@@ -25,12 +28,28 @@ export function checkVmRequest(request: Pick<RouteBody<'createVm'>, 'spec'>, bef
     const path = 'spec.readiness.pattern';
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
+  issues.push(...keysInModules(request.spec));
   if (issues.length > 0) throw invalid(issues);
+}
+
+/** Inline modules with a key for this API. Only texts with a valid checksum count. */
+function keysInModules({ source }: VmSpec): Issue[] {
+  if (source.kind !== 'inline') return [];
+  return source.modules.flatMap((module) => {
+    if (module.kind !== 'text' || module.text.match(/n3xk_\w+/g)?.some((one) => parseKey(one) !== undefined) !== true)
+      return [];
+    const message = `module ${module.name} contains a key of n3x, which would be public in the Nix store: pass it with --secret`;
+    return { path: '', steps: [], message };
+  });
 }
 
 /** Notes about the limits of a VM, as part of an answer. */
 export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] } {
   const notes = [...hypervisorNotes(spec, state.hosts()), ...looseTaps(state, spec), ...otherWays(state, spec)];
+  notes.push(...privateKeyNotes(spec));
+  if (spec.secrets !== undefined && spec.source.kind === 'flake') {
+    notes.push("the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets");
+  }
   return notes.length === 0 ? {} : { notes };
 }
 

@@ -188,6 +188,10 @@ export class DaemonBackend implements ApiBackend {
     }
   }
 
+  async keyring(): ReturnType<ApiBackend['keyring']> {
+    return (await this.#daemon.requireMember().secrets.keeper()).keyring;
+  }
+
   get systems(): HostSystems {
     return hostSystems(this.#daemon.system, this.#daemon.config.name);
   }

@@ -27,6 +27,7 @@ import type { Pace } from '../drivers/volumes/pace.ts';
 import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
 import { VolumeServer } from '../drivers/volumes/volume-server.ts';
 import type { VolumeStore } from '../drivers/volumes/volume-store.ts';
+import { MemberSecrets } from '../secrets/member-secrets.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import type { Stored } from '../store/level-store.ts';
@@ -113,6 +114,7 @@ export class Member {
   readonly processes = new Processes();
   readonly #discovery: LanDiscovery | null;
   readonly networks: NetworkDriver;
+  readonly secrets: MemberSecrets;
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -164,6 +166,8 @@ export class Member {
       },
       stored,
     );
+    const places = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
+    this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
       ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
@@ -255,6 +259,7 @@ export class Member {
     await member.#joins.start();
     member.tell(info);
     member.shell.start();
+    member.secrets.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
     return member;
@@ -372,6 +377,7 @@ export class Member {
   /** Removes from this host what only members have. */
   async leave(): Promise<void> {
     this.shell.stop();
+    await this.secrets.leave();
     await this.networks.remove();
   }
 
@@ -380,6 +386,7 @@ export class Member {
     this.shell.stop();
     await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);
+    await this.secrets.stop();
     await this.networks.close();
     this.#discovery?.stop();
     await this.#joins.stop();

@@ -57,8 +57,9 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
   agreed(program.command('restore'))
     .description('create a new cluster from a backup, on a host that belongs to none; n3xd must be stopped')
     .argument('<file>', 'backup made by "n3xctl cluster backup"')
+    .option('--recovery-key <file>', 'file from "n3xctl secret recovery-key", which opens the secrets')
     .action((file: string, _: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<{ config: string } & Agreed>();
+      const flags = self.optsWithGlobals<{ config: string; recoveryKey?: string } & Agreed>();
       return ended(load().then(({ runRestore }) => runRestore(file, flags, process)));
     });
 }

@@ -67,7 +67,7 @@ export async function runForget(flags: PlaceFlags & Agreed, console: Console): P
 /** `n3xd restore FILE`. */
 export async function runRestore(
   file: string,
-  flags: { readonly config: string } & Agreed,
+  flags: { readonly config: string; readonly recoveryKey?: string } & Agreed,
   console: Console,
 ): Promise<void> {
   const { config } = await loadConfig(flags.config);

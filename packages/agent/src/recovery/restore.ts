@@ -10,12 +10,15 @@ import { readMarker } from '../drivers/microvm/marker.ts';
 import { spanText } from './assessment-text.ts';
 import { type LoadedBackup, loadBackup } from './backup-source.ts';
 import { type Agreed, agree, type Console } from './consent.ts';
+import { rescueSecrets } from './secrets.ts';
 import { openStopped } from './stopped-host.ts';
 
 /** How to restore. */
 export interface RestoreOptions extends Agreed {
   readonly config: Pick<AgentConfig, 'name' | 'dataDir' | 'settings' | 'microvm'>;
   readonly file: string;
+  /** File with the recovery key for secrets. */
+  readonly recoveryKey?: string;
 }
 
 /**
@@ -39,7 +42,8 @@ export async function restore(options: RestoreOptions, console: Console): Promis
     }
     const state = ClusterState.fromRecords(header.index, backup.records);
     const held = await withoutData(state, config);
-    console.stdout.write(restoreText(backup, state, config, held));
+    const secrets = await rescueSecrets(state, dataDir, options.recoveryKey);
+    console.stdout.write(restoreText(backup, state, config, held) + (secrets?.text ?? ''));
     await agree(console, options, { kind: 'cluster', name: header.clusterName, clusterId: header.clusterId });
     const clusterId = randomBytes(16).toString('hex');
     const { hostId, meta, records } = renew(state, {
@@ -53,6 +57,7 @@ export async function restore(options: RestoreOptions, console: Console): Promis
         host: { name, uid: randomUUID(), peerId: data.identity.peerId, addresses: [], settings: config.settings },
       },
       holdBack: held,
+      secrets: await secrets?.keep(),
     });
     await data.becomeMember({ clusterId, hostId, name, peers: [] }, { meta, records });
     console.stdout.write(doneText(clusterId, state, name));

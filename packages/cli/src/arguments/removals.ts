@@ -14,6 +14,7 @@ const REMOVABLE: Readonly<Partial<Record<keyof VmChangeFlags, readonly [word: st
   zone: ['any', ['placement', 'requireLabels', 'zone']],
   system: ['any', ['placement', 'system']],
   label: ['none', ['labels']],
+  secret: ['none', ['secrets']],
   require: ['none', ['placement', 'requireLabels']],
   feature: ['none', ['placement', 'features']],
   near: ['none', ['placement', 'near']],

@@ -34,6 +34,7 @@ export interface VmCreateFlags extends PlacementFlags, HealthFlags {
   /** False with `--no-ssh`. */
   readonly ssh?: boolean;
   readonly label?: readonly string[];
+  readonly secret?: readonly string[];
   readonly priority?: string;
   /** False with `--no-disposable`. */
   readonly disposable?: boolean;
@@ -169,6 +170,7 @@ export function flagOf(path: readonly PropertyKey[]): string {
     memoryMib: '--memory, in MiB',
     hostLossGraceSeconds: '--host-loss-grace',
     labels: '--label',
+    secrets: '--secret',
     readiness: '--ready',
     readyTimeoutSeconds: '--ready-timeout',
     stopTimeoutSeconds: '--stop-timeout',
@@ -184,6 +186,7 @@ export function otherFields(flags: Omit<VmCreateFlags, 'start'>): Omit<SpecInput
     ...(flags.vcpu === undefined ? {} : { vcpu: parseWholeNumber('--vcpu', flags.vcpu, 1, 1024) }),
     ...(flags.memory === undefined ? {} : { memoryMib: parseSize('--memory', flags.memory) }),
     ...(flags.label === undefined ? {} : { labels: parseLabels('--label', flags.label) }),
+    ...(flags.secret === undefined ? {} : { secrets: [...new Set(flags.secret)].sort() }),
     ...(flags.priority === undefined ? {} : { priority: parsePriority(flags.priority) }),
     ...(flags.disposable === true ? { disposable: true } : {}),
     ...(flags.failover === undefined ? {} : { failover: parseChoice('--failover', flags.failover, FAILOVER_MODES) }),

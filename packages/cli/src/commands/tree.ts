@@ -9,6 +9,7 @@ import { addLocks } from './lock/tree.ts';
 import { addNetworks } from './network/tree.ts';
 import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
+import { addSecrets } from './secret/tree.ts';
 import { addTokens } from './token/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
@@ -18,6 +19,7 @@ const NOUNS = [
     addVms,
     addVolumes,
     addNetworks,
+    addSecrets,
     addProjects,
     addHosts,
     addCluster,

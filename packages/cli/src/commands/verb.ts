@@ -47,7 +47,9 @@ function argumentsOf(command: Command, { project }: Context): readonly string[] 
   const isNamedFirst = command.parent?.name() === 'vm';
   return command.args.map((text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
-    return argument?.name() === 'vm' || (isNamedFirst && index === 0) ? vmNameIn(project, text) : text;
+    return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)
+      ? vmNameIn(project, text)
+      : text;
   });
 }
 

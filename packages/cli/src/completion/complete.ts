@@ -1,6 +1,7 @@
 /** Answers the completion scripts: prints what may stand at the cursor, one word a line. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
+import { nameInProject } from '../arguments/project-name.ts';
 import { UsageError } from '../arguments/usage-error.ts';
 import { ConnectionError } from '../client/connection-error.ts';
 import { Context } from '../context.ts';
@@ -30,6 +31,10 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return names(await client.call('listRollouts', read));
     case 'rollout-or-host':
       return [...names(await client.call('listRollouts', read)), ...names(await client.call('listHosts', read))];
+    case 'secret':
+      return names(await client.call('listSecrets', read));
+    case 'own-secret':
+      return [...new Set(names(await client.call('listSecrets', read)).map(nameInProject))];
     case 'lock':
       return names(await client.call('listLocks', read));
     case 'token':

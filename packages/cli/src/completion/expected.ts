@@ -11,6 +11,8 @@ export type Named =
   | 'project'
   | 'rollout'
   | 'rollout-or-host'
+  | 'secret'
+  | 'own-secret'
   | 'lock'
   | 'token';
 
@@ -36,6 +38,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ vm: 'vm', set: 'set', host: 'host', volume: 'volume', network: 'network', project: 'project', lock: 'lock' },
   ...{ rollout: 'rollout', 'rollout-or-host': 'rollout-or-host' },
   ...{ 'token-id': 'token', file: 'file', path: 'file', key: 'file', module: 'file', command: 'file' },
+  ...{ secret: 'secret', 'secret-name': 'own-secret' },
   ref: 'directory',
 };
 

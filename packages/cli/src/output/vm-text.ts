@@ -223,6 +223,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Only on', spec.placement.host],
     ['Requires', labelsText(spec.placement.requireLabels)],
     ...placementFields(spec),
+    ['Secrets', spec.secrets?.join(', ')],
     ['Labels', labelsText(spec.labels)],
     ...annotationFields(vm.annotations),
     ['PID', status.pid === undefined ? undefined : String(status.pid)],

@@ -17,6 +17,7 @@ import { PROJECT_ROUTES } from './project-routes.ts';
 import { REVISION_ROUTES } from './revision-routes.ts';
 import { ROLLOUT_ROUTES } from './rollout-routes.ts';
 import type { Route } from './route.ts';
+import { SECRET_ROUTES } from './secret-routes.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
@@ -29,6 +30,7 @@ export const ROUTES = {
   ...SERVICE_ROUTES,
   ...CLUSTER_ROUTES,
   ...TOKEN_ROUTES,
+  ...SECRET_ROUTES,
   ...USER_ROUTES,
   ...HOST_ROUTES,
   ...HOST_SYSTEM_ROUTES,

@@ -22,6 +22,7 @@ import { sshLogin } from './login.ts';
 import { guestNetwork } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
 import { type LabelledMount, mountsByLabel, SYSTEM_LINK } from './runner-modules.ts';
+import { SECRETS_MODULE } from './secrets.ts';
 
 /** Everything needed to write a flake. */
 export interface FlakeInput {
@@ -67,6 +68,10 @@ export function writeFlake(input: FlakeInput): WrittenFlake {
   const modules: NixExpression[] = [];
   for (const [index, module] of source.modules.entries()) {
     modules.push(module.kind === 'text' ? textModule(index, module, files) : flakeModule(index, module, inputs));
+  }
+  if (input.spec.secrets !== undefined) {
+    files['modules/secrets.nix'] = SECRETS_MODULE;
+    modules.push(expression('./modules/secrets.nix'));
   }
   if (source.forwards.length > 0) modules.unshift(openPorts(source.forwards));
   if (source.sshKeys !== undefined) modules.unshift(sshLogin(source, source.sshKeys));

@@ -41,6 +41,10 @@ export function findImpossible(spec: VmSpec): string[] {
       `${hypervisor} supports at most ${slots.max} volumes and interfaces together, but the VM has ${devices}`,
     );
   }
+  const isFull =
+    volumes.length === volumesMax || (devices === slots?.max && spec.placement.system !== otherThan(slots.system));
+  if (spec.secrets !== undefined && isFull)
+    found.push(`secrets need one more disk, and ${hypervisor} has no room for it`);
   if (spec.readiness.type === 'notify' && !notify) {
     found.push(`${hypervisor} does not report that its guest has booted: readiness by notify needs cloud-hypervisor`);
   }

@@ -28,6 +28,7 @@ import { type Gate, seenUpdating } from './gate.ts';
 import { networkHold } from './host-networks.ts';
 import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
+import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
 import { type VolumeView, volumeHold } from './volume-gate.ts';
@@ -149,7 +150,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const back: VmDataFound[] = [];
   const ports: VmPortsInUse[] = [];
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
-  const hold = (vm: Vm) => volumeHold(vm, hostId, input.volumes) ?? networkHold(state, vm, input.networks);
+  const hold = (vm: Vm) =>
+    volumeHold(vm, hostId, input.volumes) ?? networkHold(state, vm, input.networks) ?? secretHold(state, vm, hostId);
 
   const report = (vm: Vm, epoch: number, seen: Seen, gate?: Gate): void => {
     // While a VM is leaving, its status keeps the reason. Reporting anything else would have no effect and be repeated

@@ -67,6 +67,11 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
     { command: 'hostJoin', path: ['facts', fact], since: 4, before: 'omit' },
   ]),
   { command: 'vmUpdate', path: ['power'], since: 4, before: 'refuse' },
+  { command: 'vmCreate', path: ['spec', 'secrets'], since: 4, before: 'refuse' },
+  { command: 'vmUpdate', path: ['spec', 'secrets'], since: 4, before: 'refuse' },
+  { command: 'vmAdopt', path: ['spec', 'secrets'], since: 4, before: 'refuse' },
+  { command: 'vmSetCreate', path: ['template', 'secrets'], since: 4, before: 'refuse' },
+  { command: 'vmSetUpdate', path: ['template', 'secrets'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['approve'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['withdraw'], since: 4, before: 'refuse' },
 ];

@@ -5,10 +5,11 @@ import { LOCK } from './lock/kind.ts';
 import { NETWORK } from './network/kind.ts';
 import { PROJECT } from './project/kind.ts';
 import { ROLLOUT } from './rollout/kind.ts';
+import { SECRET } from './secret/kind.ts';
 import { VM_SET } from './set/kind.ts';
 import { USER } from './user/kind.ts';
 import { VM } from './vm/kind.ts';
 import { VOLUME } from './volume/kind.ts';
 
 /** Every kind. */
-export const KINDS = [CLUSTER, HOST, VM, VM_SET, VOLUME, NETWORK, LOCK, PROJECT, ROLLOUT, USER] as const;
+export const KINDS = [CLUSTER, HOST, VM, VM_SET, VOLUME, NETWORK, LOCK, PROJECT, SECRET, ROLLOUT, USER] as const;

@@ -6,6 +6,7 @@ import { nameSchema } from './names.ts';
 import { DEFAULT_STRATEGY, type Placement, type Strategy, strategySchema } from './placement.ts';
 import type { Project } from './project.ts';
 import { restartLeaseSchema } from './restarting.ts';
+import { recipientSchema } from './secret.ts';
 
 /** Settings for voters, leases and placement. */
 export const clusterSettingsSchema = z.strictObject({
@@ -84,6 +85,8 @@ export const clusterSchema = z.strictObject({
   longestLeaseMs: z.int().optional(),
   /** Index of the last change to a policy, or to what a project approves. Absent before the first. */
   accessIndex: z.int().optional(),
+  /** The public half of the key that opens the secrets in a backup. */
+  recoveryRecipient: recipientSchema.optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
   /** Oldest first; absent before the first. */

@@ -6,6 +6,7 @@ import { endpointSchema } from './endpoint.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
 import { restartingSchema } from './restarting.ts';
+import { sealKeysSchema } from './secret.ts';
 import { trunkSchema } from './trunk.ts';
 
 /**
@@ -101,6 +102,8 @@ export const hostSchema = z.strictObject({
   peerId: z.string().max(128),
   /** Index of the request for new keys. Absent once the host has them. */
   rekeyIndex: z.int().optional(),
+  /** Recipients of its keys for secrets, newest first. Absent until the cluster has a secret. */
+  sealKeys: sealKeysSchema.optional(),
   /** Multiaddrs without the peer id. */
   addresses: z.array(z.string().max(256)).max(16),
   settings: hostSettingsSchema,

@@ -10,6 +10,7 @@ import { networkSchema } from './network.ts';
 import { projectSchema } from './project.ts';
 import { rolloutSchema } from './rollout.ts';
 import { rolloutHostName, rolloutHostSchema } from './rollout-host.ts';
+import { secretSchema } from './secret.ts';
 import { keySchema, policySchema, userSchema } from './user.ts';
 import { vmSchema } from './vm.ts';
 import { vmSetSchema } from './vm-set.ts';
@@ -38,6 +39,7 @@ export const OBJECT_KINDS = {
   host: named(hostSchema),
   vm: ofProjects(vmSchema),
   vmset: ofProjects(vmSetSchema),
+  secret: ofProjects(secretSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
   user: named(userSchema),
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,

@@ -9,6 +9,7 @@ import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, labelsSchema, nameSchema } from './names.ts';
 import { placementSchema } from './placement.ts';
 import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
+import { vmSecretsSchema } from './secret.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
 import { allocatedAddressSchema, networkChoiceSchema } from './vm-address.ts';
@@ -192,6 +193,8 @@ export const vmSpecSchema = z
       .max(64 * 1_048_576)
       .default(512),
     labels: labelsSchema.default({}),
+    /** Secrets of its project that the guest gets as files. */
+    secrets: vmSecretsSchema.optional(),
     placement: placementSchema.default({ requireLabels: {} }),
     /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
     priority: z.int().min(-1000).max(1000).optional(),

@@ -3,6 +3,7 @@
  * single voter. All other hosts are lost until they join again. They keep their ids, and so their VMs.
  */
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
+import { putRescued, type Rescued } from '../machine/secret/wraps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { type Cluster, RECOVERIES_MAX, type Recovery } from '../model/cluster.ts';
@@ -48,6 +49,7 @@ export interface RenewOptions {
   readonly successor: Successor;
   /** VMs on the successor's host that must not start automatically, each with the reason. */
   readonly holdBack?: ReadonlyMap<string, string>;
+  readonly secrets?: Rescued | undefined;
 }
 
 /** The first snapshot of the successor. */
@@ -70,6 +72,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   const own = putSuccessor(tx, cluster, options);
   const lost = loseOthers(tx, own);
   holdBack(tx, own, options.holdBack ?? new Map());
+  if (options.secrets !== undefined) putRescued(tx, own, options.secrets);
   // Tokens name the old cluster, and by now anybody could have one.
   for (const token of [...state.table('token').all()]) tx.delete(token);
   tx.put(renewedCluster(state.cluster ?? cluster, cluster.id, index, options));

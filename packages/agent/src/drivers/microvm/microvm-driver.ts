@@ -34,6 +34,7 @@ import { endStrayBuilds, type NixOptions } from './nix-calls.ts';
 import { Observer } from './observer.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { readRunner } from './runner.ts';
+import type { SecretDisks } from './secrets-link.ts';
 import { Slots } from './slots.ts';
 import { fetchPath, type StorePeer, serveStore } from './store-exchange.ts';
 import type { Supervisor, SupervisorKind } from './supervisor.ts';
@@ -86,6 +87,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
   /** Prepares volumes for a start. */
   readonly volumes: Pick<VolumeDriver, 'attach' | 'store'>;
+  readonly secrets?: SecretDisks;
   /** Called when an action is done. */
   readonly onDone: (token: number, outcome: DriverOutcome) => void;
   /** Called with the complete list of VMs on the host whenever it changes. */
@@ -179,6 +181,7 @@ export class MicrovmDriver implements DriverPort {
       },
       layout: this.#layout,
       volumes: this.#options.volumes,
+      secrets: options.secrets,
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
       builder: new VmBuilder({
         layout: this.#layout,

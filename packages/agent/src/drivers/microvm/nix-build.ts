@@ -241,11 +241,11 @@ export class Nix {
 const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
 
 /**
- * Expression that reads a configuration. Disks are volumes and shared host directories, except for the store itself. A flake
+ * Expression that reads a configuration. Disks are volumes and shared host directories, except for the store and the secrets. A flake
  * without microvm.nix's module need not declare interfaces.
  */
 const RESOURCES =
-  'microvm: { inherit (microvm) vcpu mem; disks = builtins.length microvm.volumes + builtins.length (builtins.filter (share: share.source != "/nix/store") microvm.shares); taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }';
+  'microvm: { inherit (microvm) vcpu mem; disks = builtins.length (builtins.filter (one: (one.image or "") != "n3x-secrets") microvm.volumes) + builtins.length (builtins.filter (share: share.source != "/nix/store") microvm.shares); taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }';
 const resourcesSchema = z.object({
   vcpu: z.int().min(1),
   mem: z.int().min(1),

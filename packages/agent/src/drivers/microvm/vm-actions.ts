@@ -14,6 +14,7 @@ import { exists, type Layout } from './layout.ts';
 import { type Marker, type StartCause, withoutStart } from './marker.ts';
 import { forgetLostLease } from './run-end.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from './runner.ts';
+import { attachSecrets, detachSecrets, type SecretDisks } from './secrets-link.ts';
 import type { Supervisor } from './supervisor.ts';
 import { writeTaps } from './taps-file.ts';
 import type { VmBuilder } from './vm-builder.ts';
@@ -25,6 +26,7 @@ export const ADDRESSES = 'addresses.json';
 export interface ActionContext {
   readonly layout: Layout;
   readonly volumes: Pick<VolumeDriver, 'attach'>;
+  readonly secrets?: SecretDisks | undefined;
   /** The switch of the present membership. */
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
@@ -146,8 +148,9 @@ export class VmActions {
       source.kind === 'flake' ? [source] : [source, vcpu, memoryMib, vm.allocation, nixpkgs, microvm, system];
     // A restored build differs from a new one from the same spec, because flake references may have moved on.
     const asked = vm.rebuilds === 0 && vm.restore === undefined ? [] : [vm.rebuilds, vm.restore?.runner ?? null];
+    const disk = source.kind === 'inline' && vm.spec.secrets !== undefined ? ['secrets'] : [];
     return createHash('sha256')
-      .update(JSON.stringify([vm.uid, ...input, ...asked]))
+      .update(JSON.stringify([vm.uid, ...input, ...asked, ...disk]))
       .digest('hex');
   }
 
@@ -169,6 +172,7 @@ export class VmActions {
     await this.#refuseLostVolumes(vm.name, marker);
     await refusePortsInUse(vm, await readForwards(runner));
     await this.#context.volumes.attach(vm, (image) => layout.path(vm.name, image));
+    await attachSecrets(this.#context, vm);
     // Check and claim in one step, so that two simultaneous starts see each other.
     await this.#claims.run('host', async () => {
       await refuseCollisions(layout, vm.name, runner);
@@ -221,6 +225,7 @@ export class VmActions {
     );
     const limitMs = () => (this.#context.wanted(uid)?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000;
     await supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs);
+    await detachSecrets(this.#context, name);
   }
 
   async #remove(name: string, uid: string): Promise<void> {

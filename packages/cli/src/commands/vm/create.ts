@@ -1,6 +1,7 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { callerKeys } from '../../arguments/ssh-keys.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -134,5 +135,6 @@ async function createSet(
   const ask = (template: VmCreateRequest['spec']): Promise<{ set: SetView; changed: boolean; index: number }> =>
     context.client.call('createSet', { deadline: deadlines.request, body: body(template) });
   const answer = await asked(context, request, options, deadlines.request, ask);
+  tellNotes(context, privateKeyNotes(request.spec));
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'create');
 }

@@ -86,6 +86,7 @@ function common(command: Command): void {
 function guest(command: Command): void {
   command
     .addOption(new Option('--hypervisor <name>', 'hypervisor (default: qemu)').choices(HYPERVISORS))
+    .addOption(repeated('--secret <secret-name>', "secret of the VM's project, as a file in /run/n3x/secrets"))
     .option('--nixpkgs <ref>', 'nixpkgs to build the guest from')
     .option('--microvm <ref>', 'microvm.nix to build the guest with');
 }

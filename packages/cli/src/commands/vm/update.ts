@@ -1,6 +1,7 @@
 /** The verbs that change what a VM or a set is. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import type { VmChangeFlags } from '../../arguments/removals.ts';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -57,6 +58,7 @@ async function change(
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };
     const tell = () => {
+      for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
       if (kept.failover === undefined) return;
       context.note(`note: ${name} keeps --failover ${kept.failover}, which cannot change while it has a host`);
     };

@@ -1,5 +1,6 @@
 /** Joins that were never completed. */
 
+import { exposeSecrets } from '../secret/wraps.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
@@ -18,7 +19,10 @@ export function applyHostJoinExpired(tx: Transaction, { hostId }: HostCommand<'h
   }
   const cameBack = host.generation > 1 || tx.state.indexes.onHost(hostId).size > 0;
   if (cameBack) tx.put({ ...host, membership: 'lost', reachable: false, reachableSinceMs: tx.atMs });
-  else tx.delete(host);
+  else {
+    exposeSecrets(tx, host);
+    tx.delete(host);
+  }
   const message = 'was let in and did not come: its join is taken back, and its token may be used again';
   tx.event({ kind: 'host', name: host.name }, 'JoinExpired', message, 'warning');
   return done();

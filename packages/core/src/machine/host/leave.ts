@@ -5,6 +5,7 @@ import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
+import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { removeVm } from '../vm/vm.ts';
@@ -97,7 +98,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
   if (host.membership === 'leaving') return unchanged({ hostId: host.id });
-  const refusal = departureRefusal(tx, host);
+  const refusal = departureRefusal(tx, host) ?? lastReaderRefusal(tx.state, host);
   if (refusal !== undefined) return refusal;
   const vms = [...tx.state.vmsOnHost(host.id)].map((vm) => vm.name).sort();
   if (vms.length > 0) {
@@ -163,6 +164,7 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
   startLeaving(tx, inForce(tx.state, 4) ? { ...host, removed: 'givenUp' } : host);
   const given = `given up${host.reachable ? ' although it is heard from' : ''}`;
   tx.event(about(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
+  exposeSecrets(tx, host);
   return done(values);
 }
 
@@ -216,6 +218,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   giveUpMovesTo(tx, host);
   giveUpVolumeMoves(tx, host);
   for (const vm of vms) abandon(tx, vm, host);
+  exposeSecrets(tx, host);
   tx.delete(host);
   if (inForce(tx.state, 4)) rememberHost(tx, host, false);
   tx.event(about(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);

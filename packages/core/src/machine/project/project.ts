@@ -13,6 +13,7 @@ import {
   type Quotas,
 } from '../../model/project.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { secretsIn } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -208,6 +209,11 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     if (projectOf(set.name) !== name) continue;
     const message = `project ${name} has the set ${set.name}: delete it first with \`n3xctl vm delete ${set.name}\``;
     return no(ERROR_CODES.refused, message, { name, set: set.name });
+  }
+  const [secret] = secretsIn(tx.state, name);
+  if (secret !== undefined) {
+    const message = `project ${name} has the secret ${secret}: delete it first with \`n3xctl secret delete ${secret}\``;
+    return no(ERROR_CODES.refused, message, { name, secret });
   }
   tx.delete(found.project);
   dropGrantsIn(tx, name);

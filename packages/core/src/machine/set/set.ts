@@ -7,6 +7,7 @@ import { projectOf } from '../../model/vm-name.ts';
 import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
+import { missingSecret } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -55,6 +56,8 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
       name,
     });
   }
+  const missing = missingSecret(tx.state, name, template);
+  if (missing !== undefined) return missing;
   tx.put({
     ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
     ...{ replicas, span: replicas, maxUnavailable, onFailure, current: 1, good: 1, deleting: false },
@@ -140,6 +143,8 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
     template,
   );
   if (refusal !== undefined) return refusal;
+  const missing = missingSecret(tx.state, set.name, template);
+  if (missing !== undefined) return missing;
   const number = Math.max(...set.revisions.map((one) => one.number)) + 1;
   const rebuilds = (now.rebuilds ?? 0) + (rebuild ? 1 : 0);
   const more: TemplateRevision = {
@@ -172,6 +177,8 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
     const hint = kept === '' ? 'no other one was ready on all its VMs' : `ready on all its VMs were ${kept}`;
     return no(ERROR_CODES.refused, `the set ${set.name} cannot go ${which}: ${hint}`, { name: set.name });
   }
+  const missing = missingSecret(tx.state, set.name, back.template);
+  if (missing !== undefined) return missing;
   goBack(tx, set, back.number, set.generation + 1);
   tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${back.number}`);
   return done({ revision: back.number });

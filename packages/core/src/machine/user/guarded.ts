@@ -2,7 +2,7 @@
 import type { ClusterState } from '../state/state.ts';
 
 /** A cluster with an object of one of these kinds has something to protect. */
-const GUARDING = ['user', 'key'] as const;
+const GUARDING = ['user', 'key', 'secret'] as const;
 
 /** Whether the cluster has something to protect. */
 export function isGuarded(state: ClusterState): boolean {

@@ -9,8 +9,12 @@ import type { Transaction } from '../state/transaction.ts';
  * needs.
  */
 export function needsBuild(before: VmSpec, after: VmSpec): boolean {
-  if (!same(before.source, after.source)) return true;
+  if (!same(before.source, after.source) || !sameSecrets(before, after)) return true;
   return after.source.kind === 'inline' && (before.vcpu !== after.vcpu || before.memoryMib !== after.memoryMib);
+}
+
+function sameSecrets(before: VmSpec, after: VmSpec): boolean {
+  return same(before.secrets ?? [], after.secrets ?? []);
 }
 
 /** Whether the first build of a VM, which has no revision record, has proved itself as far as n3x knows. */
@@ -93,6 +97,8 @@ export function withSpec(tx: Transaction, vm: Vm, { spec, rebuild, restores, fai
     ...vm,
     // Earlier exits and halts say nothing about the new build.
     ...{ spec, generation, poweredGeneration: generation },
+    // A guest reads its secrets when it boots, and other secrets may give the same runner.
+    restarts: vm.restarts + (sameSecrets(vm.spec, spec) ? 0 : 1),
     revision: {
       ...{ generation, index: tx.index, atMs: tx.atMs, state: 'pending' },
       ...(rebuilds === undefined || rebuilds === 0 ? {} : { rebuilds }),

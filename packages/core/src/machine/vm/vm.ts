@@ -13,6 +13,7 @@ import { releaseAddresses } from '../network/address-release.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
+import { missingSecret } from '../secret/uses.ts';
 import { type Difference, differences, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -80,7 +81,8 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Ve
       { kind: 'host', name: host },
     );
   }
-  if (spec.source.kind !== 'inline') return undefined;
+  const missing = missingSecret(state, name, spec);
+  if (missing !== undefined || spec.source.kind !== 'inline') return missing;
   const seen = new Set<string>();
   for (const forward of spec.source.forwards) {
     if (forward.hostPort === undefined) continue;

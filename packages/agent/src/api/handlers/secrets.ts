@@ -1,0 +1,226 @@
+/** Secrets and the recovery key. */
+import { timingSafeEqual } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { canOpen, isLocked, isRecoverable, missingReaders, servers } from '@n3x/core/machine/secret/readers';
+import { secretUses } from '@n3x/core/machine/secret/uses';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Secret } from '@n3x/core/model/secret';
+import { sizeProblem } from '@n3x/core/model/secret-limits';
+import { projectOf } from '@n3x/core/model/vm-name';
+import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
+import type { Keyring } from '../../secrets/keyring.ts';
+import type { Call } from '../call.ts';
+import { secretView } from '../secret-view.ts';
+import { unknownObject } from '../unknown-object.ts';
+
+/** Time limit in ms for wraps that an answer waits for, and the time between two looks. */
+const [WRAPS_MS, LOOK_MS] = [5_000, 50];
+
+type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
+
+function find(state: ClusterState, name: string): Secret {
+  const secret = state.table('secret').get(name);
+  if (secret === undefined) throw unknownObject(state, 'secret', name);
+  return secret;
+}
+
+/** The keys of this host. Values never pass through an agent. */
+async function serverKeyring(call: AnyCall): Promise<Keyring> {
+  const { hostId, name } = call.backend.local();
+  const all = servers(call.stateNow());
+  if (all.some(({ id }) => id === hostId)) return await call.backend.keyring();
+  const example = all.find(({ reachable }) => reachable) ?? all[0];
+  const message = `only servers handle the values of secrets, and host ${name} is none: run this on ${example?.name ?? 'a server'}`;
+  throw new N3xError('N3X_FORBIDDEN', message);
+}
+
+/** Checks the right to change a file on hosts. `apply` refuses the command if the secret is no longer at the returned index. */
+function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
+  if (secret === undefined) return 0;
+  const { name, hosts, changedIndex } = secret;
+  const need = { action: 'secret.deliver', name, project: projectOf(name), because: 'Hosts get this secret as a file' };
+  if (hosts === 'all' || hosts.length > 0) caller.require(need);
+  return changedIndex;
+}
+
+/** Waits for a limited time until `open` finds nothing, and returns what is left. */
+async function settled<T>(call: AnyCall, open: (state: ClusterState) => T[]): Promise<T[]> {
+  const deadline = performance.now() + Math.min(WRAPS_MS, call.timeoutMs / 3);
+  while (open(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted) await sleep(LOOK_MS);
+  return open(call.stateNow());
+}
+
+/** Whether the secret has this value; undefined when this host cannot read it. */
+async function hasValue(keyring: Keyring, secret: Secret | undefined, value: Buffer): Promise<boolean | undefined> {
+  if (secret === undefined) return false;
+  try {
+    const stored = await keyring.open(secret);
+    return stored.length === value.length && timingSafeEqual(stored, value);
+  } catch (error) {
+    if (error instanceof N3xError && (error.code === 'N3X_REFUSED' || error.code === 'N3X_CORRUPT')) return undefined;
+    throw error;
+  }
+}
+
+function checkedValue({ params: { name }, body: { value, encoding } }: Call<'setSecret'>): Buffer {
+  const bytes = Buffer.from(value, encoding);
+  const isExact = bytes.toString(encoding) === (encoding === 'base64' ? value.replace(/\s/g, '') : value);
+  const problem = isExact ? sizeProblem(name, bytes.length) : `the value for secret ${name} is not valid ${encoding}`;
+  if (problem !== undefined) throw new N3xError('N3X_INVALID', problem);
+  return bytes;
+}
+
+/** Warns about ways to lose a secret. Hosts make their keys at the first secret, so this waits for them. */
+async function risks(call: AnyCall, name: string): Promise<string[]> {
+  const late = await settled(call, (state) => {
+    const secret = state.table('secret').get(name);
+    return servers(state).filter((host) => host.reachable && secret !== undefined && !canOpen(host, secret));
+  });
+  const notes = late.length === 0 ? [] : [`not all servers can read it yet: see \`n3xctl secret show ${name}\``];
+  if (call.stateNow().cluster.recoveryRecipient !== undefined) return notes;
+  return [...notes, 'a backup cannot restore secrets until an admin runs `n3xctl secret recovery-key`'];
+}
+
+/** `PUT /v1/secrets/:name` */
+async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecret'>> {
+  const { name } = call.params;
+  const { follow, rotate } = call.body;
+  const value = checkedValue(call);
+  await call.stateFor('linearizable');
+  const keyring = await serverKeyring(call);
+  await keyring.announce(call);
+  const state = call.stateNow();
+  const seenIndex = state.index;
+  const known = state.table('secret').get(name);
+  const baseIndex = checkedBase(call, known);
+  const isSame = await hasValue(keyring, known, value);
+  const { sealed, dataKey } = seal(state.cluster.id, name, (known?.version ?? 0) + 1, value);
+  const readers = missingReaders(state, { name, hosts: known?.hosts ?? [], wraps: [] }, secretUses(state));
+  const draft =
+    isSame === true ? { baseIndex } : { baseIndex, value: { sealed, wraps: await keyring.wrapFor(dataKey, readers) } };
+  const { changed, index, values } = await call.command({
+    type: 'secretSet',
+    name,
+    rotate,
+    draft,
+    ...(follow === undefined ? {} : { follow }),
+  });
+  const version = Number(values?.['version']);
+  // The result may be that of an earlier request with this id. The log cannot tell whether that had the same value.
+  const now = (await call.stateAt(index)).table('secret').get(name);
+  const isEarlier = index <= seenIndex || (now?.valueIndex === index && now.sealed.data !== sealed.data);
+  if (isEarlier && (await hasValue(keyring, now, value)) === false) {
+    const message = `this request id has set version ${version} of secret ${name} before, and the secret does not have this value now: nothing was done. Use a new id for each change`;
+    throw new N3xError('N3X_CONFLICT', message, { details: { name } });
+  }
+  return { changed, index, version, restarts: Number(values?.['restarts']), notes: await risks(call, name) };
+}
+
+/** `GET /v1/secrets` */
+async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'listSecrets'>> {
+  const { project } = call.query;
+  return await call.list(call.query, (state) => {
+    const uses = secretUses(state);
+    return [...state.table('secret').all()]
+      .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('secret', name))
+      .map((secret) => secretView(state, secret, uses));
+  });
+}
+
+/** `GET /v1/secrets/:name` */
+async function getSecret(call: Call<'getSecret'>): Promise<RouteResult<'getSecret'>> {
+  const state = await call.stateFor(call.query.consistency);
+  return secretView(state, find(state, call.params.name));
+}
+
+/** `GET /v1/secrets/:name/value`. The router has written the audit line. */
+async function revealSecret(call: Call<'revealSecret'>): Promise<RouteResult<'revealSecret'>> {
+  const secret = find(await call.stateFor(call.query.consistency), call.params.name);
+  const value = await (await serverKeyring(call)).open(secret);
+  call.reply.header('cache-control', 'no-store');
+  return { name: secret.name, version: secret.version, value: value.toString('base64'), encoding: 'base64' };
+}
+
+/** `DELETE /v1/secrets/:name` */
+async function deleteSecret(call: Call<'deleteSecret'>): Promise<RouteResult<'deleteSecret'>> {
+  const { name } = call.params;
+  const baseIndex = checkedBase(call, (await call.stateFor('linearizable')).table('secret').get(name));
+  const { changed, index } = await call.command({ type: 'secretDelete', name, draft: { baseIndex } });
+  return { changed, index };
+}
+
+/** `PUT /v1/secrets/:name/hosts` */
+async function deliverSecret(call: Call<'deliverSecret'>): Promise<RouteResult<'deliverSecret'>> {
+  const { changed, index } = await call.command({ type: 'secretDeliver', ...call.params, ...call.body });
+  return { changed, index };
+}
+
+/** `POST /v1/recovery-key/draw` */
+async function drawRecoveryKey(call: Call<'drawRecoveryKey'>): Promise<RouteResult<'drawRecoveryKey'>> {
+  await serverKeyring(call);
+  call.reply.header('cache-control', 'no-store');
+  return await newKey();
+}
+
+/** `PUT /v1/recovery-key`. It waits for the wraps, because a backup usually follows. */
+async function setRecoveryKey(call: Call<'setRecoveryKey'>): Promise<RouteResult<'setRecoveryKey'>> {
+  if ((await wrap(new Uint8Array(32), call.body.recipient)) === undefined) {
+    throw new N3xError(
+      'N3X_INVALID',
+      'the recipient is not a public X25519 key of age: `age-keygen -y FILE` prints one, which starts with age1',
+    );
+  }
+  const { changed, index } = await call.command({ type: 'secretRecovery', ...call.body });
+  await call.stateAt(index);
+  const { length } = await settled(call, (state) =>
+    [...state.table('secret').all()].filter((one) => !isRecoverable(state, one)),
+  );
+  const note = `it does not open ${length} of the secrets yet: see \`n3xctl secret list -A -o wide\``;
+  return { changed, index, notes: length === 0 ? [] : [note] };
+}
+
+/** `POST /v1/recovery-key/unlock` */
+async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'unlockSecrets'>> {
+  const keys = await parseKeys(call.body.identity);
+  if (keys.length === 0)
+    throw new N3xError(
+      'N3X_INVALID',
+      'this is not a recovery key: it needs a valid line that starts with AGE-SECRET-KEY-1',
+    );
+  const lockedIn = (state: ClusterState) => [...state.table('secret').all()].filter((one) => isLocked(state, one));
+  const before = lockedIn(await call.stateFor('linearizable'));
+  const keyring = await serverKeyring(call);
+  if (before.length === 0) return { unlocked: [], locked: [] };
+  // The host proposes the wraps on its own account, so no entry of the log names the caller.
+  await call.caller.record();
+  await keyring.announce(call);
+  const state = call.stateNow();
+  const uses = secretUses(state);
+  await keyring.share(
+    before.map((secret) => ({ secret, missing: missingReaders(state, secret, uses) })),
+    call,
+    keys,
+  );
+  const locked = lockedIn(call.stateNow()).map(({ name }) => name);
+  const unlocked = before.map(({ name }) => name).filter((name) => !locked.includes(name));
+  if (unlocked.length > 0) return { unlocked, locked };
+  throw new N3xError(
+    'N3X_REFUSED',
+    'this key opens none of the locked secrets: use the recovery key from the time of the backup',
+  );
+}
+
+/** Handlers for secrets, by operation id. */
+export const SECRET_HANDLERS = {
+  listSecrets,
+  getSecret,
+  revealSecret,
+  setSecret,
+  deleteSecret,
+  deliverSecret,
+  drawRecoveryKey,
+  setRecoveryKey,
+  unlockSecrets,
+};

@@ -1,0 +1,19 @@
+/** A secret in the form for clients. */
+import type { SecretView } from '@n3x/core/api/secret-routes';
+import { canOpen, isLocked, isRecoverable } from '@n3x/core/machine/secret/readers';
+import { type SecretUses, secretUses } from '@n3x/core/machine/secret/uses';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Secret } from '@n3x/core/model/secret';
+import { projectOf } from '@n3x/core/model/vm-name';
+
+/** Names each field that goes out. Ciphertext and wraps never do. */
+export function secretView(state: ClusterState, secret: Secret, uses: SecretUses = secretUses(state)): SecretView {
+  const { kind, name, version, createdAtMs, setAtMs, modifiedIndex, follow, hosts, exposedBy } = secret;
+  return {
+    ...{ kind, name, project: projectOf(name), version, createdAtMs, setAtMs, modifiedIndex, follow, hosts, exposedBy },
+    state: isLocked(state, secret) ? 'locked' : exposedBy.length > 0 ? 'exposed' : 'ready',
+    vms: (uses.get(name) ?? []).map((vm) => vm.name),
+    readers: [...state.hosts()].filter((host) => canOpen(host, secret)).map((host) => host.name),
+    recoverable: isRecoverable(state, secret),
+  };
+}

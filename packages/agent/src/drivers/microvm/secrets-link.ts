@@ -1,0 +1,37 @@
+/** The link from a VM's state directory to the disk with its secrets. The runner names only the link. */
+import { rm, symlink } from 'node:fs/promises';
+import { describeError } from '@n3x/core/base/errors';
+import { SECRETS_DISK } from '@n3x/core/guest/secrets';
+import { SECRET_NOT_READY } from '@n3x/core/host/secret-gate';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { DriverFailure } from './failure.ts';
+import { exists, type Layout } from './layout.ts';
+
+/** Gives the disks of this host; undefined while it belongs to no cluster. */
+export type SecretDisks = () => Promise<
+  { writeDisk(vm: DriverVm): Promise<string>; removeDisk(name: string): Promise<void> } | undefined
+>;
+
+interface Context {
+  readonly layout: Layout;
+  readonly secrets?: SecretDisks | undefined;
+}
+
+/** Removes the disk and its link, if the VM has them. */
+export async function detachSecrets({ layout, secrets }: Context, name: string): Promise<void> {
+  const link = layout.path(name, SECRETS_DISK);
+  if (await exists(link)) await (await secrets?.())?.removeDisk(name);
+  await rm(link, { force: true });
+}
+
+/** Prepares the disk for a start, if the VM has secrets. Rejects with a `DriverFailure`. */
+export async function attachSecrets(context: Context, vm: DriverVm): Promise<void> {
+  await detachSecrets(context, vm.name);
+  if (vm.spec.secrets === undefined) return;
+  const disks = await context.secrets?.();
+  if (disks === undefined) throw new DriverFailure(SECRET_NOT_READY, 'this host belongs to no cluster', true);
+  const disk = await disks.writeDisk(vm).catch((error: unknown) => {
+    throw new DriverFailure(SECRET_NOT_READY, describeError(error), true);
+  });
+  await symlink(disk, context.layout.path(vm.name, SECRETS_DISK));
+}

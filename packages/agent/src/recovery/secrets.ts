@@ -1,0 +1,68 @@
+/** The secrets of a cluster that is restored or recovered. */
+import { readFile } from 'node:fs/promises';
+import { assert } from '@n3x/core/base/assert';
+import { N3xError } from '@n3x/core/base/errors';
+import { canOpen } from '@n3x/core/machine/secret/readers';
+import type { Rescued } from '@n3x/core/machine/secret/wraps';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { RECOVERY, type Secret } from '@n3x/core/model/secret';
+import { type AgeKey, newKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
+import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
+
+function lostText(lost: readonly Secret[]): string {
+  if (lost.length === 0) return '';
+  const hasKey = lost.some(({ wraps }) => wraps.some(({ hostId }) => hostId === RECOVERY));
+  const byKey = hasKey ? 'you give the recovery key to "n3xctl secret unlock", or ' : '';
+  return `Secrets that are lost, because this host cannot read them: ${lost.map(({ name }) => name).join(', ')}
+  Their VMs do not start. They come back if ${byKey}a former server joins with its data. Otherwise set them again.\n`;
+}
+
+/** Lines about the secrets that a recovered host cannot read; empty if there are none. */
+export function lostSecretsText(state: ClusterState, hostId: number): string {
+  const host = state.host(hostId);
+  return lostText([...state.table('secret').all()].filter((secret) => host === undefined || !canOpen(host, secret)));
+}
+
+async function readRecoveryKeys(file: string, secrets: readonly Secret[]): Promise<AgeKey[]> {
+  if (file.startsWith('AGE-SECRET-KEY'))
+    throw new N3xError('N3X_INVALID', '--recovery-key takes a file, not the key itself');
+  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
+    throw new N3xError('N3X_INVALID', `cannot read ${file}`, { cause });
+  });
+  const keys = await parseKeys(text);
+  const recipients = new Set(secrets.flatMap(({ wraps }) => wraps.map(({ recipient }) => recipient)));
+  if (keys.some(({ recipient }) => recipients.has(recipient))) return keys;
+  const message = `nothing was changed: ${file} has no key that opens a secret of this backup. Use the recovery key from the time of the backup, or leave --recovery-key out`;
+  throw new N3xError('N3X_INVALID', message);
+}
+
+/**
+ * Opens the secrets of a backup with the recovery key in `file`, and with the host's own keys. Nothing is written before
+ * `keep` is called. Undefined when the backup has no secrets. Throws `N3X_INVALID` for a wrong key.
+ */
+export async function rescueSecrets(
+  state: ClusterState,
+  dataDir: string,
+  file: string | undefined,
+): Promise<{ readonly text: string; keep(): Promise<Rescued> } | undefined> {
+  const secrets = [...state.table('secret').all()];
+  if (secrets.length === 0) return undefined;
+  const held = await readSealKeys(dataDir);
+  const known = [...held, ...(file === undefined ? [] : await readRecoveryKeys(file, secrets))];
+  const own = held[0] ?? (await newKey());
+  const keys = new Map<string, string>();
+  for (const secret of secrets) {
+    const dataKey = await unwrap(secret, known);
+    if (dataKey === undefined) continue;
+    const key = await wrap(dataKey, own.recipient);
+    assert(key !== undefined, "the host's own recipient is valid");
+    keys.set(secret.name, key);
+  }
+  return {
+    text: `Secrets: ${keys.size} of ${secrets.length} are restored.\n${lostText(secrets.filter(({ name }) => !keys.has(name)))}`,
+    keep: async () => {
+      if (held.length === 0) await writeSealKeys(dataDir, [own]);
+      return { recipient: own.recipient, keys };
+    },
+  };
+}

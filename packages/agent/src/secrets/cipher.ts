@@ -1,0 +1,110 @@
+/** The cryptography of secrets: AES-256-GCM for values, and age for their data keys. */
+import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
+import { N3xError } from '@n3x/core/base/errors';
+import { recipientSchema, type Secret } from '@n3x/core/model/secret';
+
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+/** Most keys that are read from one file. */
+const IDENTITIES_MAX = 16;
+
+/** A key of age. The identity is its private half. */
+export interface AgeKey {
+  readonly identity: string;
+  readonly recipient: string;
+}
+
+/** Loaded on first use, because most hosts never need it. */
+const age = () => import('age-encryption');
+
+/** Binds a ciphertext to its place, so that it cannot pass for another secret or version. */
+function additionalData(clusterId: string, name: string, version: number): Buffer {
+  return Buffer.from(JSON.stringify(['n3x secret 1', clusterId, name, version]));
+}
+
+/** Encrypts a value with a new data key. */
+export function seal(
+  clusterId: string,
+  name: string,
+  version: number,
+  value: Uint8Array,
+): { sealed: Secret['sealed']; dataKey: Uint8Array } {
+  const [dataKey, nonce] = [randomBytes(32), randomBytes(NONCE_BYTES)];
+  const cipher = createCipheriv('aes-256-gcm', dataKey, nonce).setAAD(additionalData(clusterId, name, version));
+  const data = Buffer.concat([nonce, cipher.update(value), cipher.final(), cipher.getAuthTag()]).toString('base64');
+  return { sealed: { clusterId, data }, dataKey };
+}
+
+function damaged(name: string, cause: unknown): N3xError {
+  return new N3xError('N3X_CORRUPT', `secret ${name} is damaged: set it again`, { details: { name }, cause });
+}
+
+/** Decrypts a value. Throws `N3X_CORRUPT` if anything about it was changed. */
+export function unseal(
+  { name, version, sealed }: Pick<Secret, 'name' | 'version' | 'sealed'>,
+  dataKey: Uint8Array,
+): Buffer {
+  const data = Buffer.from(sealed.data, 'base64');
+  try {
+    const cipher = createDecipheriv('aes-256-gcm', dataKey, data.subarray(0, NONCE_BYTES), {
+      authTagLength: TAG_BYTES,
+    });
+    cipher.setAAD(additionalData(sealed.clusterId, name, version)).setAuthTag(data.subarray(-TAG_BYTES));
+    return Buffer.concat([cipher.update(data.subarray(NONCE_BYTES, -TAG_BYTES)), cipher.final()]);
+  } catch (cause) {
+    throw damaged(name, cause);
+  }
+}
+
+/** Generates a key. */
+export async function newKey(): Promise<AgeKey> {
+  const { generateX25519Identity, identityToRecipient } = await age();
+  const identity = await generateX25519Identity();
+  return { identity, recipient: await identityToRecipient(identity) };
+}
+
+/** Wraps a data key. Undefined when the recipient is not a valid one. */
+export async function wrap(dataKey: Uint8Array, recipient: string): Promise<string | undefined> {
+  if (!recipientSchema.safeParse(recipient).success) return undefined;
+  const encrypter = new (await age()).Encrypter();
+  try {
+    encrypter.addRecipient(recipient);
+    return Buffer.from(await encrypter.encrypt(dataKey)).toString('base64');
+  } catch {
+    // Its checksum is wrong, or it is no usable point of the curve.
+    return undefined;
+  }
+}
+
+/** The data key of a secret; undefined when it has no wrap for these keys. Rejects with `N3X_CORRUPT`. */
+export async function unwrap(
+  { name, wraps }: Pick<Secret, 'name' | 'wraps'>,
+  keys: readonly AgeKey[],
+): Promise<Uint8Array | undefined> {
+  for (const { identity, recipient } of keys) {
+    const found = wraps.find((one) => one.recipient === recipient);
+    if (found === undefined) continue;
+    const decrypter = new (await age()).Decrypter();
+    try {
+      decrypter.addIdentity(identity);
+      return await decrypter.decrypt(Buffer.from(found.key, 'base64'));
+    } catch (cause) {
+      throw damaged(name, cause);
+    }
+  }
+  return undefined;
+}
+
+/** The keys in the text of an identity file. Empty when it has none, or a damaged one. */
+export async function parseKeys(text: string): Promise<AgeKey[]> {
+  const { identityToRecipient } = await age();
+  const found = (text.match(/AGE-SECRET-KEY-1[0-9A-Z]{58}/g) ?? []).slice(0, IDENTITIES_MAX);
+  try {
+    return await Promise.all(
+      found.map(async (identity) => ({ identity, recipient: await identityToRecipient(identity) })),
+    );
+  } catch {
+    // The library's error repeats the key.
+    return [];
+  }
+}

@@ -1,0 +1,86 @@
+/** A folder for plain values. It is always in memory, and exists only while it has files. */
+import { createHash } from 'node:crypto';
+import {
+  chmod,
+  chown,
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  statfs,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { N3xError } from '@n3x/core/base/errors';
+import { isMissing, type Owner } from '../drivers/microvm/layout.ts';
+
+/** The types of tmpfs and ramfs; statfs(2). */
+const IN_MEMORY: readonly number[] = [0x01021994, 0x858458f6];
+const SHARED_MEMORY = '/dev/shm';
+
+function unlessMissing(error: unknown): undefined {
+  if (isMissing(error)) return undefined;
+  throw error;
+}
+
+async function isInMemory(directory: string): Promise<boolean> {
+  return IN_MEMORY.includes((await statfs(directory).catch(unlessMissing))?.type ?? 0);
+}
+
+/** One folder. Do not call its methods concurrently. */
+export class MemoryFolder {
+  readonly #path: string;
+
+  /** If `path` is on a disk, it becomes a link to a folder in shared memory. */
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  async #place(): Promise<string> {
+    if (await isInMemory(dirname(this.#path))) return this.#path;
+    return join(SHARED_MEMORY, `n3x-${createHash('sha256').update(this.#path).digest('hex').slice(0, 16)}`);
+  }
+
+  /** Whether the folder exists. Every user can create it in shared memory, so its owner is checked. */
+  async #exists(place: string): Promise<boolean> {
+    const found = await lstat(place).catch(unlessMissing);
+    if (found === undefined) return false;
+    if (found.isDirectory() && found.uid === process.getuid?.()) return true;
+    throw new N3xError('N3X_STORAGE', `${place} is not a directory of n3xd's user: remove it`);
+  }
+
+  /** Replaces a file in one step, unless it has this content already. Only its owner can read it. Returns its path. */
+  async write(name: string, content: Buffer, owner?: Owner): Promise<string> {
+    const place = await this.#place();
+    if (!(await isInMemory(dirname(place)))) {
+      throw new N3xError('N3X_STORAGE', `secrets are never written to a disk: mount a tmpfs at ${dirname(this.#path)}`);
+    }
+    if (!(await this.#exists(place))) await mkdir(place, 0o700);
+    await chmod(place, 0o711);
+    if (place !== this.#path && (await lstat(this.#path).catch(unlessMissing)) === undefined)
+      await symlink(place, this.#path);
+    const [path, temporary] = [join(place, name), join(place, '.new')];
+    if ((await readFile(path).catch(unlessMissing))?.equals(content) === true) return path;
+    await rm(temporary, { force: true });
+    await writeFile(temporary, content, { mode: 0o400, flag: 'wx' });
+    if (owner !== undefined) await chown(temporary, owner.uid, owner.gid);
+    await rename(temporary, path);
+    return path;
+  }
+
+  /** Removes all files but the wanted ones, and returns the names of those. */
+  async keepOnly(isWanted: (name: string) => boolean): Promise<string[]> {
+    const place = await this.#place();
+    if (!(await this.#exists(place))) return [];
+    const kept: string[] = [];
+    for (const name of await readdir(place)) {
+      if (isWanted(name)) kept.push(name);
+      else await rm(join(place, name), { force: true });
+    }
+    if (kept.length === 0) await rm(place, { recursive: true });
+    return kept;
+  }
+}

@@ -1,0 +1,45 @@
+/** Reads a value that must not be seen. */
+import { createReadStream } from 'node:fs';
+import { resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { addAbortSignal, type Readable } from 'node:stream';
+import { describeError } from '@n3x/core/base/errors';
+import { SECRET_BYTES_MAX } from '@n3x/core/model/secret-limits';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Terminal } from '../../output/terminal.ts';
+
+/** Without an output, readline shows nothing of the line. */
+async function askHidden({ stdin, stderr, interrupted }: Terminal, prompt: string): Promise<Buffer> {
+  const asking = createInterface({ input: stdin, terminal: true, historySize: 0, signal: interrupted });
+  stderr.write(`${prompt} (hidden): `);
+  const lines: string[] = [];
+  await new Promise<void>((done) => {
+    asking.once('close', done).on('line', (line) => {
+      lines.push(line);
+      done();
+    });
+  });
+  const hasMore = lines.length > 1 || asking.line !== '';
+  asking.close();
+  stderr.write('\n');
+  if (lines[0] === undefined) throw new UsageError('nothing was changed: you entered nothing');
+  if (hasMore) throw new UsageError('nothing was changed: a terminal takes only one line', 'use --file');
+  return Buffer.from(lines[0]);
+}
+
+/** Reads a file or standard input, and stops as soon as it is larger than a secret can be. Throws `UsageError`. */
+export async function readPrivate(terminal: Terminal, file: string | undefined, prompt: string): Promise<Buffer> {
+  const path = file === undefined || file === '-' ? undefined : resolve(terminal.cwd, file);
+  if (path === undefined && terminal.stdin.isTTY === true) return await askHidden(terminal, prompt);
+  const source: Readable = path === undefined ? terminal.stdin : createReadStream(path);
+  let read = Buffer.alloc(0);
+  try {
+    for await (const chunk of addAbortSignal(terminal.interrupted, source)) {
+      read = Buffer.concat([read, Buffer.from(chunk)]);
+      if (read.length > SECRET_BYTES_MAX) break;
+    }
+  } catch (error) {
+    throw new UsageError(`cannot read ${path ?? 'standard input'}: ${describeError(error)}`);
+  }
+  return read;
+}

@@ -1,0 +1,178 @@
+/** The verbs of secrets. */
+import { randomBytes } from 'node:crypto';
+import type { SecretView } from '@n3x/core/api/secret-routes';
+import { sizeProblem } from '@n3x/core/model/secret-limits';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
+import { readingVerbs, showList } from '../listing.ts';
+import type { Handler } from '../verb.ts';
+import { readPrivate } from './input.ts';
+
+const ROWS = { name: ({ name }: SecretView) => name, table: secretTable };
+
+interface ValueFlags {
+  readonly file?: string;
+  readonly random?: true;
+  readonly follow?: SecretView['follow'];
+}
+
+function tell(context: Context, notes: readonly string[]): void {
+  if (!context.structured && !context.quiet) for (const note of notes) context.note(`note: ${note}`);
+}
+
+function storing(rotate: boolean): Handler<ValueFlags> {
+  return async (context, [name = '', ...more], { file, random, follow }) => {
+    context.refuseStale();
+    if (more.length > 0 || name.includes('=')) {
+      throw new UsageError(
+        'a value cannot be an argument, because other users can see those',
+        'give it on standard input, or with --file',
+      );
+    }
+    const value = random
+      ? Buffer.from(randomBytes(32).toString('hex'))
+      : await readPrivate(context.terminal, file, `Value of ${name}`);
+    const problem = sizeProblem(name, value.length);
+    if (problem !== undefined) throw new UsageError(problem);
+    const body = { value: value.toString('base64'), encoding: 'base64', rotate, follow } as const;
+    const answer = await context.client.call('setSecret', {
+      deadline: context.requestDeadline(),
+      params: { name },
+      body,
+    });
+    const { changed, version, restarts } = answer;
+    const then = restarts === 0 ? '' : `; ${restarts} ${restarts === 1 ? 'VM restarts' : 'VMs restart'}`;
+    const text = () => `secret ${name}: ${changed ? 'set' : 'unchanged'}, version ${version}${then}\n`;
+    await context.show({ name, ...answer }, { names: [name], text });
+    tell(context, answer.notes);
+  };
+}
+
+/** `secret set NAME`. */
+export const set = storing(false);
+/** `secret rotate NAME`. */
+export const rotate = storing(true);
+
+/** `secret show NAME`. */
+export const { show } = readingVerbs({
+  kind: 'secret',
+  all: (client, read) => client.call('listSecrets', read),
+  one: (client, read) => client.call('getSecret', read),
+  table: secretTable,
+  details: secretDetails,
+});
+
+function secretsOf(context: Context, isOfAll: boolean) {
+  const query = { ...context.consistency, ...(isOfAll ? {} : { project: context.project }) };
+  return context.client.call('listSecrets', { deadline: context.requestDeadline(), query });
+}
+
+/** `secret list`. */
+export async function list(
+  context: Context,
+  _: readonly string[],
+  flags: { readonly allProjects?: true },
+): Promise<void> {
+  await showList(context, await secretsOf(context, flags.allProjects === true), ROWS);
+}
+
+/** `secret exposed`. It looks at all projects unless `--project` names one. */
+export async function exposed(context: Context): Promise<void> {
+  const answer = await secretsOf(context, context.options.project === undefined);
+  const items = answer.items.filter(({ exposedBy }) => exposedBy.length > 0);
+  await showList(
+    context,
+    { ...answer, items },
+    items.length > 0 ? ROWS : { ...ROWS, table: () => 'no secret is exposed\n' },
+  );
+  if (items.length > 0) tell(context, ['replace each value with `n3xctl secret rotate NAME`']);
+}
+
+/** `secret get NAME`. */
+export async function get(context: Context, [name = '']: readonly string[]): Promise<void> {
+  const read = { deadline: context.requestDeadline(), params: { name }, query: context.consistency };
+  const answer = await context.client.call('revealSecret', read);
+  if (context.structured) return await context.showStructured(answer);
+  const value = Buffer.from(answer.value, 'base64');
+  const { stdout } = context.terminal;
+  if (stdout.isTTY !== true) stdout.write(value);
+  else if (/[^\P{Cc}\t\r\n]|\uFFFD/u.test(value.toString()))
+    throw new UsageError(`secret ${name} is not text: redirect the output to a file`);
+  else stdout.write(value.toString().replace(/\n?$/, '\n'));
+}
+
+/** `secret deliver NAME [HOST...]`. */
+export async function deliver(
+  context: Context,
+  [name = '', ...named]: readonly string[],
+  { all, none }: { readonly all?: true; readonly none?: true },
+): Promise<void> {
+  context.refuseStale();
+  if ([named.length > 0, all, none].filter(Boolean).length !== 1)
+    throw new UsageError('give either hosts, or --all, or --none');
+  const hosts = all ? 'all' : named;
+  const answer = await context.client.call('deliverSecret', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body: { hosts },
+  });
+  const text = () => `secret ${name}: goes to ${hostsText(hosts) || 'no host'}\n`;
+  await context.show({ name, ...answer }, { names: [name], text });
+}
+
+/** `secret delete NAME`. */
+export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const answer = await context.client.call('deleteSecret', { deadline: context.requestDeadline(), params: { name } });
+  await context.show({ name, ...answer }, { names: [name], text: () => `secret ${name}: deleted\n` });
+}
+
+/** `secret recovery-key`. It gets the key before the cluster uses it, so a lost answer loses no key. */
+export async function recoveryKey(
+  context: Context,
+  _: readonly string[],
+  flags: { readonly recipient?: string; readonly replace?: true },
+): Promise<void> {
+  context.refuseStale();
+  const deadline = context.requestDeadline();
+  const { identity, recipient } =
+    flags.recipient === undefined
+      ? await context.client.call('drawRecoveryKey', { deadline })
+      : { identity: undefined, recipient: flags.recipient };
+  const answer = await context.client.call('setRecoveryKey', {
+    deadline,
+    body: { recipient, replace: flags.replace === true },
+  });
+  const text = () =>
+    identity === undefined
+      ? `recovery key: ${answer.changed ? 'set' : 'unchanged'}\n`
+      : `# Recovery key for the secrets of an n3x cluster\n# public key: ${recipient}\n${identity}\n`;
+  await context.show({ identity, recipient, ...answer }, { names: [identity ?? recipient], text });
+  const once =
+    identity === undefined ? [] : ['this key is shown only once: keep it away from the hosts and from the backups'];
+  tell(context, [
+    ...once,
+    ...(answer.changed ? ['it opens only backups that you make from now on'] : []),
+    ...answer.notes,
+  ]);
+}
+
+/** `secret unlock`. */
+export async function unlock(
+  context: Context,
+  _: readonly string[],
+  { file }: { readonly file?: string },
+): Promise<void> {
+  context.refuseStale();
+  const identity = (await readPrivate(context.terminal, file, 'Recovery key')).toString();
+  const answer = await context.client.call('unlockSecrets', {
+    deadline: context.requestDeadline(),
+    body: { identity },
+  });
+  const lines = [
+    ...answer.unlocked.map((name) => `secret ${name}: unlocked\n`),
+    ...answer.locked.map((name) => `secret ${name}: still locked\n`),
+  ];
+  await context.show(answer, { names: answer.unlocked, text: () => lines.join('') || 'no secret is locked\n' });
+}

@@ -1,0 +1,48 @@
+/** Secrets as text for people. */
+import type { SecretView } from '@n3x/core/api/secret-routes';
+import { formatAge } from './age.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+/** The hosts that get a secret as a file; empty if there are none. */
+export function hostsText(hosts: SecretView['hosts']): string {
+  return hosts === 'all' ? 'all hosts' : hosts.join(', ');
+}
+
+function stateText({ state, exposedBy }: SecretView, paint: Paint): string {
+  return paint(state === 'ready' ? 'good' : 'bad', state === 'exposed' ? `exposed by ${exposedBy.join(', ')}` : state);
+}
+
+/** A table of secrets. */
+export function secretTable(items: readonly SecretView[], paint: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<SecretView>[] = [
+    { head: 'NAME', cell: ({ name }) => name },
+    { head: 'VERSION', cell: ({ version }) => String(version) },
+    { head: 'STATE', cell: (secret) => stateText(secret, paint) },
+    { head: 'VMS', cell: ({ vms }) => String(vms.length) },
+    { head: 'HOSTS', cell: ({ hosts }) => hostsText(hosts) || '-' },
+    { head: 'AGE', cell: ({ setAtMs }) => formatAge(setAtMs, nowMs) },
+    { head: 'FOLLOW', wide: true, cell: ({ follow }) => follow },
+    { head: 'RECOVERABLE', wide: true, cell: ({ recoverable }) => (recoverable ? 'yes' : 'no') },
+  ];
+  return renderTable(columns, items, wide);
+}
+
+/** Everything about a secret but its value. */
+export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): string {
+  const waysOut = {
+    ready: '',
+    exposed: `: replace it with "n3xctl secret rotate ${secret.name}"`,
+    locked: ': use "n3xctl secret unlock", or set it again',
+  };
+  return renderFields([
+    ['Name', secret.name],
+    ['Version', `${secret.version}, set ${formatAge(secret.setAtMs, nowMs)} ago`],
+    ['State', stateText(secret, paint) + waysOut[secret.state]],
+    ['Follow', secret.follow],
+    ['VMs', secret.vms.join(', ')],
+    ['File on', hostsText(secret.hosts)],
+    ['Readers', secret.readers.join(', ')],
+    ['Recoverable', secret.recoverable ? 'yes, with the recovery key' : 'no'],
+  ]);
+}

@@ -1,0 +1,154 @@
+/** Routes of secrets; `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { CHANGE, READ } from './route-errors.ts';
+import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+
+/** A secret as clients see it. It says nothing about the value, not even its size. */
+export const secretViewSchema = z.object({
+  kind: z.literal('secret'),
+  name: vmNameSchema,
+  project: projectNameSchema,
+  version: z.int(),
+  createdAtMs: z.number(),
+  setAtMs: z.number(),
+  modifiedIndex: z.int(),
+  /** `locked`: no server can read it. `exposed`: a former member could read this version. */
+  state: z.enum(['ready', 'exposed', 'locked']),
+  follow: followSchema,
+  /** Hosts that get it as a file. */
+  hosts: secretHostsSchema,
+  vms: z.array(z.string()),
+  /** Hosts that can read it now. */
+  readers: z.array(z.string()),
+  exposedBy: z.array(z.string()),
+  /** Whether the recovery key opens it. */
+  recoverable: z.boolean(),
+});
+/** A secret as clients see it. */
+export type SecretView = z.infer<typeof secretViewSchema>;
+
+/** Handlers check these texts themselves, so that no error repeats them. */
+const privateText = z.string();
+const setRequestSchema = z.strictObject({
+  value: privateText,
+  encoding: z.enum(['utf8', 'base64']).default('utf8'),
+  follow: followSchema.optional(),
+  /** Refuse the request unless it replaces another value. */
+  rotate: z.boolean().default(false),
+});
+const notes = z.array(z.string());
+const params = z.strictObject({ name: vmNameSchema });
+const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
+const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+
+/** Routes of secrets, by operation id. */
+export const SECRET_ROUTES = {
+  listSecrets: {
+    method: 'GET',
+    path: '/v1/secrets',
+    tag: 'secrets',
+    summary: 'List secrets, without their values',
+    changes: false,
+    access: { action: 'read', resource: 'secret', verb: 'list', anywhere: true },
+    query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
+    answer: { type: 'json', schema: listSchema(secretViewSchema) },
+    errors: READ,
+  },
+  getSecret: {
+    method: 'GET',
+    path: '/v1/secrets/:name',
+    tag: 'secrets',
+    summary: 'Show one secret, without its value',
+    changes: false,
+    access: { action: 'read', resource: 'secret', verb: 'get' },
+    params,
+    query: readQuerySchema,
+    answer: { type: 'json', schema: secretViewSchema },
+    errors: FIND,
+  },
+  revealSecret: {
+    method: 'GET',
+    path: '/v1/secrets/:name/value',
+    tag: 'secrets',
+    summary: 'Read the value of a secret',
+    changes: false,
+    access: { action: 'reveal', resource: 'secret', verb: 'reveal' },
+    params,
+    query: readQuerySchema,
+    answer: {
+      type: 'json',
+      schema: z.object({ name: vmNameSchema, version: z.int(), value: z.string(), encoding: z.literal('base64') }),
+    },
+    errors: [...FIND, 'N3X_REFUSED', 'N3X_CORRUPT', 'N3X_STORAGE'],
+  },
+  setSecret: {
+    method: 'PUT',
+    path: '/v1/secrets/:name',
+    tag: 'secrets',
+    summary: 'Create a secret, or give it a new value',
+    changes: true,
+    access: { action: 'write', resource: 'secret', verb: 'set' },
+    description: 'The same value makes no new version. A secret that hosts get as a file also needs `secret.deliver`.',
+    params,
+    body: setRequestSchema,
+    answer: { type: 'json', schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), notes }) },
+    errors: [...EDIT, 'N3X_CORRUPT'],
+  },
+  deleteSecret: {
+    method: 'DELETE',
+    path: '/v1/secrets/:name',
+    tag: 'secrets',
+    summary: 'Delete a secret that no VM uses',
+    changes: true,
+    access: { action: 'write', resource: 'secret', verb: 'delete' },
+    params,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: EDIT,
+  },
+  deliverSecret: {
+    method: 'PUT',
+    path: '/v1/secrets/:name/hosts',
+    tag: 'secrets',
+    summary: 'Choose the hosts that get a secret as a file',
+    changes: true,
+    access: { action: 'govern', resource: 'secret', verb: 'deliver' },
+    params,
+    body: z.strictObject({ hosts: secretHostsSchema }),
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: EDIT,
+  },
+  drawRecoveryKey: {
+    method: 'POST',
+    path: '/v1/recovery-key/draw',
+    tag: 'secrets',
+    summary: 'Generate an age key, without storing or using it',
+    changes: false,
+    access: { action: 'govern', resource: 'cluster', verb: 'seal' },
+    answer: { type: 'json', schema: z.object({ identity: z.string(), recipient: recipientSchema }) },
+    errors: ['N3X_NOT_INITIALISED'],
+  },
+  setRecoveryKey: {
+    method: 'PUT',
+    path: '/v1/recovery-key',
+    tag: 'secrets',
+    summary: 'Set the age recipient that can open the secrets in backups',
+    changes: true,
+    access: { action: 'govern', resource: 'cluster', verb: 'seal' },
+    body: z.strictObject({ recipient: privateText, replace: z.boolean().default(false) }),
+    answer: { type: 'json', schema: changeResponseSchema.extend({ notes }) },
+    errors: [...CHANGE, 'N3X_VERSION'],
+  },
+  unlockSecrets: {
+    method: 'POST',
+    path: '/v1/recovery-key/unlock',
+    tag: 'secrets',
+    summary: 'Open locked secrets with the recovery key',
+    changes: true,
+    access: { action: 'govern', resource: 'cluster', verb: 'unlock' },
+    body: z.strictObject({ identity: privateText }),
+    answer: { type: 'json', schema: z.object({ unlocked: z.array(z.string()), locked: z.array(z.string()) }) },
+    errors: [...CHANGE, 'N3X_CORRUPT'],
+  },
+} as const;

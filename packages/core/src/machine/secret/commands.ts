@@ -1,0 +1,44 @@
+/** Commands about secrets. None of them contains a plain value or a private key. */
+import { z } from 'zod';
+import {
+  followSchema,
+  recipientSchema,
+  sealedSchema,
+  sealKeysSchema,
+  secretHostsSchema,
+  wrapSchema,
+} from '../../model/secret.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { hostId } from '../command-fields.ts';
+
+/** Most new wraps of one secret in one command. */
+export const WRAPS_PER_COMMAND = 64;
+/** Most secrets in one `secretWrap`. */
+export const SECRETS_PER_COMMAND = 16;
+
+const name = vmNameSchema;
+const wraps = z.array(wrapSchema).max(WRAPS_PER_COMMAND);
+/** The `changedIndex` of the secret that the proposing host saw; 0 if it saw none. */
+const baseIndex = z.int().min(0);
+
+/** Commands about secrets. `draft` is the host's work on a request, and differs between its retries. */
+export const SECRET_COMMANDS = [
+  /** Without `draft.value`, the value is the same as before. With `rotate`, it must replace another one. */
+  z.strictObject({
+    ...{ type: z.literal('secretSet'), name, follow: followSchema.optional(), rotate: z.boolean() },
+    draft: z.strictObject({ baseIndex, value: z.strictObject({ sealed: sealedSchema, wraps }).optional() }),
+  }),
+  z.strictObject({ type: z.literal('secretDelete'), name, draft: z.strictObject({ baseIndex }) }),
+  z.strictObject({ type: z.literal('secretDeliver'), name, hosts: secretHostsSchema }),
+  /** Adds the wraps that are still wanted, and drops all that are not. */
+  z.strictObject({
+    type: z.literal('secretWrap'),
+    secrets: z.array(z.strictObject({ name, valueIndex: z.int(), wraps })).max(SECRETS_PER_COMMAND),
+  }),
+  z.strictObject({ type: z.literal('secretRecovery'), recipient: recipientSchema, replace: z.boolean() }),
+  z.strictObject({ type: z.literal('hostSealKeys'), hostId, sealKeys: sealKeysSchema }),
+] as const;
+
+type Any = z.infer<(typeof SECRET_COMMANDS)[number]>;
+/** Any of these commands, or the one with the given type. */
+export type SecretCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;

@@ -1,0 +1,23 @@
+/** Invariants of secrets. */
+import { RECOVERY } from '../../model/secret.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { findProject } from '../project/find.ts';
+import type { ClusterState } from '../state/state.ts';
+import { secretsOfSet, secretUses } from './uses.ts';
+
+/** Used secrets exist, in projects that exist. Only members have wraps, and each of them is on record. */
+export function checkSecrets(state: ClusterState, found: string[]): void {
+  const secrets = state.table('secret');
+  for (const name of [...secretUses(state).keys(), ...[...state.table('vmset').all()].flatMap(secretsOfSet)]) {
+    if (secrets.get(name) === undefined) found.push(`secret ${name} is in use, but does not exist`);
+  }
+  for (const { name, wraps, toldHostIds } of secrets.all()) {
+    if (findProject(state, projectOf(name)) === undefined) found.push(`secret ${name} has no project`);
+    const ids = wraps.map(({ hostId }) => hostId);
+    if (new Set(ids).size < ids.length) found.push(`secret ${name} has two wraps for one reader`);
+    for (const id of ids.filter((one) => one !== RECOVERY)) {
+      if (state.host(id) === undefined) found.push(`secret ${name} has a wrap for host ${id}, which is no member`);
+      if (!toldHostIds.includes(id)) found.push(`secret ${name} does not record that host ${id} can read it`);
+    }
+  }
+}

@@ -1,0 +1,121 @@
+/** Requests of users about secrets. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { Secret } from '../../model/secret.ts';
+import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret-limits.ts';
+import type { Vm } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { findProject } from '../project/find.ts';
+import { unknownProject } from '../project/project.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { SecretCommand } from './commands.ts';
+import { isLocked, rewrapped } from './readers.ts';
+import { secretsIn, secretsOfSet, secretUses } from './uses.ts';
+
+function unknownSecret(name: string): Verdict {
+  return notFound('secret', name, '`n3xctl secret list` shows all secrets');
+}
+
+function changedMeanwhile(name: string): Verdict {
+  const message = `secret ${name} or its readers changed at the same time, and nothing was done: send a new request`;
+  return no(ERROR_CODES.conflict, message, { name });
+}
+
+function creationRefusal(state: ClusterState, name: string): Verdict | undefined {
+  const project = projectOf(name);
+  if (findProject(state, project) === undefined) return unknownProject(project);
+  const full = (what: string, most: number): Verdict =>
+    no(ERROR_CODES.refused, `${what} has ${most} secrets, which is its limit: delete one first`, { name });
+  if (state.table('secret').size >= SECRETS_MAX) return full('the cluster', SECRETS_MAX);
+  const isFull = secretsIn(state, project).length >= PROJECT_SECRETS_MAX;
+  return isFull ? full(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
+}
+
+/** Restarts single VMs at once, and the members of sets one after the other. Returns the number of VMs. */
+function restartUsers(tx: Transaction, { name, version }: Secret, vms: readonly Vm[]): number {
+  const running = vms.filter(
+    ({ power, deleting, assignment }) => power === 'running' && !deleting && assignment !== null,
+  );
+  const message = `restarts for version ${version} of secret ${name}`;
+  for (const vm of running) {
+    const set = vm.memberOf === undefined ? undefined : tx.state.table('vmset').get(vm.memberOf.set);
+    if (set === undefined) tx.put({ ...vm, restarts: vm.restarts + 1 });
+    else if (set.modifiedIndex === tx.index) continue;
+    else tx.put({ ...set, restarts: (set.restarts ?? 0) + 1, generation: set.generation + 1 });
+    tx.event({ kind: (set ?? vm).kind, name: (set ?? vm).name }, 'RestartRequested', message);
+  }
+  return running.length;
+}
+
+function keepValue(
+  tx: Transaction,
+  secret: Secret,
+  { follow = secret.follow, rotate }: SecretCommand<'secretSet'>,
+): Verdict {
+  const { name, version } = secret;
+  if (rotate) return no(ERROR_CODES.refused, `secret ${name} has this value already: give it a new one`, { name });
+  if (follow === secret.follow) return unchanged({ version, restarts: 0 });
+  tx.put({ ...secret, follow, changedIndex: tx.index });
+  tx.event({ kind: 'secret', name }, 'Changed', `follow is now ${follow}`);
+  return done({ version, restarts: 0 });
+}
+
+/** `secretSet`. */
+export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSet'>): Verdict {
+  const { state } = tx;
+  const { name, draft } = command;
+  const known = state.table('secret').get(name);
+  if (draft.baseIndex !== (known?.changedIndex ?? 0)) return changedMeanwhile(name);
+  if (draft.value === undefined) return known === undefined ? unknownSecret(name) : keepValue(tx, known, command);
+  if (known === undefined) {
+    const refusal = command.rotate ? unknownSecret(name) : creationRefusal(state, name);
+    if (refusal !== undefined) return refusal;
+  }
+  const version = (known?.version ?? 0) + 1;
+  const bare: Secret = {
+    ...{ kind: 'secret', name, version, createdAtMs: known?.createdAtMs ?? tx.atMs, setAtMs: tx.atMs },
+    ...{ modifiedIndex: tx.index, changedIndex: tx.index, valueIndex: tx.index, sealed: draft.value.sealed },
+    ...{ follow: command.follow ?? known?.follow ?? 'restart', hosts: known?.hosts ?? [] },
+    ...{ wraps: [], toldHostIds: [], exposedBy: [] },
+  };
+  const uses = secretUses(state);
+  const secret = rewrapped(state, bare, draft.value.wraps, uses);
+  if (isLocked(state, secret)) return changedMeanwhile(name);
+  tx.put(secret);
+  tx.event({ kind: 'secret', name }, known === undefined ? 'Created' : 'Rotated', `version ${version}`);
+  return done({ version, restarts: secret.follow === 'restart' ? restartUsers(tx, secret, uses.get(name) ?? []) : 0 });
+}
+
+/** `secretDelete`. */
+export function applySecretDelete(tx: Transaction, { name, draft }: SecretCommand<'secretDelete'>): Verdict {
+  const { state } = tx;
+  const secret = state.table('secret').get(name);
+  if (secret === undefined) return unknownSecret(name);
+  if (draft.baseIndex !== secret.changedIndex) return changedMeanwhile(name);
+  const set = [...state.table('vmset').all()].find((one) => secretsOfSet(one).includes(name));
+  const user = (set ?? secretUses(state).get(name)?.[0])?.name;
+  if (user !== undefined) {
+    const message = `${set === undefined ? 'VM' : 'set'} ${user} uses secret ${name}: first delete it, or change its secrets with \`n3xctl vm update ${user} --secret\``;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  tx.delete(secret);
+  tx.event({ kind: 'secret', name }, 'Deleted', 'deleted');
+  return done();
+}
+
+/** `secretDeliver`. */
+export function applySecretDeliver(tx: Transaction, command: SecretCommand<'secretDeliver'>): Verdict {
+  const { name } = command;
+  const secret = tx.state.table('secret').get(name);
+  if (secret === undefined) return unknownSecret(name);
+  const hosts = command.hosts === 'all' ? 'all' : [...new Set(command.hosts)].sort();
+  const unknown = hosts === 'all' ? undefined : hosts.find((host) => tx.state.hostByName(host) === undefined);
+  if (unknown !== undefined) return notFound('host', unknown, '`n3xctl host list` shows all hosts');
+  if (same(hosts, secret.hosts)) return unchanged();
+  tx.put<Secret>({ ...secret, hosts, changedIndex: tx.index });
+  const where = hosts === 'all' ? 'all hosts' : hosts.join(', ') || 'no host';
+  tx.event({ kind: 'secret', name }, 'Changed', `is a file on ${where}`);
+  return done();
+}
