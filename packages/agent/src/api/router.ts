@@ -204,6 +204,9 @@ function readCall<Id extends OperationId>(
   const route: Route = ROUTES[id];
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
   const query = route.query === undefined ? noQuery(request) : readInput(route.query, request.query);
+  if (route.privateBody !== undefined && route.body?.safeParse(request.body).success !== true) {
+    throw new N3xError('N3X_INVALID', route.privateBody);
+  }
   const body = route.body === undefined ? noBody(request) : readInput(route.body, request.body ?? {});
   const caller = callerOf(request.raw);
   caller.admit(id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access, {

@@ -17,3 +17,9 @@ export function secretView(state: ClusterState, secret: Secret, uses: SecretUses
     recoverable: isRecoverable(state, secret),
   };
 }
+
+/** The number of secrets that a removed host could read, as part of an answer. */
+export function exposure(state: ClusterState, host: string): { exposedSecrets?: number } {
+  const { length } = [...state.table('secret').all()].filter(({ exposedBy }) => exposedBy.includes(host));
+  return length === 0 ? {} : { exposedSecrets: length };
+}

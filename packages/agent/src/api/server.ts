@@ -248,7 +248,7 @@ async function close(
  */
 function acceptJson(app: FastifyInstance): void {
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser<string>('application/json', { parseAs: 'string' }, (_request, text, done) => {
+  app.addContentTypeParser<string>('application/json', { parseAs: 'string' }, (request, text, done) => {
     if (text.trim() === '') {
       done(null, undefined);
       return;
@@ -257,7 +257,8 @@ function acceptJson(app: FastifyInstance): void {
       done(null, JSON.parse(text));
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
-      done(new N3xError('N3X_INVALID', `the body is not valid JSON: ${what.slice(0, 200)}`), undefined);
+      const fixed = routeAt(request.method, request.routeOptions.url)?.privateBody;
+      done(new N3xError('N3X_INVALID', fixed ?? `the body is not valid JSON: ${what.slice(0, 200)}`), undefined);
     }
   });
 }

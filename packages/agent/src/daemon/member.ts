@@ -194,7 +194,8 @@ export class Member {
     this.#rekeying = new Rekeying({
       ...{ hostId: membership.hostId, shell: this.shell, data: components.data, node, journal },
       rotateTls: () => components.rotateTls(),
-      beforePeerKey: async () => {
+      beforePeerKey: async (limits) => {
+        await this.secrets.rotate(limits);
         await this.handOver();
       },
     });

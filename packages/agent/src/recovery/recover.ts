@@ -8,6 +8,7 @@ import type { RecoveryReport } from '@n3x/core/recovery/report';
 import { assessmentText, intentText, nextStepsText } from './assessment-text.ts';
 import { type Agreed, agree, type Console } from './consent.ts';
 import { readReport } from './report-file.ts';
+import { lostSecretsText } from './secrets.ts';
 import { openStoppedMember, type StoppedMember } from './stopped-host.ts';
 
 const REVOCATIONS_TEXT = `
@@ -45,6 +46,7 @@ export async function recover(options: RecoverOptions, console: Console): Promis
     refuseIfNotBest(assessment, member);
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
+    console.stdout.write(lostSecretsText(replayLog(member.data.stored).state, member.membership.hostId));
     await agree(console, options, { kind: 'cluster', name: assessment.clusterName, clusterId: assessment.clusterId });
     const { clusterId, hasUsers } = await apply(assessment, member, nowMs);
     console.stdout.write(nextStepsText(assessment, clusterId));

@@ -46,3 +46,9 @@ export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): 
     ['Recoverable', secret.recoverable ? 'yes, with the recovery key' : 'no'],
   ]);
 }
+
+/** A line about the secrets that a removed host could read; empty if there are none. */
+export function exposedLine(count: number | undefined): string {
+  if (count === undefined) return '';
+  return `it could read ${count} secret${count === 1 ? '' : 's'}: replace what "n3xctl secret exposed" lists\n`;
+}

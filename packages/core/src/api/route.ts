@@ -41,6 +41,8 @@ export interface Route {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly body?: z.ZodObject;
+  /** Set if the body contains a secret: the one error text for every malformed body, since others quote it. */
+  readonly privateBody?: string;
   readonly answer: RouteAnswer;
   /** Error codes it may answer, in addition to {@link COMMON_ERRORS}. */
   readonly errors: readonly ErrorCode[];

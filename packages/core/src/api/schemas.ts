@@ -224,6 +224,8 @@ export const hostRemoveResponseSchema = z.object({
   changed: z.boolean(),
   index: z.int(),
   vms: z.int(),
+  /** Number of secrets that the host could read. Absent when there are none. */
+  exposedSecrets: z.int().optional(),
   /** Only for a compromised host: the numbers of revoked keys and join tokens, and the first 32 of those keys. */
   revoked: z
     .object({

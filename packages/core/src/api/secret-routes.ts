@@ -93,6 +93,8 @@ export const SECRET_ROUTES = {
     description: 'The same value makes no new version. A secret that hosts get as a file also needs `secret.deliver`.',
     params,
     body: setRequestSchema,
+    privateBody:
+      'the body must be JSON like {"value": "TEXT"}, and may have encoding (utf8, base64), follow (restart, none) and rotate (true, false)',
     answer: { type: 'json', schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), notes }) },
     errors: [...EDIT, 'N3X_CORRUPT'],
   },
@@ -148,6 +150,7 @@ export const SECRET_ROUTES = {
     changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'unlock' },
     body: z.strictObject({ identity: privateText }),
+    privateBody: 'the body must be JSON like {"identity": "AGE-SECRET-KEY-1..."}',
     answer: { type: 'json', schema: z.object({ unlocked: z.array(z.string()), locked: z.array(z.string()) }) },
     errors: [...CHANGE, 'N3X_CORRUPT'],
   },

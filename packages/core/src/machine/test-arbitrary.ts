@@ -11,6 +11,7 @@ import type { ClusterState } from './state/state.ts';
 import { hostKeyCommands } from './test-arbitrary-host-keys.ts';
 import { arbitraryMove } from './test-arbitrary-moves.ts';
 import { arbitraryRollout } from './test-arbitrary-rollouts.ts';
+import { arbitrarySecretCommand } from './test-arbitrary-secrets.ts';
 import { arbitrarySetCommand } from './test-arbitrary-sets.ts';
 import { arbitraryUserCommand } from './test-arbitrary-users.ts';
 import { arbitraryRecreation, arbitraryVolumeMove, arbitraryVolumes, volumeCommand } from './test-arbitrary-volumes.ts';
@@ -464,6 +465,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 5, arbitrary: informed },
           { weight: 3, arbitrary: lock },
           { weight: 2, arbitrary: arbitraryUserCommand.map((command) => (): Command => command) },
+          { weight: 3, arbitrary: arbitrarySecretCommand },
           { weight: 6, arbitrary: arbitraryMove },
           { weight: 3, arbitrary: network },
           { weight: 4, arbitrary: arbitraryRollout },

@@ -4,6 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Call } from '../call.ts';
+import { exposure } from '../secret-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { hostView } from '../views.ts';
 
@@ -70,7 +71,8 @@ async function rekeyHost(call: Call<'rekeyHost'>): Promise<RouteResult<'rekeyHos
 
 /** `DELETE /v1/hosts/:name`: answers once the host has left the cluster. */
 async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
-  if (call.query.compromised) return await removeCompromised(call);
+  if (call.query.compromised)
+    return { ...(await removeCompromised(call)), ...exposure(call.stateNow(), call.params.name) };
   const { name } = call.params;
   if (name === call.backend.local().name) {
     throw new N3xError('N3X_REFUSED', `a host cannot remove itself: use \`n3xctl cluster leave\` on ${name}`);
@@ -85,7 +87,7 @@ async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'remove
     }
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
   }
-  return { changed, index, vms: Number(values?.['vms'] ?? 0) };
+  return { changed, index, vms: Number(values?.['vms'] ?? 0), ...exposure(call.stateNow(), name) };
 }
 
 /** `GET /v1/events`: the newest `limit` matching events, oldest first. */

@@ -183,16 +183,16 @@ async function setRecoveryKey(call: Call<'setRecoveryKey'>): Promise<RouteResult
 
 /** `POST /v1/recovery-key/unlock` */
 async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'unlockSecrets'>> {
+  const lockedIn = (state: ClusterState) => [...state.table('secret').all()].filter((one) => isLocked(state, one));
+  const before = lockedIn(await call.stateFor('linearizable'));
+  const keyring = await serverKeyring(call);
+  if (before.length === 0) return { unlocked: [], locked: [] };
   const keys = await parseKeys(call.body.identity);
   if (keys.length === 0)
     throw new N3xError(
       'N3X_INVALID',
       'this is not a recovery key: it needs a valid line that starts with AGE-SECRET-KEY-1',
     );
-  const lockedIn = (state: ClusterState) => [...state.table('secret').all()].filter((one) => isLocked(state, one));
-  const before = lockedIn(await call.stateFor('linearizable'));
-  const keyring = await serverKeyring(call);
-  if (before.length === 0) return { unlocked: [], locked: [] };
   // The host proposes the wraps on its own account, so no entry of the log names the caller.
   await call.caller.record();
   await keyring.announce(call);

@@ -25,6 +25,7 @@ export type FailureReason =
   | 'Collision'
   | 'VolumeMissing'
   | 'VolumeStale'
+  | 'SecretNotReady'
   | 'VolumeUnstamped'
   | 'PoolMissing'
   | 'FileSystemFailed'

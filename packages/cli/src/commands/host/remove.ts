@@ -3,6 +3,7 @@ import type { Context } from '../../context.ts';
 import { formatAge } from '../../output/age.ts';
 import { agree } from '../../output/consent.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { exposedLine } from '../../output/secret-text.ts';
 import { removeCompromised } from './compromised.ts';
 
 /** VMs named in one warning. */
@@ -25,7 +26,7 @@ export async function remove(
     query: force ? { force: 'true' } : {},
   });
   const lost = answer.vms === 0 ? '' : `, and ${answer.vms} VM${answer.vms === 1 ? '' : 's'} lost with it`;
-  const text = () => `host ${name}: removed${lost}\n`;
+  const text = () => `host ${name}: removed${lost}\n${exposedLine(answer.exposedSecrets)}`;
   await context.show({ name, ...answer }, { names: [name], text });
 }
 

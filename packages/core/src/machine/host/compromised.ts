@@ -3,6 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { FORMER_HOSTS_MAX, type FormerHost } from '../../model/cluster.ts';
 import { principalOf } from '../../model/user.ts';
 import type { Vm } from '../../model/vm.ts';
+import { exposeSecrets } from '../secret/wraps.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { revokeKey } from '../user/key.ts';
@@ -76,6 +77,9 @@ export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>)
     tx.event({ kind: 'token', name: token.id }, 'TokenRevoked', `revoked: ${why}`);
   }
   for (const vm of vms) forgetBuilds(tx, vm);
+  // A former member lost its secrets when it went, and its name may belong to another host now.
+  const member = state.host(hostId);
+  if (member !== undefined) exposeSecrets(tx, member);
   const message = `its key is banned; revoked keys: ${keys.length}, revoked join tokens: ${tokens.length}`;
   tx.event({ kind: 'host', name }, 'Compromised', message, 'error');
   const named = keys.slice(0, NAMED).map((key) => `${key.id} ${key.type} ${principalOf(key)}`);

@@ -64,6 +64,10 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
     const message = `VM ${name} has no host that it could be handed back on: delete it with \`n3xctl vm delete ${name}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
+  if (vm.spec.secrets !== undefined) {
+    const message = `VM ${name} has secrets, and cannot start without n3x: first run \`n3xctl vm update ${name} --secret none\``;
+    return no(ERROR_CODES.refused, message, { name });
+  }
   tx.put({ ...vm, deleting: true, releasing: true });
   tx.event({ kind: 'vm', name }, 'ReleaseRequested', 'to be handed back on its host as it is');
   return done({ hostId: vm.assignment.hostId, epoch: vm.assignment.epoch });

@@ -1,0 +1,154 @@
+import { deepStrictEqual } from 'node:assert';
+import * as fc from 'fast-check';
+import t from 'tap';
+import { assert } from '../../base/assert.ts';
+import { secretHold } from '../../host/secret-gate.ts';
+import { applyConfState } from '../apply.ts';
+import { checkInvariants } from '../invariants.ts';
+import { SampleCluster, sampleSpec } from '../sample.ts';
+import { arbitrarySecretCommand, sampleRecipient, sampleSecret, sampleWraps } from '../test-arbitrary-secrets.ts';
+import { isConfined } from '../user/guarded.ts';
+import { neededKeys, wrapWork } from './readers.ts';
+import { secretUses } from './uses.ts';
+
+function there<T>(value: T | undefined): T {
+  assert(value !== undefined, 'it exists');
+  return value;
+}
+
+/** The servers 1 and 2, the agents 3 and 4, and the secret `pw`. */
+function lab() {
+  const cluster = new SampleCluster();
+  const { state } = cluster;
+  cluster.join('n2');
+  for (const name of ['n3', 'n4']) cluster.join(name, { settings: { role: 'agent' } });
+  applyConfState(state, state.index + 1, {
+    voters: [1, 2],
+    learners: [3, 4],
+    votersOutgoing: [],
+    learnersNext: [],
+    autoLeave: false,
+  });
+  for (const hostId of [1, 2, 3, 4])
+    cluster.apply({ type: 'hostSealKeys', hostId, sealKeys: [sampleRecipient(hostId)] });
+  cluster.apply({ type: 'projectCreate', name: 'shop', quotas: {} });
+  cluster.apply(sampleSecret(state, 'pw'));
+  const work = () => wrapWork(state, 1, secretUses(state));
+  const settle = () =>
+    cluster.apply({
+      type: 'secretWrap',
+      secrets: work().map(({ secret: { name, valueIndex }, missing }) => ({
+        name,
+        valueIndex,
+        wraps: missing.map((one) => ({ ...one, key: 'k' })),
+      })),
+    });
+  const pw = () => there(state.table('secret').get('pw'));
+  return {
+    cluster,
+    state,
+    work,
+    settle,
+    pw,
+    readers: () =>
+      pw()
+        .wraps.map(({ hostId }) => hostId)
+        .sort(),
+  };
+}
+
+t.test('after any history, one round gives wraps to exactly the readers', async (t) => {
+  fc.assert(
+    fc.property(
+      fc.array(fc.tuple(arbitrarySecretCommand, fc.integer({ min: 1, max: 4 })), { maxLength: 40, size: 'max' }),
+      (steps) => {
+        const { cluster, state, settle, work } = lab();
+        for (const [make, hostId] of steps) {
+          cluster.apply(make(state));
+          for (const name of [...state.waiting]) cluster.assign(name, hostId);
+          deepStrictEqual(checkInvariants(state), []);
+        }
+        settle();
+        deepStrictEqual(work(), []);
+        for (const { name, hosts, wraps } of state.table('secret').all()) {
+          const runsOn = state.vm(name.replace('pw', 'web'))?.assignment?.hostId;
+          const ids = [1, 2, 3, 4].filter(
+            (id) => id < 3 || id === runsOn || hosts === 'all' || hosts.includes(`n${id}`),
+          );
+          const expected = [state.cluster?.recoveryRecipient, ...ids.map((id) => state.host(id)?.sealKeys?.[0])];
+          deepStrictEqual(wraps.map(({ recipient }) => recipient).sort(), expected.filter(Boolean).sort());
+        }
+      },
+    ),
+  );
+  t.pass('as the model says');
+});
+
+t.test('a VM waits for its wrap, and the target of a move gets one before the VM leaves', async (t) => {
+  const { cluster, state, settle, readers } = lab();
+  t.ok(isConfined(state, 3));
+  cluster.create('web', { secrets: ['pw'] });
+  const epoch = cluster.assign('web', 3).index;
+  t.match(secretHold(state, there(state.vm('web')), 3), { phase: 'building', reason: 'SecretNotReady' });
+  settle();
+  t.equal(secretHold(state, there(state.vm('web')), 3), undefined);
+  t.same(readers(), [1, 2, 3]);
+  t.ok(cluster.apply({ type: 'vmMove', name: 'web', uid: 'uid-web', epoch, cause: 'migrate', targetId: 4 }).ok);
+  settle();
+  t.same(readers(), [1, 2, 3, 4]);
+});
+
+for (const flags of [{}, { compromised: true }] as const) {
+  t.test(`a removed host exposes what it could ever read: ${JSON.stringify(flags)}`, async (t) => {
+    const { cluster, state, settle, pw, readers } = lab();
+    for (const host of ['n3', 'n4']) {
+      cluster.apply({ type: 'secretDeliver', name: 'pw', hosts: [host] });
+      settle();
+    }
+    t.same(readers(), [1, 2, 4]);
+    for (const name of ['n3', 'n4']) cluster.apply({ type: 'hostRemove', name, force: true, ...flags });
+    settle();
+    t.same([readers(), pw().exposedBy, pw().hosts], [[1, 2], ['n3', 'n4'], []]);
+    cluster.apply(sampleSecret(state, 'pw'));
+    t.same(pw().exposedBy, []);
+  });
+}
+
+t.test('outdated work has no effect, and nothing takes the last way to a value', async (t) => {
+  const { cluster, state, settle, pw, readers } = lab();
+  const [late, { valueIndex }] = [sampleSecret(state, 'pw'), pw()];
+  cluster.apply(sampleSecret(state, 'pw'));
+  t.match(cluster.apply(late), { error: { code: 'N3X_CONFLICT' } });
+  cluster.apply({ type: 'secretWrap', secrets: [{ name: 'pw', valueIndex, wraps: sampleWraps(state, [2]) }] });
+  t.same(readers(), [1]);
+  t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { error: { message: /only host n1 can read/ } });
+  const forOldKey = sampleSecret(state, 'pw');
+  const sealKeys = [sampleRecipient(1, 1), sampleRecipient(1)];
+  cluster.apply({ type: 'hostSealKeys', hostId: 1, sealKeys });
+  t.same(neededKeys(state, 1, sealKeys), sealKeys);
+  settle();
+  t.same(neededKeys(state, 1, sealKeys), sealKeys.slice(0, 1));
+  t.match(cluster.apply(forOldKey), { error: { code: 'N3X_CONFLICT' } });
+});
+
+t.test('a new version restarts a VM at once, and a set by its rolling restart', async (t) => {
+  const { cluster, state } = lab();
+  cluster.create('web', { secrets: ['pw'] });
+  const set = { name: 'app', uid: 's' };
+  cluster.apply({
+    type: 'vmSetCreate',
+    ...set,
+    template: sampleSpec({ secrets: ['pw'] }),
+    replicas: 2,
+    maxUnavailable: 1,
+    onFailure: 'pause',
+  });
+  for (const ordinal of [0, 1]) cluster.apply({ type: 'vmSetStep', ...set, step: { type: 'create', ordinal } });
+  for (const name of ['web', 'app-0', 'app-1']) cluster.assign(name);
+  t.match(cluster.apply(sampleSecret(state, 'pw')), { values: { restarts: 3 } });
+  t.match(cluster.apply({ ...sampleSecret(state, 'pw'), follow: 'none' }), { values: { restarts: 0 } });
+  t.same(
+    [state.vm('web')?.restarts, state.vm('app-0')?.restarts, state.table('vmset').get('app')?.restarts],
+    [1, 0, 1],
+  );
+});
