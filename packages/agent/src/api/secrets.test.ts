@@ -59,7 +59,7 @@ t.test('secrets stay in their project, and only admins change the files of hosts
   t.notMatch((await member.ask('GET', '/v1/secrets')).text, /blog|"top"/);
   const create = (secret: string) =>
     member.ask('POST', '/v1/vms', { name: 'shop.web', spec: { ...PLAIN, secrets: [secret] } });
-  t.match(await create('blog.pw2'), { status: 400, text: /its own project/ });
+  t.match(await create('blog.pw2'), { status: 400, text: /secrets of its project/ });
   t.equal((await create('top')).status, 404);
   t.equal((await create('pw')).status, 201);
   t.match((await member.ask('DELETE', PW)).text, /VM shop.web uses secret/);

@@ -48,7 +48,7 @@ export const vmSecretsSchema = z
   .array(
     z
       .string()
-      .regex(/^[^.]*$/, 'a VM can only use secrets of its own project: leave the project out')
+      .regex(/^[^.]*$/, 'a VM can only use secrets of its project: leave the project out')
       .pipe(nameSchema),
   )
   .min(1)

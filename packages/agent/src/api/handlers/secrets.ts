@@ -108,7 +108,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     ...(follow === undefined ? {} : { follow }),
   });
   const version = Number(values?.['version']);
-  // The result may be that of an earlier request with this id. The log cannot tell whether that had the same value.
+  // The result may come from an earlier request with this id. The log cannot tell whether that had the same value.
   const now = (await call.stateAt(index)).table('secret').get(name);
   const isEarlier = index <= seenIndex || (now?.valueIndex === index && now.sealed.data !== sealed.data);
   if (isEarlier && (await hasValue(keyring, now, value)) === false) {

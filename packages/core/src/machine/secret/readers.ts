@@ -73,7 +73,7 @@ export function rewrapped(state: ClusterState, secret: Secret, offered: readonly
     secret,
     offered.filter((wrap) => missing.some((reader) => isSameReader(reader, wrap))),
   );
-  // A wrap that came too late is in the log all the same, where its host can read it.
+  // A wrap that came too late is still in the log, where its host can read it.
   const { toldHostIds } = addWraps(
     secret,
     offered.filter(({ hostId }) => state.host(hostId) !== undefined),
@@ -101,7 +101,7 @@ export function wrapWork(
 }
 
 /**
- * The keys that a host must keep, of those that it holds (newest first). Once the cluster knows the newest, `apply` takes
+ * The keys that a host must keep. `held` has its newest key first. Once the cluster knows the newest, `apply` takes
  * no more wraps for the others. So a key without wraps is never needed again.
  */
 export function neededKeys(state: ClusterState, hostId: number, held: readonly string[]): readonly string[] {

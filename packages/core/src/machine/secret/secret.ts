@@ -33,7 +33,7 @@ function creationRefusal(state: ClusterState, name: string): Verdict | undefined
   return isFull ? full(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
 }
 
-/** Restarts single VMs at once, and the members of sets one after the other. Returns the number of VMs. */
+/** Restarts single VMs immediately, and the members of sets one after the other. Returns the number of VMs. */
 function restartUsers(tx: Transaction, { name, version }: Secret, vms: readonly Vm[]): number {
   const running = vms.filter(
     ({ power, deleting, assignment }) => power === 'running' && !deleting && assignment !== null,

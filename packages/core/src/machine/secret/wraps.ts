@@ -66,7 +66,7 @@ export function lastReaderRefusal(state: ClusterState, host: Host): Verdict | un
   return no(ERROR_CODES.refused, message, { name: host.name });
 }
 
-/** Takes a removed host off all secrets, and marks the ones that it could ever read. It can be repeated. */
+/** Takes a removed host off all secrets, and marks each secret that it could ever read. It can be repeated. */
 export function exposeSecrets(tx: Transaction, host: Host): void {
   let count = 0;
   for (const secret of [...tx.state.table('secret').all()]) {
