@@ -28,7 +28,7 @@ const LISTS: readonly { readonly file: string; readonly to: string; readonly add
     file: 'packages/agent/src/api/router.ts',
     ...{ to: '  ...LOCK_HANDLERS,', add: '  ...GADGET_HANDLERS,\n', from: './handlers/gadgets.ts' },
   },
-  { file: 'packages/cli/src/commands/tree.ts', to: 'addLocks, ', add: 'addGadgets, ', from: './gadget/tree.ts' },
+  { file: 'packages/cli/src/commands/tree.ts', to: 'addLocks,', add: 'addGadgets, ', from: './gadget/tree.ts' },
 ];
 
 const copy = await mkdtemp(join(tmpdir(), 'n3x-new-kind-'));
