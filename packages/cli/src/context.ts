@@ -1,10 +1,15 @@
 /** What every command works with: the client, the deadlines, the output. */
 import { parseDuration } from './arguments/duration.ts';
-import { readProject } from './arguments/project-name.ts';
+import type { PathBase } from './arguments/flake-reference.ts';
+import { DEFAULT_PROJECT, readProject } from './arguments/project-name.ts';
 import { UsageError } from './arguments/usage-error.ts';
 import { ApiClient } from './client/api-client.ts';
 import { Deadline } from './client/deadline.ts';
-import { discoverSockets, SYSTEM_SOCKET } from './client/discovery.ts';
+import type { Dialer } from './client/dialer.ts';
+import { dialerOf } from './contexts/addresses.ts';
+import type { Remote, SavedContext } from './contexts/schema.ts';
+import { chooseTarget, type Target } from './contexts/target.ts';
+import { formatSpan } from './output/age.ts';
 import { type Paint, painter, type Terminal } from './output/terminal.ts';
 import { startPatience } from './wait/patience.ts';
 
@@ -12,6 +17,8 @@ import { startPatience } from './wait/patience.ts';
 export const REQUEST_TIMEOUT_MS = 15_000;
 /** Time, in ms, that `--wait` waits when `--timeout` names none: the first build of a guest may be long. */
 export const WAIT_TIMEOUT_MS = 600_000;
+/** Time, in ms, before the expiry of a key from which commands warn. */
+const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 /** Forms of output. */
 export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml'] as const;
@@ -21,6 +28,9 @@ export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 /** Flags that every command takes. */
 export interface GlobalOptions {
   readonly socket?: string;
+  readonly context?: string;
+  /** Set by completion, where ssh must not ask for anything. */
+  readonly unattended?: true;
   readonly output: OutputFormat;
   readonly timeout?: string;
   readonly stale?: true;
@@ -41,38 +51,102 @@ export class Context {
   readonly options: GlobalOptions;
   /** For standard output. */
   readonly paint: Paint;
-  /** The project whose VMs are meant. */
-  readonly project: string;
   /** The time `--timeout` names, in ms. */
   readonly timeoutMs: number | undefined;
+  readonly #namedProject: string | undefined;
+  readonly #clients: ApiClient[] = [];
   #client: ApiClient | undefined;
+  #chosen: Target | undefined;
 
   /** Throws `UsageError` for a wrong `--timeout` or `--project`. */
   constructor(terminal: Terminal, options: GlobalOptions) {
     this.terminal = terminal;
     this.options = options;
-    this.project =
-      options.project === undefined
-        ? readProject('N3X_PROJECT', terminal.env.N3X_PROJECT)
-        : readProject('--project', options.project);
+    if (options.project !== undefined) this.#namedProject = readProject('--project', options.project);
+    else if (terminal.env.N3X_PROJECT) this.#namedProject = readProject('N3X_PROJECT', terminal.env.N3X_PROJECT);
     this.timeoutMs = options.timeout === undefined ? undefined : parseDuration('--timeout', options.timeout);
     const noColor = terminal.env.NO_COLOR !== undefined && terminal.env.NO_COLOR !== '';
     this.paint = painter(options.color && !noColor && terminal.stdout.isTTY === true && terminal.env.TERM !== 'dumb');
   }
 
+  get #target(): Target {
+    this.#chosen ??= chooseTarget(this.terminal, this.options);
+    return this.#chosen;
+  }
+
+  /** The stored context that the command uses. */
+  get saved(): SavedContext | undefined {
+    return this.#target.type === 'remote' ? this.#target.saved : undefined;
+  }
+
+  /** The project from the flag, the variable or the stored context. */
+  get chosenProject(): string | undefined {
+    return this.#namedProject ?? this.saved?.project;
+  }
+
+  /** The project whose VMs are meant. */
+  get project(): string {
+    return this.chosenProject ?? DEFAULT_PROJECT;
+  }
+
+  /** Where the paths of flakes start. */
+  get pathBase(): PathBase {
+    return { cwd: this.terminal.cwd, home: this.terminal.env.HOME, isRemote: this.#target.type === 'remote' };
+  }
+
   /** The client; n3xd is looked for when it is first asked for. */
   get client(): ApiClient {
-    this.#client ??= new ApiClient(
-      discoverSockets({
-        socket: this.options.socket,
-        environment: this.terminal.env.N3X_SOCKET,
-        cwd: this.terminal.cwd,
-        ownDirectory: import.meta.dirname,
-        systemSocket: SYSTEM_SOCKET,
-      }),
-      () => startPatience(this.terminal.stderr, this.hidesProgress),
-    );
+    if (this.#client !== undefined) return this.#client;
+    const target = this.#target;
+    if (target.type === 'none') throw target.error;
+    if (target.type === 'local' && target.shadowed !== undefined) {
+      this.tell(`using the n3xd on this machine; for the current context add --context ${target.shadowed}`);
+    }
+    this.#client = target.type === 'local' ? this.#open(target.sockets, target.key) : this.clientFor(target.remote);
     return this.#client;
+  }
+
+  /** A client for any remote cluster. It ends with the command. */
+  clientFor(remote: Remote): ApiClient {
+    return this.#open(
+      dialerOf(remote, { env: this.terminal.env, mayAsk: this.options.unattended !== true }),
+      remote.key,
+    );
+  }
+
+  #open(to: Dialer | readonly string[], key: string | undefined): ApiClient {
+    const onCall = () => startPatience(this.terminal.stderr, this.hidesProgress);
+    const client = new ApiClient(to, onCall, { key, timeoutMs: this.timeoutMs });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Says which cluster the command goes to, if that is a remote one. */
+  nameCluster(): void {
+    const target = this.#target;
+    if (target.type !== 'remote') return;
+    const { saved, remote } = target;
+    const cluster = saved?.cluster === undefined ? `the cluster at ${remote.url}` : `cluster ${saved.cluster.name}`;
+    this.tell(`on ${cluster}${saved === undefined ? '' : ` (context ${saved.name})`}`);
+  }
+
+  /** After a successful command: warns if the key expires soon. */
+  warnOfExpiry(): void {
+    const leftMs = (this.#client?.keyExpiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now();
+    if (leftMs > EXPIRY_WARNING_MS || this.quiet) return;
+    this.note(`note: your key expires in ${formatSpan(leftMs)}: get a new one from "n3xctl key create"`);
+  }
+
+  /** Updates the hosts of the stored context, if that is due or `always` is set. */
+  async refresh(always: boolean): Promise<void> {
+    if (this.#client?.answeredBy === undefined || this.saved === undefined || this.terminal.interrupted.aborted) return;
+    const { refreshContext } = await import('./contexts/refresh.ts');
+    await refreshContext(this.terminal.env, this.saved, this.#client, always);
+  }
+
+  /** Ends all clients. */
+  close(): void {
+    for (const client of this.#clients) client.close();
   }
 
   /** The deadline of a request. */
@@ -119,6 +193,16 @@ export class Context {
   /** Writes one line to standard error. */
   note(text: string): void {
     this.terminal.stderr.write(`${text}\n`);
+  }
+
+  /** Writes a note for people. Programs and `--quiet` do not get it. */
+  tell(text: string): void {
+    if (!this.quiet) this.warn([text]);
+  }
+
+  /** Writes notes that matter even with `--quiet`. Programs find them in the document. */
+  warn(notes: readonly string[]): void {
+    if (!this.structured) for (const text of notes) this.note(`note: ${text}`);
   }
 
   /**

@@ -25,7 +25,7 @@ function formatHelp(command: Command, helper: Help): string {
 /** Builds the whole command tree over a terminal. */
 export function buildProgram(terminal: Terminal): Command {
   const program = new Command('n3xctl')
-    .description('Control an n3x cluster from any of its hosts.')
+    .description('Control an n3x cluster from any of its hosts, or from your laptop.')
     .usage('[options] <command>')
     .exitOverride()
     .configureOutput({
@@ -40,10 +40,11 @@ export function buildProgram(terminal: Terminal): Command {
     })
     .configureHelp({ showGlobalOptions: true, formatHelp })
     .option('--socket <path>', 'socket of n3xd (default: $N3X_SOCKET, a development cluster, /run/n3x/n3xd.sock)')
+    .option('--context <context>', 'remote cluster (default: $N3X_CONTEXT; without a socket, the current context)')
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
     .option('--timeout <duration>', 'time limit, for example 30s (default: 15s; 10m with --wait)')
     .option('--stale', 'read the state of one host only, without a quorum; it may be out of date')
-    .option('--project <project>', 'project of the VMs (default: $N3X_PROJECT, or the project "default")')
+    .option('--project <project>', 'project of the VMs (default: $N3X_PROJECT, that of the context, or "default")')
     .option('--no-color', 'disable colors')
     .option('-q, --quiet', 'print only names, and no progress')
     .version(ownVersion(), '-V, --version', 'show the version of n3xctl')

@@ -135,6 +135,11 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     const caller = await enter(raw, route, reply.raw);
     // A stranger gets one answer.
     if (caller.arrival.identity === 'nobody') reply.header('connection', 'close');
+    const { identity } = caller.arrival;
+    const key =
+      typeof identity === 'object' && 'key' in identity ? backend.state()?.table('key').get(identity.key) : undefined;
+    // Clients warn in time. A login needs no warning, because each use renews it.
+    if (key?.type === 'machine') reply.raw.setHeader('n3x-key-expires', new Date(key.expiresAtMs).toISOString());
     // Otherwise nginx holds lines back until its buffer is full.
     if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
     if (waiting.has(raw)) reply.raw.writeContinue();

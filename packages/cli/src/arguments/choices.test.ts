@@ -2,6 +2,7 @@ import { asOfSchema } from '@n3x/core/api/placement-routes';
 import { eventKindSchema } from '@n3x/core/model/event';
 import { restartPolicySchema } from '@n3x/core/model/health';
 import { hostRoleSchema } from '@n3x/core/model/host';
+import { ROLE_NAMES } from '@n3x/core/model/role';
 import { hypervisorSchema, interfaceSchema, volumeSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import {
@@ -13,10 +14,12 @@ import {
   MACVTAP_MODES,
   parseChoice,
   RESTART_POLICIES,
+  USER_ROLES,
 } from './choices.ts';
 
 t.test('the words are those of the model', async (t) => {
   t.same([...HYPERVISORS], hypervisorSchema.options);
+  t.same(USER_ROLES, ROLE_NAMES);
   t.same([...HOST_ROLES], hostRoleSchema.options);
   t.same([...RESTART_POLICIES], restartPolicySchema.options);
   t.same([...EXPLAINED_AS_OF], asOfSchema.options);

@@ -21,6 +21,8 @@ export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat'] as 
 export const MACVTAP_MODES = ['bridge', 'private', 'vepa', 'passthru'] as const;
 /** Roles of a host. */
 export const HOST_ROLES = ['server', 'agent', 'auto'] as const;
+/** Roles of users and keys. */
+export const USER_ROLES = ['viewer', 'operator', 'deploy', 'member', 'owner', 'privileged', 'admin'] as const;
 /** How a host is chosen for a VM. */
 export const STRATEGIES = ['most-available', 'least-available', 'round-robin', 'manual'] as const;
 /** When a VM whose process ended is started again. */

@@ -30,3 +30,12 @@ export function parseSeconds(flag: string, text: string): number {
   if (ms % 1000 !== 0) throw new UsageError(`${flag}: "${text}" is not a whole number of seconds`);
   return ms / 1000;
 }
+
+/** Reads the `--ttl` of a key into seconds. It needs a unit, because a plain 90 would mean days to most people. */
+export function parseLifetime(text: string, daysMax: number): number {
+  const parsed = parseDurationMs(text);
+  if (!parsed.ok) throw new UsageError(`--ttl: ${parsed.reason}`);
+  const seconds = Math.floor(parsed.ms / 1000);
+  if (seconds >= 1 && seconds <= daysMax * 86_400) return seconds;
+  throw new UsageError(`--ttl: "${text}" is out of range: 1s to ${daysMax}d`);
+}

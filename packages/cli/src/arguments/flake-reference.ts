@@ -11,6 +11,8 @@ export interface PathBase {
   readonly cwd: string;
   /** The home directory for `~/`, where it is known. */
   readonly home: string | undefined;
+  /** Whether the cluster is elsewhere. Then `path:/x` and `git+file:///x` need not exist here. */
+  readonly isRemote?: boolean;
 }
 
 /** A flake and an attribute in it. */
@@ -62,7 +64,8 @@ function explicitPath(flag: string, ref: string, base: PathBase): string {
     throw new UsageError(`${flag}: "${ref}" has an invalid % escape`);
   }
   const absolute = resolve(base.cwd, decoded);
-  if (!existsSync(absolute)) throw new UsageError(`${flag}: ${absolute} does not exist`);
+  const isElsewhere = base.isRemote === true && decoded.startsWith('/');
+  if (!isElsewhere && !existsSync(absolute)) throw new UsageError(`${flag}: ${absolute} does not exist`);
   return `path:${encodePath(absolute)}${query === undefined ? '' : `?${query}`}`;
 }
 
@@ -74,7 +77,7 @@ export function absoluteFlake(flag: string, ref: string, base: PathBase): string
   if (ref === '') throw new UsageError(`${flag}: the flake reference is empty`);
   if (ref.startsWith('path:')) return explicitPath(flag, ref, base);
   const gitFile = /^git\+file:(?:\/\/)?(\/[^?]*)/.exec(ref);
-  if (gitFile?.[1] !== undefined && !isDirectory(decodeURI(gitFile[1]))) {
+  if (base.isRemote !== true && gitFile?.[1] !== undefined && !isDirectory(decodeURI(gitFile[1]))) {
     throw new UsageError(`${flag}: there is no directory ${gitFile[1]}`);
   }
   if (ref.startsWith('~/') && base.home !== undefined) return pathReference(flag, join(base.home, ref.slice(2)));

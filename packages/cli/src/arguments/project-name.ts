@@ -9,10 +9,15 @@ export const DEFAULT_PROJECT = 'default';
 
 const PROJECT = /^[a-z](?:[a-z0-9-]{0,29}[a-z0-9])?$/;
 
+/** Whether the text can name a project. */
+export function isProjectName(text: string): boolean {
+  return PROJECT.test(text);
+}
+
 /** The project that a flag or variable names; `default` without one. Throws `UsageError` that names the flag or variable. */
 export function readProject(from: string, text: string | undefined): string {
   if (text === undefined || text === '') return DEFAULT_PROJECT;
-  if (PROJECT.test(text)) return text;
+  if (isProjectName(text)) return text;
   throw new UsageError(
     `${from}: "${text}" is not a project name: use 1 to 31 of a-z, 0-9 and -, starting with a letter and not ending with -`,
   );

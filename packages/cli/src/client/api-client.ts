@@ -1,26 +1,31 @@
 /**
- * The client of the API: calls that survive the loss of a host. A call goes to the first socket that answers
+ * The client of the API: calls that survive the loss of a host. A call goes to the first host that answers
  * and moves on to the next; a change carries one request id through all its attempts, so it takes effect once.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { RouteBodyInput, RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { Patience } from '../wait/patience.ts';
+import { answerDocument, answerError, GatewayError, isRecord, retryAfterMs } from './answers.ts';
 import { ConnectionError } from './connection-error.ts';
-import { type Deadline, pause } from './deadline.ts';
-import { exchange, type HttpAnswer, readText, type UpgradeAnswer, upgrade } from './http.ts';
+import { Deadline, pause } from './deadline.ts';
+import type { Connection, Dialer } from './dialer.ts';
+import { exchange, type HttpAnswer, type HttpRequest, type UpgradeAnswer, upgrade } from './http.ts';
 import { OPERATIONS } from './operation-paths.ts';
 import {
   type ClientOperation,
+  KEY_EXPIRES_HEADER,
   operationPath,
   type QueryValues,
   REQUEST_ID_HEADER,
   TIMEOUT_HEADER,
 } from './operations.ts';
+import { SocketDialer } from './socket-dialer.ts';
 
-/** With other sockets to try, how long, in ms, one may take to answer before the next is asked. */
+/** With other hosts to try, how long, in ms, one may take to answer before the next is asked. */
 const ATTEMPT_MS = 2_500;
-/** With one socket, how long, in ms, it may take before it is asked again on a new connection. */
+/** With one host, how long, in ms, it may take before it is asked again on a new connection. */
 const ONLY_ATTEMPT_MS = 10_000;
 /** Share of an attempt that the server may use, so that its own answer arrives before the client gives up. */
 const SERVER_SHARE = 0.85;
@@ -28,6 +33,10 @@ const SERVER_SHARE = 0.85;
 const LAST_ATTEMPT_MS = 100;
 /** Shortest and longest time, in ms, that the server takes orders about. */
 const SERVER_MS = [100, 600_000] as const;
+/** Number of short attempts over TLS. Later ones are long, because the link or the request may just be slow. */
+const SHORT_ATTEMPTS = 2;
+/** Default time limit in ms for connecting a stream, and for waiting while n3xd is busy. */
+const STREAM_MS = 15_000;
 const PAUSE_LEAST_MS = 50;
 const PAUSE_MOST_MS = 1_000;
 
@@ -60,56 +69,100 @@ export interface StreamOptions {
   readonly openMs: number;
 }
 
-/** The error that an answer's body holds. */
-async function answerError(answer: HttpAnswer): Promise<N3xError> {
-  const text = await readText(answer);
-  let content: unknown;
+/** Settings of a client. */
+export interface ClientOptions {
+  /** The bearer token. */
+  readonly key?: string | undefined;
+  /** Replaces {@link STREAM_MS}. */
+  readonly timeoutMs?: number | undefined;
+}
+
+type Message = Pick<HttpRequest, 'method' | 'path' | 'body'>;
+type Limits = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
+type Open<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
+
+/** Runs `work` with a signal that follows `outer`. It also aborts if the work takes longer than `ms`. */
+async function within<T>(
+  ms: number,
+  outer: AbortSignal | undefined,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { signal, stop } = new Deadline(Math.ceil(ms) + 1).signal();
   try {
-    content = JSON.parse(text);
-  } catch {
-    content = undefined;
+    return await work(outer === undefined ? signal : AbortSignal.any([signal, outer]));
+  } finally {
+    stop();
   }
-  const error = isRecord(content) && isRecord(content.error) ? content.error : undefined;
-  const code = Object.values(ERROR_CODES).find((known) => known === error?.code);
-  if (error === undefined || code === undefined || typeof error.message !== 'string') {
-    return new N3xError(
-      ERROR_CODES.internal,
-      `n3xd answered with HTTP status ${answer.status} and without an error message`,
-    );
-  }
-  return new N3xError(code, error.message, isRecord(error.details) ? { details: error.details } : {});
 }
 
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/** Calls the API over a list of sockets. One object serves one run of the program. */
+/** Calls the API of one cluster. One object serves one run of the program. */
 export class ApiClient {
-  readonly #sockets: readonly string[];
+  readonly #dialer: Dialer;
   readonly #onCall: (() => Patience) | undefined;
-  /** The socket that answered last. */
-  #current = 0;
-  /** Whether any socket has answered in this run. */
+  readonly #options: ClientOptions;
+  /** Whether any host has answered in this run. */
   #reached = false;
+  #lastGood: HttpAnswer | undefined;
 
-  /** `sockets` is not empty; its order is the order of preference. `onCall` is told how each call goes. */
-  constructor(sockets: readonly string[], onCall?: () => Patience) {
-    this.#sockets = sockets;
+  /** `to` is a dialer, or sockets in the order of preference. `onCall` is told how each call goes. */
+  constructor(to: Dialer | readonly string[], onCall?: () => Patience, options: ClientOptions = {}) {
+    this.#dialer = 'connect' in to ? to : new SocketDialer(to);
     this.#onCall = onCall;
+    this.#options = options;
   }
 
-  /** How many sockets there are to choose from. */
+  /** How many hosts there are to choose from. */
   get socketCount(): number {
-    return this.#sockets.length;
+    return this.#dialer.count;
   }
 
-  #socket(): string {
-    return this.#sockets[this.#current % this.#sockets.length] ?? '';
+  /** How it reaches n3xd. */
+  get via(): Dialer['type'] {
+    return this.#dialer.type;
   }
 
-  #moveOn(): void {
-    this.#current = (this.#current + 1) % this.#sockets.length;
+  /** Whether its requests carry a key. */
+  get hasKey(): boolean {
+    return this.#options.key !== undefined;
+  }
+
+  /** The socket or URL of the last successful answer. */
+  get answeredBy(): string | undefined {
+    return this.#lastGood?.from;
+  }
+
+  /** When its key expires, if an answer has said so. */
+  get keyExpiresAtMs(): number | undefined {
+    return Date.parse(String(this.#lastGood?.headers[KEY_EXPIRES_HEADER])) || undefined;
+  }
+
+  /** Ends what it keeps open between requests. */
+  close(): void {
+    this.#dialer.close?.();
+  }
+
+  /** The headers of an attempt that may take `ms`. */
+  #headers(ms: number, requestId?: string): Record<string, string> {
+    const { key } = this.#options;
+    return {
+      [TIMEOUT_HEADER]: String(Math.min(SERVER_MS[1], Math.max(SERVER_MS[0], Math.floor(ms * SERVER_SHARE)))),
+      ...(requestId === undefined ? {} : { [REQUEST_ID_HEADER]: requestId }),
+      ...(key === undefined ? {} : { authorization: `Bearer ${key}` }),
+    };
+  }
+
+  /** Gives a successful answer, or rejects. */
+  async #exchange(connection: Connection, request: HttpRequest): Promise<HttpAnswer> {
+    const answer = await exchange(connection, request);
+    this.#reached = true;
+    if (answer.status >= 300) throw await answerError(answer);
+    this.#lastGood = answer;
+    return answer;
+  }
+
+  /** The number of hosts that have failed with this error. */
+  #hostsLost({ connected }: ConnectionError): number {
+    return this.via === 'tls' && !connected ? this.#dialer.count : 1;
   }
 
   /**
@@ -118,65 +171,73 @@ export class ApiClient {
    * nothing has answered yet and every socket refuses, immediately.
    */
   async call<Id extends ClientOperation>(operation: Id, options: CallOptions<Id>): Promise<RouteResult<Id>> {
-    const patience = this.#onCall?.();
+    const { method } = OPERATIONS[operation];
+    const path = operationPath(operation, options.params, queryValues(options.query));
+    const body = options.body === undefined ? {} : { body: JSON.stringify(options.body) };
+    // A progress line would overwrite a question of ssh.
+    const patience = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
     try {
-      return await this.#call(operation, options, patience);
+      return (await this.#call({ method, path, ...body }, options, answerDocument, patience)) as RouteResult<Id>;
     } finally {
       patience?.end();
     }
   }
 
-  async #call<Id extends ClientOperation>(
-    operation: Id,
-    options: CallOptions<Id>,
+  /** Like {@link call}, for any path. The caller reads the body, and the deadline does not cover that. */
+  request(message: Message, limits: Limits): Promise<HttpAnswer> {
+    return this.#call(message, limits, async (answer) => answer, undefined);
+  }
+
+  async #call<T>(
+    message: Message,
+    options: Limits,
+    read: (answer: HttpAnswer) => Promise<T>,
     waits: Patience | undefined,
-  ): Promise<RouteResult<Id>> {
+  ): Promise<T> {
     const { deadline, pinned = false } = options;
-    const { method } = OPERATIONS[operation];
-    const path = operationPath(operation, options.params, queryValues(options.query));
-    const body = options.body === undefined ? undefined : JSON.stringify(options.body);
-    let requestId = method === 'GET' ? undefined : randomUUID();
+    const dialer = this.#dialer;
+    let requestId = message.method === 'GET' ? undefined : randomUUID();
     let answered: N3xError | undefined;
     let wait = PAUSE_LEAST_MS;
     let refusals = 0;
     let stay = false;
-    for (;;) {
-      const remaining = deadline.remainingMs();
-      const patience = this.#sockets.length === 1 ? ONLY_ATTEMPT_MS : ATTEMPT_MS;
-      const attempt = pinned ? remaining : Math.min(remaining, patience);
-      const serverMs = Math.min(SERVER_MS[1], Math.max(SERVER_MS[0], Math.floor(attempt * SERVER_SHARE)));
-      const headers: Record<string, string> = { [TIMEOUT_HEADER]: String(serverMs) };
-      if (requestId !== undefined) headers[REQUEST_ID_HEADER] = requestId;
-      const limit = AbortSignal.timeout(Math.max(1, Math.ceil(attempt)));
-      const signal = options.signal === undefined ? limit : AbortSignal.any([limit, options.signal]);
+    for (let attempts = 0; ; attempts++) {
+      const isShort = dialer.count > 1 && (dialer.type === 'socket' || attempts < SHORT_ATTEMPTS);
       let lost: ConnectionError | undefined;
+      let askedMs = 0;
       try {
-        const message = { method, path, headers, signal, ...(body === undefined ? {} : { body }) };
-        const answer = await exchange(this.#socket(), message);
-        this.#reached = true;
-        refusals = 0;
-        if (answer.status < 300) return JSON.parse(await readText(answer)) as RouteResult<Id>;
-        answered = await answerError(answer);
-        if (!RETRIED.has(answered.code)) throw answered;
-        waits?.answered(answered.code);
+        const connection = await within(deadline.remainingMs(), options.signal, (signal) =>
+          dialer.connect(signal, stay),
+        );
+        const remaining = deadline.remainingMs();
+        const attempt = pinned ? remaining : Math.min(remaining, isShort ? ATTEMPT_MS : ONLY_ATTEMPT_MS);
+        const headers = this.#headers(attempt, requestId);
+        return await within(attempt, options.signal, (signal) =>
+          this.#exchange(connection, { ...message, headers, signal }).then(read),
+        );
       } catch (error) {
         if (error instanceof ConnectionError) lost = error;
-        else throw error;
+        else if (error instanceof N3xError && RETRIED.has(error.code)) {
+          answered = error;
+          askedMs = retryAfterMs(error);
+          refusals = 0;
+          waits?.answered(error.code);
+        } else throw error;
       }
       if (options.signal?.aborted === true) throw lost ?? answered ?? this.#outOfTime(lost, deadline);
       if (lost !== undefined) {
-        refusals += 1;
+        refusals += this.#hostsLost(lost);
         if (this.#reached) waits?.lost();
         this.#reached ||= lost.connected;
-        if (!this.#reached && refusals >= this.#sockets.length) throw this.#unreached(lost);
+        if (!this.#reached && refusals >= dialer.count) throw dialer.unreached(lost);
       }
       // Only the host that may have taken a pinned call knows its result.
       stay ||= pinned && (lost === undefined || lost.connected);
-      const pauseMs = lost === undefined || stay || refusals >= this.#sockets.length ? wait : 0;
+      const pauseMs = lost === undefined || stay || refusals >= dialer.count ? Math.max(wait, askedMs) : 0;
       // Another short attempt would tell nothing new, so the last error is the answer.
       const left = deadline.remainingMs() - pauseMs;
       if (left <= (answered === undefined ? 0 : LAST_ATTEMPT_MS)) throw answered ?? this.#outOfTime(lost, deadline);
-      if (!stay) this.#moveOn();
+      if (!stay && askedMs === 0) dialer.moveOn();
       if (options.repeats === true) requestId = randomUUID();
       if (pauseMs > 0) {
         await pause(pauseMs, options.signal);
@@ -186,18 +247,14 @@ export class ApiClient {
   }
 
   /**
-   * Opens a stream on the first socket that gives it; the caller reads `body` until it ends. Rejects with
-   * `N3xError` or `ConnectionError` and does not retry: only the caller knows where a stream continues.
+   * Opens a stream on the first host that gives it; the caller reads `body` until it ends. Rejects with
+   * `N3xError` or `ConnectionError` and never opens it again: only the caller knows where a stream continues.
    */
   async stream(operation: ClientOperation, options: StreamOptions): Promise<HttpAnswer> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
-    const headers = openHeaders(options);
-    return this.#first(options, async (socket, signal) => {
-      const answer = await exchange(socket, { method, path, headers, signal });
-      if (answer.status >= 300) throw await answerError(answer);
-      return answer;
-    });
+    const headers = this.#headers(options.openMs);
+    return this.#first(options, (connection, signal) => this.#exchange(connection, { method, path, headers, signal }));
   }
 
   /** Turns a connection into raw bytes both ways. Rejects as {@link stream} does. */
@@ -208,9 +265,9 @@ export class ApiClient {
   ): Promise<Extract<UpgradeAnswer, { upgraded: true }>> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
-    const headers = openHeaders(options);
-    return this.#first(options, async (socket, signal) => {
-      const answer = await upgrade(socket, protocol, { method, path, headers, signal });
+    const headers = this.#headers(options.openMs);
+    return this.#first(options, async (connection, signal) => {
+      const answer = await upgrade(connection, protocol, { method, path, headers, signal });
       if (answer.upgraded) return answer;
       if (answer.answer.status >= 300) throw await answerError(answer.answer);
       answer.answer.body.destroy();
@@ -218,69 +275,45 @@ export class ApiClient {
     });
   }
 
-  async #first<T>(options: StreamOptions, open: (socket: string, signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #first<T>({ signal, openMs }: StreamOptions, open: Open<T>): Promise<T> {
+    const dialer = this.#dialer;
+    const limitMs = this.#options.timeoutMs ?? STREAM_MS;
+    const deadline = new Deadline(limitMs);
     let lost: ConnectionError | undefined;
-    for (let tried = 0; tried < this.#sockets.length && !options.signal.aborted; tried++) {
-      const opening = new AbortController();
-      const timer = setTimeout(() => opening.abort(), options.openMs);
+    let answered: N3xError | undefined;
+    for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
       try {
-        const opened = await open(this.#socket(), AbortSignal.any([options.signal, opening.signal]));
+        const connection = await within(limitMs, signal, (limit) => dialer.connect(limit, false));
+        const opened = await within(openMs, signal, (limit) => open(connection, limit));
         this.#reached = true;
         return opened;
       } catch (error) {
-        if (!(error instanceof ConnectionError)) throw error;
-        lost = error;
-        this.#moveOn();
-      } finally {
-        clearTimeout(timer);
+        if (error instanceof N3xError && error.code === ERROR_CODES.overloaded) {
+          const pauseMs = Math.max(PAUSE_MOST_MS, retryAfterMs(error));
+          if (pauseMs >= deadline.remainingMs()) throw error;
+          await pause(pauseMs, signal);
+          continue;
+        }
+        if (error instanceof ConnectionError) lost = error;
+        else if (error instanceof N3xError && error.code === ERROR_CODES.noQuorum) answered = error;
+        else throw error;
+        tried += error instanceof ConnectionError ? this.#hostsLost(error) : 1;
+        dialer.moveOn();
       }
     }
-    throw this.#unreached(lost);
-  }
-
-  #unreached(cause: ConnectionError | undefined): ConnectionError {
-    const where = this.#sockets.join(', ');
-    return new ConnectionError(`cannot reach n3xd on ${where}${reasonOf(cause)}`, {
-      connected: cause?.connected ?? false,
-      hint: isDenied(cause)
-        ? 'use sudo, or add your user to the group of the socket (n3x by default) and log in again'
-        : 'is n3xd running? Start it, or a development cluster with "npm start"',
-    });
+    throw answered ?? dialer.unreached(lost);
   }
 
   #outOfTime(lost: ConnectionError | undefined, deadline: Deadline): Error {
+    if (lost instanceof GatewayError) return lost;
     const seconds = deadline.spanMs / 1000;
     if (lost?.connected === true || !this.#reached) {
       return new N3xError(ERROR_CODES.timeout, `no answer from n3xd within ${seconds} s`, {
         details: { outcome: 'unknown' },
       });
     }
-    return this.#unreached(lost);
+    return this.#dialer.unreached(lost);
   }
-}
-
-/** Whether n3xd may well be there, and only this user may not use it. */
-function isDenied(error: ConnectionError | undefined): boolean {
-  const cause = error?.cause;
-  return cause instanceof Error && 'code' in cause && cause.code === 'EACCES';
-}
-
-function reasonOf(error: ConnectionError | undefined): string {
-  const cause = error?.cause;
-  if (!(cause instanceof Error) || !('code' in cause)) return '';
-  const words: Readonly<Record<string, string>> = {
-    ENOENT: 'the socket does not exist',
-    ECONNREFUSED: 'nothing listens on it',
-    EACCES: 'permission denied',
-    ENOTSOCK: 'it is not a socket',
-    ECONNRESET: 'the connection was closed',
-    ABORT_ERR: 'no connection in time',
-  };
-  return typeof cause.code === 'string' ? `: ${words[cause.code] ?? cause.code}` : '';
-}
-
-function openHeaders(options: StreamOptions): Record<string, string> {
-  return { [TIMEOUT_HEADER]: String(Math.floor(options.openMs * SERVER_SHARE)) };
 }
 
 /** A typed query as its written values. */

@@ -1,7 +1,9 @@
-/** One HTTP exchange over a Unix socket. Knows nothing of retries, of other sockets or of n3x's documents. */
+/** One HTTP exchange over an open connection. Knows nothing of retries, of other hosts or of n3x's documents. */
+
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ConnectionError } from './connection-error.ts';
+import type { Connection } from './dialer.ts';
 
 // An import of this module has all its names looked up, and one of them brings in a whole second HTTP client: that takes
 // longer than everything else a short command does.
@@ -23,6 +25,8 @@ export interface HttpRequest {
 
 /** An answer's head; the body is still to come. */
 export interface HttpAnswer {
+  /** The socket or URL. */
+  readonly from: string;
   readonly status: number;
   readonly headers: IncomingMessage['headers'];
   readonly body: IncomingMessage;
@@ -33,48 +37,54 @@ export type UpgradeAnswer =
   | { readonly upgraded: true; readonly headers: IncomingMessage['headers']; readonly stream: Duplex }
   | { readonly upgraded: false; readonly answer: HttpAnswer };
 
-function start(socketPath: string, message: HttpRequest) {
-  const headers: Record<string, string> = { host: 'n3xd', accept: 'application/json', ...message.headers };
+function start({ stream, name, host, prefix }: Connection, message: HttpRequest) {
+  const headers: Record<string, string> = { host, accept: 'application/json', ...message.headers };
   if (message.body !== undefined) {
     headers['content-type'] = 'application/json';
     headers['content-length'] = String(Buffer.byteLength(message.body));
   }
   const outgoing = request({
-    socketPath,
+    createConnection: () => stream,
     method: message.method,
-    path: message.path,
+    path: prefix + message.path,
     headers,
-    agent: false,
     ...(message.signal === undefined ? {} : { signal: message.signal }),
   });
-  let connected = false;
-  outgoing.on('socket', (socket) => socket.once('connect', () => (connected = true)));
-  const failure = (cause: Error) => new ConnectionError(`no answer on ${socketPath}`, { connected, cause });
-  return { outgoing, failure };
+  const failure = (cause: Error) => {
+    stream.destroy();
+    return new ConnectionError(`no answer on ${name}`, { connected: true, cause });
+  };
+  const answerOf = (body: IncomingMessage) => ({
+    from: name,
+    status: body.statusCode ?? 0,
+    headers: body.headers,
+    body,
+  });
+  return { outgoing, failure, answerOf };
 }
 
 /** Sends a request and waits for the answer's head. Rejects with `ConnectionError`, also when `signal` aborts. */
-export function exchange(socketPath: string, message: HttpRequest): Promise<HttpAnswer> {
+export function exchange(connection: Connection, message: HttpRequest): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
-    const { outgoing, failure } = start(socketPath, message);
+    const { outgoing, failure, answerOf } = start(connection, message);
     outgoing.on('error', (cause) => reject(failure(cause)));
-    outgoing.on('response', (body) => resolve({ status: body.statusCode ?? 0, headers: body.headers, body }));
+    outgoing.on('response', (body) => resolve(answerOf(body)));
     outgoing.end(message.body);
   });
 }
 
 /** Sends an `Upgrade` and waits for what becomes of it. Rejects with `ConnectionError`. */
-export function upgrade(socketPath: string, protocol: string, message: HttpRequest): Promise<UpgradeAnswer> {
+export function upgrade(connection: Connection, protocol: string, message: HttpRequest): Promise<UpgradeAnswer> {
   return new Promise((resolve, reject) => {
     const headers = { ...message.headers, connection: 'Upgrade', upgrade: protocol };
-    const { outgoing, failure } = start(socketPath, { ...message, headers });
+    const { outgoing, failure, answerOf } = start(connection, { ...message, headers });
     outgoing.on('error', (cause) => reject(failure(cause)));
     outgoing.on('upgrade', (head, stream, first) => {
       if (first.length > 0) stream.unshift(first);
       resolve({ upgraded: true, headers: head.headers, stream });
     });
     outgoing.on('response', (body) => {
-      resolve({ upgraded: false, answer: { status: body.statusCode ?? 0, headers: body.headers, body } });
+      resolve({ upgraded: false, answer: answerOf(body) });
     });
     outgoing.end();
   });

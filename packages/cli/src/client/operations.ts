@@ -5,6 +5,8 @@ import { OPERATIONS } from './operation-paths.ts';
 export const REQUEST_ID_HEADER = 'n3x-request-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
+/** Header of an answer: when the machine key of the request expires. */
+export const KEY_EXPIRES_HEADER = 'n3x-key-expires';
 /** Protocol name of the `Upgrade` that opens a console. */
 export const CONSOLE_UPGRADE = 'n3x-console';
 /** Header of the answer that opens a console: `none` where it can only be read. */

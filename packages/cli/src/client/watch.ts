@@ -3,16 +3,18 @@
 import type { IncomingMessage } from 'node:http';
 import type { RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { isDenial } from './answers.ts';
 import type { ApiClient } from './api-client.ts';
 import { ConnectionError } from './connection-error.ts';
 import { pause } from './deadline.ts';
+import { cutOff } from './revocation.ts';
 
 /** One line of a watch. */
 export type WatchLine = RouteResult<'watch'>;
 /** Longest line that is read. */
 const LINE_LENGTH_MAX = 16 * 1024 * 1024;
 /** A bookmark comes at least every 10 s; after this long without any line the connection is taken for dead. */
-const SILENCE_MS = 25_000;
+export const SILENCE_MS = 25_000;
 const OPEN_MS = 2_500;
 const PAUSE_MS = 300;
 
@@ -36,6 +38,12 @@ export async function* readLines(body: IncomingMessage, silenceMs: number): Asyn
     clearTimeout(quiet);
     body.destroy();
   }
+}
+
+/** The error with which n3xd has ended a watch. */
+export function watchError({ code, message }: Extract<WatchLine, { type: 'error' }>['error']): N3xError {
+  const error = new N3xError(code, message);
+  return isDenial(error) ? cutOff(error) : error;
 }
 
 /** Where a watch begins and what it is about. */
@@ -67,8 +75,8 @@ export async function* watch(client: ApiClient, options: WatchOptions): AsyncGen
         if (text === '') continue;
         const line = JSON.parse(text) as WatchLine;
         if (line.type === 'error') {
-          if (line.error.code === ERROR_CODES.overloaded) break;
-          if (line.error.code !== ERROR_CODES.compacted) throw new N3xError(line.error.code, line.error.message);
+          if (line.error.code === ERROR_CODES.overloaded || line.error.code === ERROR_CODES.noQuorum) break;
+          if (line.error.code !== ERROR_CODES.compacted) throw watchError(line.error);
           yield { type: 'relist' };
           return;
         }

@@ -15,6 +15,11 @@ const WITHOUT_N3XD: Readonly<Record<string, number>> = {
   version: 0,
   completion: 0,
   help: 0,
+  'context list': 0,
+  // There is no such context, invitation or login.
+  ...Object.fromEntries(['use', 'show', 'set', 'rename', 'remove'].map((verb) => [`context ${verb}`, 3])),
+  login: 2,
+  logout: 2,
   // There is no such file.
   'cluster verify-backup': 2,
 };
@@ -48,6 +53,8 @@ t.test('the examples of every verb are right', async (t) => {
   const cwd = scratchDirectory(t);
   mkdirSync(join(cwd, 'home'));
   writeFileSync(join(cwd, 'postgres.nix'), '{ }\n');
+  writeFileSync(join(cwd, 'rules.cedar'), 'permit(principal, action, resource);\n');
+  writeFileSync(join(cwd, 'project.json'), '{"name": "shop"}\n');
   const program = buildProgram(surroundings());
   for (const path of verbs(program)) {
     const help = await runCli([...path, '--help']);
@@ -63,7 +70,8 @@ t.test('the examples of every verb are right', async (t) => {
       const options = {
         cwd,
         stdin,
-        env: { HOME: join(cwd, 'home'), N3X_SOCKET: join(cwd, 'none.sock'), EDITOR: 'true' },
+        // This PATH has no ssh, so no example leaves the machine.
+        env: { PATH: cwd, HOME: join(cwd, 'home'), N3X_SOCKET: join(cwd, 'none.sock'), EDITOR: 'true' },
       };
       const { code, stderr } = await runCli(given, options);
       t.equal(code, WITHOUT_N3XD[path.join(' ')] ?? UNREACHABLE, `${line.trim()}: ${stderr}`);

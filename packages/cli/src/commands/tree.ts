@@ -1,16 +1,22 @@
 /** The commands of n3xctl. Each noun is a folder with its verbs; what belongs to no noun is in `general.ts`. */
+
 import type { Command } from 'commander';
 import type { Terminal } from '../output/terminal.ts';
+import { addApi } from './api/tree.ts';
 import { addAudit } from './audit/tree.ts';
 import { addCluster } from './cluster/tree.ts';
+import { addContexts, addLogin } from './context/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
+import { addKeys } from './key/tree.ts';
 import { addLocks } from './lock/tree.ts';
 import { addNetworks } from './network/tree.ts';
+import { addPolicies } from './policy/tree.ts';
 import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
 import { addSecrets } from './secret/tree.ts';
 import { addTokens } from './token/tree.ts';
+import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 
@@ -27,6 +33,13 @@ const NOUNS = [
     addTokens,
     addLocks,
     addAudit,
+    addUsers,
+    addKeys,
+    addPolicies,
+    addRoles,
+    addContexts,
+    addLogin,
+    addApi,
     addGeneral,
   ],
 ];

@@ -38,7 +38,8 @@ function meant(parent: Command, word: string): string | undefined {
 /** What the user probably meant. A verb without a noun is mostly one of VMs: `n3xctl ls`. */
 function suggestion(parent: Command, word: string): string | undefined {
   const direct = meant(parent, word);
-  if (direct !== undefined) return direct;
+  // `n3xctl rm` does not mean a role.
+  if (direct !== undefined && (parent.parent !== null || direct !== 'revoke')) return direct;
   if (parent.parent === null) {
     const nouns = parent.commands.filter(({ commands }) => commands.length > 0);
     const first = nouns.filter((noun) => noun.name() === 'vm');

@@ -5,6 +5,14 @@ import { Context, type GlobalOptions } from '../context.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { unknownCommand } from './unknown-command.ts';
 
+/** Verbs that delete or interrupt something. They first name a remote cluster. */
+const DESTRUCTIVE: ReadonlySet<string> = new Set([
+  ...['delete', 'remove', 'clean', 'recreate-volumes', 'detach', 'release', 'leave', 'revoke', 'disable', 'break'],
+  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey'],
+]);
+/** Verbs that show or change hosts and their pins. They always refresh the stored context. */
+const ABOUT_HOSTS: ReadonlySet<string> = new Set(['whoami', 'remove', 'leave', 'rekey']);
+
 /** What a verb does. Arguments come in the order of the command line, flags by name. */
 export type Handler<T> = (context: Context, args: readonly string[], options: T) => Promise<void>;
 
@@ -36,19 +44,25 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
     return command.action(async () => {
       const run = await load();
       const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
-      await run(context, argumentsOf(command, context), command.opts());
+      if (DESTRUCTIVE.has(name) && noun.name() !== 'context') context.nameCluster();
+      try {
+        await run(context, argumentsOf(command, context), command.opts());
+        context.warnOfExpiry();
+      } finally {
+        await context.refresh(ABOUT_HOSTS.has(name)).finally(() => context.close());
+      }
     });
   };
 }
 
 /** The arguments as the API takes them: a VM named without a project belongs to the selected one. */
-function argumentsOf(command: Command, { project }: Context): readonly string[] {
+function argumentsOf(command: Command, context: Context): readonly string[] {
   const declared = command.registeredArguments;
   const isNamedFirst = command.parent?.name() === 'vm';
   return command.args.map((text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
     return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)
-      ? vmNameIn(project, text)
+      ? vmNameIn(context.project, text)
       : text;
   });
 }

@@ -1,10 +1,12 @@
 /** Answers the completion scripts: prints what may stand at the cursor, one word a line. */
+
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
-import { nameInProject } from '../arguments/project-name.ts';
+import { DEFAULT_PROJECT, nameInProject } from '../arguments/project-name.ts';
 import { UsageError } from '../arguments/usage-error.ts';
 import { ConnectionError } from '../client/connection-error.ts';
 import { Context } from '../context.ts';
+import { readContexts } from '../contexts/file.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { type Expected, expectedAt, type Named } from './expected.ts';
 
@@ -13,6 +15,7 @@ const LOOKUP_TIMEOUT = '2s';
 
 /** Names of existing objects, from any host that answers, also without a quorum. */
 async function namesOf(context: Context, kind: Named): Promise<string[]> {
+  if (kind === 'context') return readContexts(context.terminal.env).contexts.map(({ name }) => name);
   const { client } = context;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const names = ({ items }: { readonly items: readonly { readonly name: string }[] }) => items.map(({ name }) => name);
@@ -37,6 +40,14 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return [...new Set(names(await client.call('listSecrets', read)).map(nameInProject))];
     case 'lock':
       return names(await client.call('listLocks', read));
+    case 'user':
+      return names(await client.call('listUsers', read));
+    case 'policy':
+      return names(await client.call('listPolicies', read));
+    case 'key':
+      return (await client.call('listKeys', read)).items.map(
+        ({ type, name, id }) => (type === 'machine' && name) || id,
+      );
     case 'token':
       return (await client.call('listTokens', read)).items.map(({ id }) => id);
     case 'volume': {
@@ -46,12 +57,21 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
   }
 }
 
-/** The same with the socket that is named on the command line. Empty when there are no names to be had. */
+/** The ways to write the full name of a VM while `project` is selected. */
+function spellings(project: string, name: string): string[] {
+  if (name.startsWith(`${project}.`)) return [nameInProject(name), name];
+  return [name.includes('.') || project === DEFAULT_PROJECT ? name : `${DEFAULT_PROJECT}.${name}`];
+}
+
+/** The same with the cluster that is named on the command line. Empty when there are no names to be had. */
 async function lookup(terminal: Terminal, { globals }: Expected, kind: Named): Promise<string[]> {
-  const socket = globals['--socket'];
+  const { '--socket': socket, '--context': named, '--project': project } = globals;
   const options = { output: 'table', color: false, quiet: true, stale: true, timeout: LOOKUP_TIMEOUT } as const;
   try {
-    return await namesOf(new Context(terminal, { ...options, ...(socket === undefined ? {} : { socket }) }), kind);
+    const given = { ...(socket && { socket }), ...(named && { context: named }), ...(project && { project }) };
+    const context = new Context(terminal, { ...options, ...given, unattended: true });
+    const names = await namesOf(context, kind).finally(() => context.close());
+    return kind === 'vm' || kind === 'set' ? names.flatMap((name) => spellings(context.project, name)) : names;
   } catch (error) {
     if (error instanceof ConnectionError || error instanceof N3xError || error instanceof UsageError) return [];
     throw error;

@@ -14,6 +14,10 @@ export type Named =
   | 'secret'
   | 'own-secret'
   | 'lock'
+  | 'user'
+  | 'key'
+  | 'policy'
+  | 'context'
   | 'token';
 
 /** One word that may stand there. */
@@ -39,6 +43,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ rollout: 'rollout', 'rollout-or-host': 'rollout-or-host' },
   ...{ 'token-id': 'token', file: 'file', path: 'file', key: 'file', module: 'file', command: 'file' },
   ...{ secret: 'secret', 'secret-name': 'own-secret' },
+  ...{ user: 'user', 'key-id': 'key', policy: 'policy', context: 'context' },
   ref: 'directory',
 };
 

@@ -14,6 +14,8 @@ export const EXIT_CODES = {
   timedOut: 6,
   refused: 7,
   unreachable: 8,
+  unauthenticated: 9,
+  forbidden: 10,
   /** Beyond what most commands end with: `lock run` gives the code of its command. */
   locked: 120,
   lockLost: 121,
@@ -32,6 +34,8 @@ export const EXIT_CODE_MEANINGS: readonly (readonly [code: number, meaning: stri
   [6, 'timed out; the request may still take effect'],
   [7, 'refused by a rule of the cluster'],
   [8, 'n3xd cannot be reached'],
+  [9, 'the cluster does not accept your key'],
+  [10, 'your roles or a policy do not allow it'],
   [120, 'the lock is held by others'],
   [121, 'the lock was lost while it was held'],
 ];
@@ -41,6 +45,8 @@ const BY_ERROR_CODE: Readonly<Partial<Record<ErrorCode, number>>> = {
   [ERROR_CODES.notFound]: EXIT_CODES.notFound,
   [ERROR_CODES.conflict]: EXIT_CODES.conflict,
   [ERROR_CODES.alreadyMember]: EXIT_CODES.conflict,
+  [ERROR_CODES.unauthenticated]: EXIT_CODES.unauthenticated,
+  [ERROR_CODES.forbidden]: EXIT_CODES.forbidden,
   [ERROR_CODES.locked]: EXIT_CODES.locked,
   [ERROR_CODES.lockLost]: EXIT_CODES.lockLost,
   [ERROR_CODES.noQuorum]: EXIT_CODES.noQuorum,

@@ -76,6 +76,8 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
     ['Memory', quotaField(project, 'memoryMib')],
     ['Disk', quotaField(project, 'diskMib')],
     ['Strategy', project.strategy ?? "the cluster's"],
+    ['Sources', project.approved?.sources.join(', ')],
+    ['Networks', project.approved?.networks.join(', ')],
     ...annotationFields(project.annotations),
     ['Modified', project.modifiedIndex === 0 ? 'never' : `index ${project.modifiedIndex}`],
     ['Created', `${formatTime(project.createdAtMs)} (${formatAge(project.createdAtMs, nowMs)} ago)`],
@@ -88,4 +90,12 @@ export function projectLine(project: ProjectView, done: string): string {
     project.quotas[resource] === undefined ? [] : [`${WORDS[resource]} ${quotaField(project, resource)}`],
   );
   return `project ${project.name}: ${done}${parts.length === 0 ? ' (no quotas)' : ` (${parts.join(', ')})`}\n`;
+}
+
+/** What the members of a project may use. */
+export function approvalsText({ approved }: ProjectView): string {
+  return renderFields([
+    ['Sources', approved?.sources.join(', ') || 'none'],
+    ['Networks', approved?.networks.join(', ') || 'none'],
+  ]);
 }

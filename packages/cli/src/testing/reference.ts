@@ -67,8 +67,8 @@ export function reference(program: Command): string {
   const table = (lines: readonly string[]) => ['| command | |', '|---|---|', ...lines].join('\n');
   const sections = nouns.flatMap((noun) => {
     const long = visible(noun).filter(({ options }) => options.length >= MANY_FLAGS);
-    // A noun with flags is a verb too.
-    const own = noun.options.length > 0 ? [verbRow([noun.name()], noun)] : [];
+    // A noun with flags or arguments is a verb too.
+    const own = noun.options.length + noun.registeredArguments.length > 0 ? [verbRow([noun.name()], noun)] : [];
     return [
       `### ${noun.name()}\n\n${table([...own, ...rows([noun.name()], noun)])}`,
       ...(long.length === 0 ? [] : [flagTable(noun, long)]),

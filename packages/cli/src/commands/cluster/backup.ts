@@ -1,4 +1,5 @@
 /** Backups of the cluster's state: made, and looked at. */
+
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type FileHandle, open, readlink, rename, rm, stat } from 'node:fs/promises';
@@ -7,6 +8,7 @@ import { type BackupHeader, BackupReader } from '@n3x/core/api/backup-file';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
+import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 import { formatAge, formatTime } from '../../output/age.ts';
 import { renderFields } from '../../output/table.ts';
@@ -112,6 +114,7 @@ async function receive(
       }
     } catch (cause) {
       if (cause instanceof N3xError) throw cause;
+      if (!signal.aborted) await throwIfRevoked(client, { action: 'cluster.backup' });
       throw new ConnectionError('the connection broke during the backup', { connected: true, cause });
     }
   } finally {

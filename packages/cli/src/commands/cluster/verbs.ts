@@ -45,6 +45,7 @@ export async function join(
   context.refuseStale();
   const token = args[0] === '-' ? await tokenFromInput(context) : (args[0] ?? '').replaceAll(/\s/g, '');
   if (token === '') throw new UsageError('the token is empty');
+  if (token.startsWith('n3xl')) throw new UsageError('this is an invitation for a user: use it with "n3xctl login"');
   const parsed = parseToken(token);
   if (!parsed.ok) throw new UsageError(parsed.message);
   const deadline = context.requestDeadline();
@@ -78,6 +79,9 @@ export async function set(context: Context, args: readonly string[]): Promise<vo
 export async function leave(context: Context, args: readonly string[]): Promise<void> {
   context.refuseStale();
   const host = args[0];
+  if (host === undefined && context.client.via === 'tls') {
+    throw new UsageError('any host may answer a remote command: name the host to remove', 'n3xctl cluster leave HOST');
+  }
   if (host === undefined && context.client.socketCount > 1) {
     throw new UsageError(
       'several n3xd run here: name the host to remove',

@@ -23,8 +23,7 @@ export interface FlakeOption {
 }
 
 function flakeOf(context: Context, { flake }: FlakeOption): { flake?: string } {
-  const { cwd, env } = context.terminal;
-  return flake === undefined ? {} : { flake: parseHostsFlake('--flake', flake, { cwd, home: env.HOME }) };
+  return flake === undefined ? {} : { flake: parseHostsFlake('--flake', flake, context.pathBase) };
 }
 
 /** `host generations HOST`. */

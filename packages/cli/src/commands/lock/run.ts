@@ -1,8 +1,10 @@
 /** `lock run`: a command that runs only while a lock is held. */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';
+import { isDenial } from '../../client/answers.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
@@ -175,6 +177,7 @@ class LockRun {
       this.#renewAtMs = sentAtMs + ttlMs / 3;
     } catch (error) {
       if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#isGone(error);
+      else if (isDenial(error)) this.#lost ??= `cannot renew lock ${name}: ${error.message}`;
       else if (!(error instanceof N3xError) && !(error instanceof ConnectionError)) throw error;
     } finally {
       this.#renewing = false;

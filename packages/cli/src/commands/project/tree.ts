@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { STRATEGIES } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
-import { verbsOf } from '../verb.ts';
+import { repeated, verbsOf } from '../verb.ts';
 
 const PROJECT = ['<project>', 'name of the project'] as const;
 
@@ -39,13 +39,20 @@ export function addProjects(program: Command, terminal: Terminal): void {
   }).argument(...PROJECT);
   add({
     name: 'set',
-    description: 'change the quotas and the strategy of a project',
-    examples: ['n3xctl project set shop vcpu=16 disk-'],
-    notes: SETTINGS,
+    description: 'change the quotas, strategy and approvals of a project',
+    examples: [
+      'n3xctl project set shop vcpu=16 disk-',
+      'n3xctl project set shop --source github:acme/vms --network lan',
+    ],
+    notes: `${SETTINGS}\n\nEveryone who can push to an approved flake can become root on the hosts.`,
     load: async () => (await import('./verbs.ts')).set,
   })
     .argument(...PROJECT)
-    .argument('<setting...>', 'KEY=VALUE or KEY-');
+    .argument('[setting...]', 'KEY=VALUE or KEY-')
+    .addOption(repeated('--source <ref>', 'let its members use this flake'))
+    .addOption(repeated('--network <network>', 'let its members use this network'))
+    .addOption(repeated('--withdraw-source <ref>', 'withdraw the approval of a flake'))
+    .addOption(repeated('--withdraw-network <network>', 'withdraw the approval of a network'));
   add({
     name: 'delete',
     description: 'delete a project without VMs',

@@ -1,7 +1,9 @@
 /** The verbs of projects. */
+import { type ApprovalFlags, parseApprovals } from '../../arguments/approvals.ts';
 import { parseNewProject, parseProjectSettings } from '../../arguments/project-settings.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
-import { projectDetails, projectLine, projectTable } from '../../output/project-text.ts';
+import { approvalsText, projectDetails, projectLine, projectTable } from '../../output/project-text.ts';
 import { readingVerbs } from '../listing.ts';
 
 /** `project list` and `project show NAME`. */
@@ -23,13 +25,27 @@ export async function create(context: Context, [name = '', ...texts]: readonly s
 }
 
 /** `project set NAME SETTING...`. */
-export async function set(context: Context, [name = '', ...texts]: readonly string[]): Promise<void> {
+export async function set(
+  context: Context,
+  [name = '', ...texts]: readonly string[],
+  flags: ApprovalFlags,
+): Promise<void> {
   context.refuseStale();
-  const body = parseProjectSettings(texts);
+  const approvals = parseApprovals(flags, context.pathBase);
+  const hasApprovals = Object.keys(approvals).length > 0;
+  if (texts.length === 0 && !hasApprovals)
+    throw new UsageError('nothing to set: give KEY=VALUE, --source or --network');
+  const body = { ...parseProjectSettings(texts), ...approvals };
   const deadline = context.requestDeadline();
   const answer = await context.client.call('setProject', { deadline, params: { name }, query: {}, body });
-  const text = () => projectLine(answer.project, answer.changed ? 'set' : 'unchanged');
-  await context.show(answer, { names: [name], text });
+  const text = () =>
+    projectLine(answer.project, answer.changed ? 'set' : 'unchanged') +
+    (hasApprovals ? approvalsText(answer.project) : '');
+  const notes = (approvals.approve?.sources ?? []).map(
+    (ref) => `everyone who can push to ${ref} can become root on the hosts`,
+  );
+  await context.show(notes.length === 0 ? answer : { ...answer, notes }, { names: [name], text });
+  context.warn(notes);
 }
 
 /** `project delete NAME`. */

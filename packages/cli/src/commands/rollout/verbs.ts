@@ -20,8 +20,7 @@ interface Wait {
 export interface StartOptions extends RolloutFlags, Wait {}
 
 function create(context: Context, hosts: readonly string[], flags: RolloutFlags, plan: boolean): Promise<Change> {
-  const { cwd, env } = context.terminal;
-  const body = { ...rolloutRequest(hosts, flags, { cwd, home: env.HOME }), plan };
+  const body = { ...rolloutRequest(hosts, flags, context.pathBase), plan };
   return context.client.call('createRollout', { deadline: context.requestDeadline(), body });
 }
 

@@ -22,6 +22,9 @@ export async function adopt(context: Context, args: readonly string[], options: 
   if ((name === undefined) === (options.all !== true)) {
     throw new UsageError('name a microVM, or adopt all with --all');
   }
+  if (options.host === undefined && context.client.via === 'tls') {
+    throw new UsageError('any host may answer a remote command: name the host with --host');
+  }
   const host = options.host ?? (await context.client.call('getLocal', { deadline: context.requestDeadline() })).name;
   const failover = options.failover === undefined ? {} : { failover: options.failover };
   const adoptOne = (vm: string): Promise<VmChangeResponse> =>

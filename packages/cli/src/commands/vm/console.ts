@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { Deadline } from '../../client/deadline.ts';
 import { CONSOLE_INPUT_HEADER, CONSOLE_UPGRADE } from '../../client/operations.ts';
+import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { refuseSet } from './vm-or-set.ts';
@@ -42,6 +43,7 @@ export async function attach(context: Context, args: readonly string[]): Promise
     opened.stream.destroy();
     limit?.stop();
   }
+  if (end === 'closed') await throwIfRevoked(context.client, { action: 'vm.console', name });
   if (end === 'timedOut') {
     throw new CommandFailure(ERROR_CODES.timeout, `detached after ${context.options.timeout} (--timeout)`);
   }

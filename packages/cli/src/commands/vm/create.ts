@@ -28,12 +28,12 @@ export interface VmCreateOptions extends VmCreateFlags, SetFlags {
 export async function create(context: Context, args: readonly string[], options: VmCreateOptions): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
-  const { cwd, env } = context.terminal;
+  const { env } = context.terminal;
   const findVolume = (ref: string) => {
     const query = { consistency: 'linearizable' } as const;
     return context.client.call('getVolume', { deadline: context.requestDeadline(), params: { ref }, query });
   };
-  const request = await vmRequest(name, options, { cwd, home: env['HOME'] }, findVolume, () => callerKeys(env));
+  const request = await vmRequest(name, options, context.pathBase, findVolume, () => callerKeys(env));
   await namingFlags(request, () => send(context, request, options));
 }
 

@@ -2,6 +2,7 @@ import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { parseWholeNumber } from '../../arguments/number.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline, pause } from '../../client/deadline.ts';
+import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 import { ControlFilter } from '../../output/control-filter.ts';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -123,7 +124,9 @@ class LogReader {
 
   /** Throws `error` if another attempt is pointless. */
   #lost(error: unknown): void {
-    const isBroken = error instanceof ConnectionError && error.connected;
+    // A laptop loses its network now and then.
+    const mayReturn = this.#isKnown && this.#context.client.via !== 'socket';
+    const isBroken = error instanceof ConnectionError && (error.connected || mayReturn);
     const isPassing = error instanceof N3xError && this.#isKnown && PASSING.has(error.code);
     if (!isBroken && !isPassing) throw error;
     if (this.#lostAt === undefined) this.#context.note('n3xctl: connection lost, lines may be missing');
@@ -151,6 +154,7 @@ class LogReader {
           await new Promise((resolve) => stdout.once('drain', resolve));
       }
     } catch (cause) {
+      if (!this.#signal.aborted) await throwIfRevoked(this.#context.client, { action: 'vm.logs', name: this.#name });
       throw new ConnectionError('the connection broke while reading the log', { connected: true, cause });
     }
   }

@@ -1,4 +1,5 @@
 /** `vm ssh`: the user's own ssh over a connection that n3xd makes to the guest, on whichever host that is. */
+
 import { spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -8,6 +9,7 @@ import { sshKeyIdentity } from '@n3x/core/model/ssh-key';
 import { callerKeys } from '../../arguments/ssh-keys.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../client/operations.ts';
+import { throwIfRevoked } from '../../client/revocation.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
@@ -67,7 +69,10 @@ export async function ssh(context: Context, args: readonly string[], options: Vm
       ...(command.length > 0 && stdin.isTTY === true && stdout.isTTY === true ? ['-t'] : []),
       ...['--', name, ...command],
     ]);
-    if (exitCode === SSH_FAILED) await tellKeys(context, vm, options);
+    if (exitCode === SSH_FAILED) {
+      await throwIfRevoked(context.client, { action: 'vm.tunnel', name });
+      await tellKeys(context, vm, options);
+    }
     throw new ExitWith(exitCode);
   } finally {
     way.close();

@@ -1,5 +1,6 @@
 import { parsePort } from '../../arguments/network.ts';
 import { TUNNEL_UPGRADE } from '../../client/operations.ts';
+import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 
 const SSH_PORT = '22';
@@ -28,4 +29,5 @@ export async function tunnel(context: Context, args: readonly string[]): Promise
   });
   stdin.destroy();
   stream.destroy();
+  if (!interrupted.aborted) await throwIfRevoked(context.client, { action: 'vm.tunnel', name });
 }

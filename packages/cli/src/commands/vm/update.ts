@@ -91,7 +91,7 @@ async function change(
 /** `vm update NAME`. */
 export async function update(context: Context, args: readonly string[], options: VmUpdateOptions): Promise<void> {
   const name = args[0] ?? '';
-  const base = { cwd: context.terminal.cwd, home: context.terminal.env.HOME };
+  const base = context.pathBase;
   const make = (before: VmView['spec']): unknown => changedSpec(before, name, options, base);
   const { rebuild, wait } = options;
   await change(context, { name, rebuild: rebuild === true, waits: wait === true, flags: options, make }, ATTEMPTS);

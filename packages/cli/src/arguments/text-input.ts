@@ -1,0 +1,37 @@
+/** Text from a file or from standard input. */
+import { createReadStream } from 'node:fs';
+import { resolve } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import { decodeText } from '@n3x/core/base/text-file';
+import type { Terminal } from '../output/terminal.ts';
+import { UsageError } from './usage-error.ts';
+
+/** The API takes no larger body. */
+const BYTES_MAX = 1024 * 1024;
+
+/**
+ * Reads a file, or standard input for `-`, without a byte order mark and with `\n` as line ends. With `prompt`, a
+ * terminal is asked for one line. Throws `UsageError`, also for an empty text.
+ */
+export async function readInput({ stdin, stderr, cwd }: Terminal, file: string, prompt?: string): Promise<string> {
+  const where = file === '-' ? 'standard input' : file;
+  const asks = file === '-' && stdin.isTTY === true && prompt !== undefined;
+  if (asks) stderr.write(`${prompt}: `);
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of file === '-' ? stdin : createReadStream(resolve(cwd, file))) {
+      const bytes = Buffer.from(chunk);
+      chunks.push(bytes);
+      length += bytes.length;
+      if (length > BYTES_MAX || (asks && bytes.includes('\n'))) break;
+    }
+  } catch (error) {
+    throw new UsageError(`cannot read ${where}: ${describeError(error)}`);
+  }
+  if (length > BYTES_MAX) throw new UsageError(`${where} is larger than 1 MiB`);
+  const text = decodeText(Buffer.concat(chunks));
+  if (text.trim() === '')
+    throw new UsageError(`${where} is empty${prompt === undefined ? '' : `: expected the ${prompt}`}`);
+  return text;
+}

@@ -1,0 +1,64 @@
+/** `api METHOD PATH [BODY]`: like curl, but the key stays out of the command line. */
+import { once } from 'node:events';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { parseChoice } from '../../arguments/choices.ts';
+import { readInput } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { parseJson } from '../../client/answers.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
+import { Deadline } from '../../client/deadline.ts';
+import type { HttpAnswer } from '../../client/http.ts';
+import { readLines, SILENCE_MS, type WatchLine, watchError } from '../../client/watch.ts';
+import type { Context } from '../../context.ts';
+
+const METHODS = ['GET', 'POST', 'PUT', 'DELETE'] as const;
+
+async function readBody({ terminal }: Context, given: string): Promise<string> {
+  const text = given === '-' || given.startsWith('@') ? await readInput(terminal, given.replace(/^@/, '')) : given;
+  if (parseJson(text) === undefined)
+    throw new UsageError('the body is not JSON: give JSON, @FILE, or - for standard input');
+  return text;
+}
+
+/** The lines of a watch. It throws after a line with an error. */
+async function* watchLines({ body }: HttpAnswer): AsyncGenerator<string> {
+  for await (const text of readLines(body, SILENCE_MS)) {
+    yield `${text}\n`;
+    const line = parseJson(text) as WatchLine | undefined;
+    if (line?.type === 'error') throw watchError(line.error);
+  }
+}
+
+/** Prints the answer as it arrives. A stream has no time limit, unless `--timeout` sets one. */
+export async function request(context: Context, [word = '', path = '', given]: readonly string[]): Promise<void> {
+  const method = parseChoice('method', word.toUpperCase(), METHODS);
+  if (!/^\/[!-~]*$/.test(path))
+    throw new UsageError('the path starts with / and is percent-encoded, for example /v1/vms');
+  if (method === 'GET' && given !== undefined) throw new UsageError('GET takes no body: put a query into the path');
+  if (context.options.stale === true) throw new UsageError('--stale does not change the path: add ?consistency=stale');
+  const body = given === undefined ? {} : { body: await readBody(context, given) };
+  const { stdout, interrupted } = context.terminal;
+  const { client, timeoutMs } = context;
+  const answer = await client.request(
+    { method, path, ...body },
+    { deadline: context.requestDeadline(), signal: interrupted },
+  );
+  const limit = timeoutMs === undefined ? undefined : new Deadline(timeoutMs).signal();
+  limit?.signal.addEventListener('abort', () => answer.body.destroy(new Error('the time is up')));
+  try {
+    for await (const chunk of /^\/v1\/watch(\?|$)/.test(path) ? watchLines(answer) : answer.body) {
+      if (!stdout.write(chunk)) await once(stdout, 'drain');
+    }
+    if (answer.headers['content-type']?.startsWith('application/json')) context.write('\n');
+  } catch (cause) {
+    if (cause instanceof N3xError) throw cause;
+    if (limit?.signal.aborted)
+      throw new N3xError(ERROR_CODES.timeout, `stopped reading after ${context.options.timeout}`);
+    throw new ConnectionError('the answer broke off: the connection was lost, or your access has ended', {
+      connected: true,
+      cause,
+    });
+  } finally {
+    limit?.stop();
+  }
+}

@@ -1,0 +1,131 @@
+/** `login` and `logout`. */
+import { hostname } from 'node:os';
+import { parseKey } from '@n3x/core/api/key-text';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { readInput } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { isDenial } from '../../client/answers.ts';
+import type { Context } from '../../context.ts';
+import { findContext } from '../../contexts/file.ts';
+import { type Invitation, parseInvitation } from '../../contexts/invitation.ts';
+import { type KeySecret, keySecret } from '../../contexts/key-secret.ts';
+import type { ContextFile, SavedContext } from '../../contexts/schema.ts';
+import { changeContexts, requireFreeName, withContext, withoutContext } from '../../contexts/store.ts';
+import { caFileOf } from '../../contexts/target.ts';
+import { grantsText } from '../../output/access-text.ts';
+import { introduced, type ReachFlags, withFlags } from './settings.ts';
+import { showChange, tellShadow } from './verbs.ts';
+
+/** Most unanswered logins whose keys are kept. */
+const PENDING_MAX = 16;
+
+/** The context of an earlier login of this user to this cluster. The new login replaces it. */
+function formerLogin(file: ContextFile, { cluster, user }: Invitation, name?: string): SavedContext | undefined {
+  return file.contexts.find(
+    (one) =>
+      one.invitation !== undefined &&
+      one.principal === user &&
+      one.cluster?.id.startsWith(cluster) &&
+      one.name === (name ?? one.name),
+  );
+}
+
+function freeName({ contexts }: ContextFile, wanted: string): string {
+  const taken = new Set(contexts.map(({ name }) => name));
+  let name = wanted;
+  for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`;
+  return name;
+}
+
+/** Stores the new key before the cluster hears of it. A repeated login gets the same key. */
+async function prepare(context: Context, invitation: Invitation, name: string | undefined) {
+  const { id } = keySecret(invitation.secret);
+  const known = (file: ContextFile) => [...file.contexts, ...file.pending].find((one) => one.invitation === id)?.key;
+  const fresh = keySecret().text;
+  const after = await changeContexts(context.terminal.env, (file) => {
+    if (name !== undefined && formerLogin(file, invitation, name) === undefined) requireFreeName(file, name);
+    if (known(file) !== undefined) return file;
+    return { ...file, pending: [...file.pending, { invitation: id, key: fresh }].slice(-PENDING_MAX) };
+  });
+  const key = keySecret(parseKey(known(after) ?? fresh)?.secret);
+  return { key, isRepeated: key.text !== fresh };
+}
+
+async function redeem(context: Context, saved: SavedContext, bearer: KeySecret, key: KeySecret, isRepeated: boolean) {
+  const deadline = context.requestDeadline();
+  const device =
+    hostname()
+      .replaceAll(/[^\w.-]/g, '-')
+      .slice(0, 64) || 'unknown';
+  const invited = context.clientFor({ ...saved, key: bearer.text });
+  try {
+    const me = await invited.call('login', { deadline, body: { secretHash: key.secretHash, device } });
+    return { me, lastUrl: invited.answeredBy };
+  } catch (error) {
+    const isOver = isDenial(error) || (error instanceof N3xError && error.code === ERROR_CODES.tokenExpired);
+    if (!isRepeated || !isOver) throw error;
+    // The earlier attempt may have succeeded while the invitation was valid.
+    const own = context.clientFor({ ...saved, key: key.text });
+    const me = await own.call('whoami', { deadline }).catch((second: unknown) => {
+      throw isDenial(second) ? error : second;
+    });
+    return { me, lastUrl: own.answeredBy };
+  }
+}
+
+/** `login INVITATION`. */
+export async function login(
+  context: Context,
+  [text = '']: readonly string[],
+  flags: ReachFlags & { readonly name?: string },
+): Promise<void> {
+  context.refuseStale();
+  const { terminal } = context;
+  const invitation = parseInvitation(text === '-' ? await readInput(terminal, '-', 'invitation') : text);
+  const bearer = keySecret(invitation.secret);
+  const wanted = flags.name ?? context.options.context;
+  const bare = { name: '', pins: [], endpoints: invitation.endpoints, invitation: bearer.id, refreshedAtMs: 0 };
+  const invited = withFlags(context, bare, { url: flags.url, caFile: flags.caFile ?? caFileOf(terminal) });
+  const { key, isRepeated } = await prepare(context, invitation, wanted);
+  const { me, lastUrl } = await redeem(context, invited, bearer, key, isRepeated);
+  let former: SavedContext | undefined;
+  const after = await changeContexts(terminal.env, (file) => {
+    former = formerLogin(file, { ...invitation, cluster: me.cluster.id, user: me.principal }, wanted);
+    const name = former?.name ?? freeName(file, wanted ?? me.cluster.name);
+    const saved = introduced(context, { ...invited, name, key: key.text }, me, lastUrl);
+    const pending = file.pending.filter((one) => one.invitation !== bearer.id);
+    return { ...withContext(file, saved), current: name, pending };
+  });
+  const { name, project } = findContext(after, after.current ?? '');
+  const roles = `${grantsText(me.grants)}${project === undefined ? '' : `; default project ${project}`}`;
+  await showChange(context, after, name, `logged in to cluster ${me.cluster.name} as ${me.principal} (${roles})`);
+  const replaced = parseKey(former?.key ?? '')?.id ?? key.id;
+  if (replaced !== key.id)
+    context.tell(`this replaces an earlier login, but does not revoke it: n3xctl key revoke ${replaced}`);
+  tellShadow(context, name);
+}
+
+/** `logout`. The context stays if the cluster cannot be reached, so that the user can try again. */
+export async function logout(context: Context): Promise<void> {
+  context.refuseStale();
+  const { saved } = context;
+  if (saved === undefined) throw new UsageError('this command uses no login: choose one with --context NAME');
+  const { name } = saved;
+  if (saved.invitation === undefined) {
+    throw new UsageError(`context ${name} has no login: remove it with "n3xctl context remove ${name}"`);
+  }
+  let isRevoked = true;
+  try {
+    // Never the key in N3X_TOKEN: other programs may need it.
+    const client = context.clientFor({ ...saved, caFile: saved.caFile ?? caFileOf(context.terminal) });
+    await client.call('logout', { deadline: context.requestDeadline() });
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.unauthenticated) throw error;
+    isRevoked = false;
+  }
+  await changeContexts(context.terminal.env, (file) => withoutContext(file, name));
+  const done = isRevoked
+    ? `logged out of cluster ${saved.cluster?.name}, and removed`
+    : 'removed; the cluster no longer accepts its key';
+  await context.show({ name, revoked: isRevoked }, { names: [name], text: () => `context ${name}: ${done}\n` });
+}

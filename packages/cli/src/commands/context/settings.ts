@@ -1,0 +1,113 @@
+/** `context add` and `context set`. */
+import { resolve } from 'node:path';
+import type { Whoami } from '@n3x/core/api/user-schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { DEFAULT_PROJECT } from '../../arguments/project-name.ts';
+import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../arguments/remote.ts';
+import { readInput } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { readContexts } from '../../contexts/file.ts';
+import { onlyProject, pinsOf, refreshed } from '../../contexts/refresh.ts';
+import type { SavedContext } from '../../contexts/schema.ts';
+import { changeContexts, requireFreeName, withContext } from '../../contexts/store.ts';
+import { meantContext, showChange, tellShadow } from './verbs.ts';
+
+/** Time limit in ms for the first connection with ssh, which may ask about the host's key. */
+const FIRST_SSH_MS = 120_000;
+const NONE = 'none';
+
+/** Flags that say how to reach a cluster. */
+export interface ReachFlags {
+  readonly url?: string | undefined;
+  readonly pin?: string | undefined;
+  readonly caFile?: string | undefined;
+}
+
+/** The context with the flags and `--project` applied. Throws `UsageError`. */
+export function withFlags(context: Context, before: SavedContext, { url, pin, caFile }: ReachFlags): SavedContext {
+  let saved = before;
+  if (url !== undefined) {
+    const pins = before.url === undefined ? pinsOf(before.endpoints) : before.pins;
+    saved = url === NONE ? { ...saved, url: undefined, pins: [] } : { ...saved, url: parseUrl('--url', url), pins };
+  }
+  const isSsh = isSshUrl(saved.url ?? '');
+  if (isSsh !== isSshUrl(before.url ?? '')) {
+    throw new UsageError(
+      `--url: this context needs an ${isSsh ? 'https' : 'ssh'}:// URL: "n3xctl context add" adds another one`,
+    );
+  }
+  if (isSsh && (pin ?? caFile) !== undefined)
+    throw new UsageError('--pin and --ca-file are for https://: leave them out');
+  if (pin !== undefined) {
+    if (saved.url === undefined) throw new UsageError('--pin belongs to a URL: give --url too');
+    saved = pin === NONE ? { ...saved, pins: [] } : { ...saved, pins: parsePins('--pin', pin), caFile: undefined };
+  }
+  if (caFile !== undefined) {
+    saved = { ...saved, caFile: caFile === NONE ? undefined : resolve(context.terminal.cwd, caFile) };
+    if (saved.caFile !== undefined) readCaFile(saved.caFile);
+  }
+  if (context.options.project === undefined) return saved;
+  return { ...saved, project: context.project === DEFAULT_PROJECT ? undefined : context.project };
+}
+
+/** A new context with what the cluster has said about its caller. */
+export function introduced(
+  context: Context,
+  saved: SavedContext,
+  me: Whoami,
+  lastUrl: string | undefined,
+): SavedContext {
+  const project = context.options.project === undefined ? onlyProject(me) : saved.project;
+  return { ...refreshed(saved, me.cluster, lastUrl), principal: me.principal, project };
+}
+
+async function readKey({ terminal }: Context): Promise<string> {
+  if (terminal.env.N3X_TOKEN) return parseKeyText('N3X_TOKEN', terminal.env.N3X_TOKEN);
+  return parseKeyText('standard input', await readInput(terminal, '-', 'key'));
+}
+
+/** `context add NAME URL`. It stores only a context that works. */
+export async function add(
+  context: Context,
+  [name = '', text = '']: readonly string[],
+  flags: ReachFlags,
+): Promise<void> {
+  const { env } = context.terminal;
+  requireFreeName(readContexts(env), name);
+  const url = parseUrl('the URL', text);
+  const isSsh = isSshUrl(url);
+  const hasTrust = isSsh || (flags.pin ?? flags.caFile) !== undefined;
+  const trust = hasTrust ? flags : { pin: env.N3X_PIN || undefined, caFile: env.N3X_CA_FILE || undefined };
+  let saved = withFlags(context, { name, url, pins: [], endpoints: [], refreshedAtMs: 0 }, trust);
+  if (!isSsh) saved = { ...saved, key: await readKey(context) };
+  const client = context.clientFor(saved);
+  try {
+    const me = await client.call('whoami', {
+      deadline: isSsh ? context.deadline(FIRST_SSH_MS) : context.requestDeadline(),
+    });
+    saved = introduced(context, saved, me, client.answeredBy);
+  } catch (error) {
+    // `cluster init` works through the context too.
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notInitialised) throw error;
+  }
+  const after = await changeContexts(env, (file) => {
+    requireFreeName(file, name);
+    return { ...withContext(file, saved), current: file.current ?? name };
+  });
+  const what = saved.cluster === undefined ? 'a host without a cluster' : `cluster ${saved.cluster.name}`;
+  await showChange(context, after, name, `added, for ${what}`);
+  if (after.current === name) tellShadow(context, name);
+  else context.tell(`the current context is still ${after.current}: n3xctl context use ${name}`);
+}
+
+/** `context set [NAME]`. */
+export async function set(context: Context, [given]: readonly string[], flags: ReachFlags): Promise<void> {
+  if ((flags.url ?? flags.pin ?? flags.caFile ?? context.options.project) === undefined) {
+    throw new UsageError('nothing to set: give --project, --url, --pin or --ca-file');
+  }
+  const after = await changeContexts(context.terminal.env, (file) =>
+    withContext(file, withFlags(context, meantContext(context, file, given), flags)),
+  );
+  await showChange(context, after, meantContext(context, after, given).name, 'set');
+}

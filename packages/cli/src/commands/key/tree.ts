@@ -1,0 +1,34 @@
+/** The verbs of keys. */
+import { type Command, Option } from 'commander';
+import { USER_ROLES } from '../../arguments/choices.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { SCOPE, WHOLE_CLUSTER } from '../user/tree.ts';
+import { verbsOf } from '../verb.ts';
+
+/** Adds the noun. */
+export function addKeys(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program.command('key').description('manage the keys of programs and people'), terminal);
+  add({
+    name: 'create',
+    description: 'create a key for a program, and print it once',
+    examples: ['n3xctl key create ci --role deploy --project shop --ttl 90d'],
+    notes: SCOPE,
+    load: async () => (await import('./verbs.ts')).create,
+  })
+    .argument('<name>', 'name of the new key')
+    .addOption(new Option('--role <role>', 'role of the key').choices(USER_ROLES).makeOptionMandatory())
+    .option(...WHOLE_CLUSTER)
+    .option('--ttl <duration>', 'how long the key is valid, up to 3650d', '90d');
+  add({
+    name: 'list',
+    description: 'list keys, logins and invitations, without their secrets',
+    examples: ['n3xctl key list'],
+    load: async () => (await import('./verbs.ts')).list,
+  });
+  add({
+    name: 'revoke',
+    description: 'revoke a key, login or invitation',
+    examples: ['n3xctl key revoke ci', 'n3xctl key revoke 0102030405060708'],
+    load: async () => (await import('./verbs.ts')).revoke,
+  }).argument('<key-id>', 'its id, or the name of the key of a program');
+}

@@ -1,0 +1,55 @@
+/** The verbs of keys. */
+import { grantText } from '@n3x/core/model/role';
+import { parseLifetime } from '../../arguments/duration.ts';
+import type { Context } from '../../context.ts';
+import { parseInvitation } from '../../contexts/invitation.ts';
+import { keySecret } from '../../contexts/key-secret.ts';
+import { keyTable } from '../../output/access-text.ts';
+import { formatTime } from '../../output/age.ts';
+import { showList } from '../listing.ts';
+import { grantOf, type ScopeFlags } from '../user/scope.ts';
+
+const KEY_DAYS_MAX = 3650;
+
+/** `key create NAME`. Standard output has only the key. */
+export async function create(
+  context: Context,
+  [name = '']: readonly string[],
+  flags: ScopeFlags & { readonly role: string; readonly ttl: string },
+): Promise<void> {
+  context.refuseStale();
+  const grant = grantOf(context, flags.role, flags);
+  const { text: token, secretHash } = keySecret();
+  const body = { name, secretHash, grant, ttlSeconds: parseLifetime(flags.ttl, KEY_DAYS_MAX) };
+  const answer = await context.client.call('createKey', { deadline: context.requestDeadline(), body });
+  await context.show({ token, ...answer }, { names: [token], text: () => `${token}\n` });
+  const until = formatTime(answer.key.expiresAtMs);
+  context.warn([`key ${name} is ${grantText(grant)} until ${until}, and is shown only now`, ...answer.notes]);
+  const [host] = answer.cluster.endpoints;
+  if (host === undefined) return;
+  const pins = host.pins.length === 0 ? '' : ` N3X_PIN=${host.pins.join(',')}`;
+  context.tell(`use it as N3X_TOKEN, with N3X_URL=${host.urls[0]}${pins}`);
+}
+
+/** `key list`. */
+export async function list(context: Context): Promise<void> {
+  const answer = await context.client.call('listKeys', {
+    deadline: context.requestDeadline(),
+    query: context.consistency,
+  });
+  await showList(context, answer, { name: ({ id }) => id, table: keyTable });
+}
+
+/** People paste a leaked key or invitation whole. Its secret must not get into a URL. */
+function idOrName(text: string): string {
+  if (/^n3xl\d+\./.test(text)) return keySecret(parseInvitation(text).secret).id;
+  return /^n3xk_([0-9a-f]{16})/.exec(text)?.[1] ?? text;
+}
+
+/** `key revoke ID`. */
+export async function revoke(context: Context, [text = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const name = idOrName(text);
+  const answer = await context.client.call('revokeKey', { deadline: context.requestDeadline(), params: { name } });
+  await context.show({ name, ...answer }, { names: [name], text: () => `key ${name}: revoked\n` });
+}

@@ -1,0 +1,50 @@
+/** The verbs of policies. */
+import type { Command } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { verbsOf } from '../verb.ts';
+
+const POLICY = ['<policy>', 'name of the policy'] as const;
+const FILE = ['<file>', 'statements in the Cedar language, or - for standard input'] as const;
+
+/** Adds the noun. */
+export function addPolicies(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program.command('policy').description('refine the roles with Cedar policies'), terminal);
+  add({
+    name: 'set',
+    description: 'create or replace a policy',
+    examples: ['n3xctl policy set rules rules.cedar'],
+    load: async () => (await import('./verbs.ts')).set,
+  })
+    .argument(...POLICY)
+    .argument(...FILE);
+  add({
+    name: 'check',
+    description: 'validate a policy without storing it',
+    examples: ['n3xctl policy check rules.cedar'],
+    load: async () => (await import('./verbs.ts')).check,
+  }).argument(...FILE);
+  add({
+    name: 'list',
+    description: 'list the policies',
+    examples: ['n3xctl policy list'],
+    load: async () => (await import('./verbs.ts')).list,
+  });
+  add({
+    name: 'show',
+    description: 'print the text of a policy',
+    examples: ['n3xctl policy show rules'],
+    load: async () => (await import('./verbs.ts')).show,
+  }).argument(...POLICY);
+  add({
+    name: 'delete',
+    description: 'delete a policy',
+    examples: ['n3xctl policy delete rules'],
+    load: async () => (await import('./verbs.ts')).remove,
+  }).argument(...POLICY);
+  add({
+    name: 'schema',
+    description: 'print the Cedar schema, with all types and actions',
+    examples: ['n3xctl policy schema'],
+    load: async () => (await import('./verbs.ts')).schema,
+  });
+}

@@ -1,0 +1,100 @@
+/** The verbs of users and their roles. */
+import { Argument, type Command, Option } from 'commander';
+import { USER_ROLES } from '../../arguments/choices.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { verbsOf } from '../verb.ts';
+
+const USER = ['<user>', 'name of the user'] as const;
+/** The flag for a role without a project. */
+export const WHOLE_CLUSTER = ['--cluster', 'in the whole cluster, even if you have a default project'] as const;
+/** Help about the scope of a role. */
+export const SCOPE = `With --project the role applies to that project, and otherwise to the whole cluster.
+If you have a default project, you must give --project or --cluster.
+The roles admin and privileged can become root on the hosts.`;
+
+function roleArgument(): Argument {
+  return new Argument('<role>', 'the role').choices(USER_ROLES);
+}
+
+/** Adds the noun `user`. */
+export function addUsers(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program.command('user').description('manage the people who use the cluster'), terminal);
+  add({
+    name: 'invite',
+    description: 'print an invitation for one login, and create the user if necessary',
+    examples: ['n3xctl user invite ops --role admin', 'n3xctl user invite dev --role member --project shop'],
+    notes: SCOPE,
+    load: async () => (await import('./verbs.ts')).invite,
+  })
+    .argument(...USER)
+    .addOption(new Option('--role <role>', 'also grant this role').choices(USER_ROLES))
+    .option(...WHOLE_CLUSTER)
+    .option('--ttl <duration>', 'how long the invitation is valid, up to 7d', '1h');
+  add({
+    name: 'create',
+    description: 'create a user without roles and keys',
+    examples: ['n3xctl user create monitoring'],
+    load: async () => (await import('./verbs.ts')).create,
+  }).argument('<name>', 'name of the new user');
+  add({
+    name: 'list',
+    description: 'list the users and their roles',
+    examples: ['n3xctl user list'],
+    load: async () => (await import('./verbs.ts')).list,
+  });
+  for (const [name, handler, description] of [
+    ['show', 'show', 'show a user with roles and keys'],
+    ['disable', 'disable', 'stop all keys of a user'],
+    ['enable', 'enable', 'accept the keys of a user again'],
+    ['delete', 'remove', 'delete a user with all keys'],
+  ] as const) {
+    const load = async () => (await import('./verbs.ts'))[handler];
+    add({ name, description, examples: [`n3xctl user ${name} dev`], load }).argument(...USER);
+  }
+}
+
+/** Adds the noun `role`, and `grant`, `revoke` and `can`. */
+export function addRoles(program: Command, terminal: Terminal): void {
+  const addToRole = verbsOf(program.command('role').description('show what the roles allow'), terminal);
+  addToRole({
+    name: 'list',
+    description: 'list the roles',
+    examples: ['n3xctl role list'],
+    load: async () => (await import('./roles.ts')).list,
+  });
+  addToRole({
+    name: 'show',
+    description: 'show the actions of a role',
+    examples: ['n3xctl role show deploy'],
+    load: async () => (await import('./roles.ts')).show,
+  }).addArgument(roleArgument());
+  const add = verbsOf(program, terminal);
+  for (const [name, description] of [
+    ['grant', 'give a role to a user'],
+    ['revoke', 'take a role from a user'],
+  ] as const) {
+    add({
+      name,
+      description,
+      examples: [`n3xctl ${name} dev member --project shop`, `n3xctl ${name} dev viewer --cluster`],
+      notes: SCOPE,
+      load: async () => (await import('./roles.ts'))[name],
+    })
+      .argument(...USER)
+      .addArgument(roleArgument())
+      .option(...WHOLE_CLUSTER);
+  }
+  add({
+    name: 'can',
+    description: 'check whether you or another user may do an action',
+    examples: ['n3xctl can vm.delete web', 'n3xctl can dev vm.create --project shop', 'n3xctl can key:ci host.list'],
+    notes: 'The exit code is 0 for yes and 1 for no. "n3xctl role show admin" lists all actions.',
+    load: async () => (await import('./roles.ts')).can,
+  })
+    .usage('[options] [user] <action> [name]')
+    .argument('[user]', 'a user or key:NAME (default: you)')
+    .argument('[action]', 'for example vm.create')
+    .argument('[name]', 'the object')
+    .option(...WHOLE_CLUSTER)
+    .option('--ip <address>', 'the address that the request would come from, for policies');
+}

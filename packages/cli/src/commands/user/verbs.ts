@@ -1,0 +1,95 @@
+/** The verbs of users. */
+import { grantText } from '@n3x/core/model/role';
+import { parseLifetime } from '../../arguments/duration.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { encodeInvitation } from '../../contexts/invitation.ts';
+import { keySecret } from '../../contexts/key-secret.ts';
+import { keyTable, userDetails, userTable } from '../../output/access-text.ts';
+import { formatTime } from '../../output/age.ts';
+import { readingVerbs } from '../listing.ts';
+import { grantOf, type ScopeFlags } from './scope.ts';
+
+const INVITATION_DAYS_MAX = 7;
+
+/** `user list` and `user show NAME`. */
+export const { list, show } = readingVerbs({
+  kind: 'user',
+  all: (client, read) => client.call('listUsers', read),
+  one: (client, read) => client.call('getUser', read),
+  table: userTable,
+  details: userDetails,
+  below: async (context, { name }) => {
+    const { items } = await context.client.call('listKeys', { deadline: context.requestDeadline() });
+    const keys = items.filter(({ user }) => user === name);
+    return keys.length === 0 ? '' : `\n${keyTable(keys, context.paint, Date.now(), false)}`;
+  },
+});
+
+/** `user invite NAME`. Standard output has only the invitation. */
+export async function invite(
+  context: Context,
+  [name = '']: readonly string[],
+  flags: ScopeFlags & { readonly role?: string; readonly ttl: string },
+): Promise<void> {
+  context.refuseStale();
+  if (flags.role === undefined && (context.options.project ?? flags.cluster) !== undefined) {
+    throw new UsageError('--project and --cluster say where a role applies: give --role too');
+  }
+  const grant = flags.role === undefined ? undefined : grantOf(context, flags.role, flags);
+  const { secret, secretHash } = keySecret();
+  const body = { secretHash, grant, ttlSeconds: parseLifetime(flags.ttl, INVITATION_DAYS_MAX) };
+  const answer = await context.client.call('inviteUser', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body,
+  });
+  const { id: cluster, endpoints } = answer.cluster;
+  const invitation = encodeInvitation({ secret, cluster, user: name, endpoints });
+  await context.show({ invitation, grant, ...answer }, { names: [invitation], text: () => `${invitation}\n` });
+  const role = grant === undefined ? 'gets no new role' : `is ${grantText(grant)}`;
+  const until = formatTime(answer.key.expiresAtMs);
+  context.warn([`${name} ${role}, and can log in once until ${until}: n3xctl login INVITATION`, ...answer.notes]);
+}
+
+/** Shows the result of a change of a user, and its warnings. */
+export async function showUserChange(
+  context: Context,
+  name: string,
+  answer: { readonly changed: boolean; readonly notes?: readonly string[] },
+  done: string,
+  unchanged = 'unchanged',
+): Promise<void> {
+  await context.show(answer, { names: [name], text: () => `user ${name}: ${answer.changed ? done : unchanged}\n` });
+  context.warn(answer.notes ?? []);
+}
+
+/** `user create NAME`. */
+export async function create(context: Context, [name = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const answer = await context.client.call('createUser', { deadline: context.requestDeadline(), body: { name } });
+  await showUserChange(context, name, answer, 'created, without a role');
+}
+
+async function setDisabled(context: Context, name: string, disabled: boolean): Promise<void> {
+  context.refuseStale();
+  const request = { deadline: context.requestDeadline(), params: { name }, body: { disabled } };
+  await showUserChange(context, name, await context.client.call('setUser', request), disabled ? 'disabled' : 'enabled');
+}
+
+/** `user disable NAME`. */
+export function disable(context: Context, [name = '']: readonly string[]): Promise<void> {
+  return setDisabled(context, name, true);
+}
+
+/** `user enable NAME`. */
+export function enable(context: Context, [name = '']: readonly string[]): Promise<void> {
+  return setDisabled(context, name, false);
+}
+
+/** `user delete NAME`. */
+export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const answer = await context.client.call('deleteUser', { deadline: context.requestDeadline(), params: { name } });
+  await showUserChange(context, name, answer, 'deleted, with all keys');
+}

@@ -1,0 +1,30 @@
+/** Turns a context into a dialer. */
+import { isSshUrl, readCaFile } from '../arguments/remote.ts';
+import { UsageError } from '../arguments/usage-error.ts';
+import type { Dialer } from '../client/dialer.ts';
+import { SshDialer } from '../client/ssh-dialer.ts';
+import type { SshOptions } from '../client/ssh-session.ts';
+import { type Address, TlsDialer } from '../client/tls-dialer.ts';
+import type { Remote } from './schema.ts';
+
+/** Every URL once: the user's own, the one that answered last, the best one of each host, and then the rest. */
+export function addressesOf({ url: own, pins, endpoints, lastUrl }: Remote): Address[] {
+  const announced = endpoints
+    .flatMap(({ urls, ...host }) => urls.map((url, rank) => ({ ...host, url, rank: url === lastUrl ? -1 : rank })))
+    .sort((a, b) => a.rank - b.rank);
+  const urls = new Set([...(own === undefined ? [] : [own]), ...announced.map(({ url }) => url)]);
+  return [...urls].map((url) => {
+    // Hosts behind one load balancer share a URL.
+    const hosts = announced.filter((one) => one.url === url);
+    return { url, host: hosts[0]?.host ?? url, pins: url === own ? pins : hosts.flatMap((one) => one.pins) };
+  });
+}
+
+/** Throws `UsageError` without an address, or for a bad CA file. */
+export function dialerOf(remote: Remote, ssh: Omit<SshOptions, 'url'>): Dialer {
+  const { url, caFile } = remote;
+  if (url !== undefined && isSshUrl(url)) return new SshDialer({ ...ssh, url });
+  const addresses = addressesOf(remote);
+  if (addresses.length === 0) throw new UsageError('the context has no URL: add one with "n3xctl context set --url"');
+  return new TlsDialer(addresses, caFile === undefined ? undefined : readCaFile(caFile));
+}

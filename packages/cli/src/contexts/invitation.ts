@@ -1,0 +1,102 @@
+/**
+ * Invitations as text: `n3xl1.` and the base64url form of the secret (32 bytes), the start of the cluster's id (4), the
+ * user, the hosts, and a CRC-32 of all that (4). A host is its pin, the number of its URLs (1), and the URLs. The user,
+ * pins and URLs each begin with their length (1). An empty URL is followed by an IPv4 address and a port (6).
+ */
+import { KEY_SECRET_BYTES } from '@n3x/core/api/key-text';
+import { crc32 } from '@n3x/core/base/crc32';
+import { fromBase64url } from '@n3x/core/join/base64url';
+import { isHttpsUrl, isPin } from '../arguments/remote.ts';
+import { UsageError } from '../arguments/usage-error.ts';
+import type { KnownHost } from './schema.ts';
+
+const PREFIX = 'n3xl1.';
+const SCHEME = 'https://';
+const CLUSTER_BYTES = 4;
+const CHECKSUM_BYTES = 4;
+const FIELD_BYTES_MAX = 255;
+/** Most URLs of the first, second and third host. The login tells the client all others. */
+const URLS_MAX = [4, 2, 2];
+
+/** The content of an invitation. */
+export interface Invitation {
+  /** In hex. */
+  readonly secret: string;
+  /** The cluster's id. The text keeps only its start. */
+  readonly cluster: string;
+  readonly user: string;
+  /** The text keeps the first pin of a host, and not its name. */
+  readonly endpoints: readonly KnownHost[];
+}
+
+function field(bytes: Buffer): number[] {
+  return [bytes.length, ...bytes];
+}
+
+function urlBytes(url: string): number[] {
+  const numbers = /^https:\/\/(\d+)\.(\d+)\.(\d+)\.(\d+):(\d+)$/.exec(url)?.slice(1).map(Number);
+  const port = numbers?.pop() ?? 0;
+  return numbers === undefined ? field(Buffer.from(url.slice(SCHEME.length))) : [0, ...numbers, port >> 8, port & 0xff];
+}
+
+/** The text of an invitation. */
+export function encodeInvitation({ secret, cluster, user, endpoints }: Invitation): string {
+  const hosts = endpoints.slice(0, URLS_MAX.length).flatMap(({ pins: [pin = ''], urls }, index) => {
+    const kept = urls
+      .filter((url) => isHttpsUrl(url) && Buffer.byteLength(url) <= FIELD_BYTES_MAX)
+      .slice(0, URLS_MAX[index]);
+    return [...field(Buffer.from(pin, 'base64')), kept.length, ...kept.flatMap(urlBytes)];
+  });
+  const start = Buffer.from(secret + cluster.slice(0, 2 * CLUSTER_BYTES), 'hex');
+  const body = Buffer.from([...start, ...field(Buffer.from(user)), ...hosts]);
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt32BE(crc32(body));
+  return PREFIX + Buffer.concat([body, checksum]).toString('base64url');
+}
+
+const UNREADABLE = 'this n3xctl cannot read the invitation: install the version that the cluster runs';
+
+function whatElse(text: string): string {
+  if (/^n3xl\d+\./.test(text)) return UNREADABLE;
+  if (text.startsWith('n3xk_'))
+    return 'this is a key, not an invitation: use it as N3X_TOKEN, or with "n3xctl context add"';
+  const what = /^n3x\d+\./.test(text)
+    ? 'this is a join token for a host, not an invitation'
+    : `an invitation starts with "${PREFIX}"`;
+  return `${what}: create one with "n3xctl user invite"`;
+}
+
+/** Reads an invitation. It ignores white space, because mails wrap long lines. Throws `UsageError`. */
+export function parseInvitation(pasted: string): Invitation {
+  const text = pasted.replaceAll(/\s/g, '');
+  if (!text.startsWith(PREFIX)) throw new UsageError(whatElse(text));
+  const bytes = Buffer.from(fromBase64url(text.slice(PREFIX.length)) ?? []);
+  const body = bytes.subarray(0, -CHECKSUM_BYTES);
+  if (body.length === 0 || crc32(body) !== bytes.readUInt32BE(body.length)) {
+    throw new UsageError('the invitation has a typo or is cut short: paste it whole');
+  }
+  return readBody(body);
+}
+
+function readBody(body: Buffer): Invitation {
+  let at = 0;
+  const take = (length: number): Buffer => {
+    at += length;
+    if (at > body.length) throw new UsageError(UNREADABLE);
+    return body.subarray(at - length, at);
+  };
+  const takeField = () => take(take(1).readUInt8());
+  const takeUrl = () => SCHEME + (takeField().toString() || `${take(4).join('.')}:${take(2).readUInt16BE()}`);
+  const secret = take(KEY_SECRET_BYTES).toString('hex');
+  const cluster = take(CLUSTER_BYTES).toString('hex');
+  const user = takeField().toString();
+  const endpoints: KnownHost[] = [];
+  while (at < body.length) {
+    const pins = [takeField().toString('base64')].filter(Boolean);
+    const urls = Array.from({ length: take(1).readUInt8() }, takeUrl);
+    const fits = urls.length <= (URLS_MAX[endpoints.length] ?? -1);
+    if (!fits || !pins.every(isPin) || !urls.every(isHttpsUrl)) throw new UsageError(UNREADABLE);
+    endpoints.push({ host: String(endpoints.length), urls, pins });
+  }
+  return { secret, cluster, user, endpoints };
+}

@@ -1,0 +1,63 @@
+/** Keeps the hosts and pins of a context up to date. */
+import type { Whoami } from '@n3x/core/api/user-schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import { isHttpsUrl, isSshUrl } from '../arguments/remote.ts';
+import { UsageError } from '../arguments/usage-error.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { ConnectionError } from '../client/connection-error.ts';
+import { Deadline } from '../client/deadline.ts';
+import type { Terminal } from '../output/terminal.ts';
+import type { KnownHost, SavedContext } from './schema.ts';
+import { changeContexts, withContext } from './store.ts';
+
+/** Time in ms between two refreshes while the same host answers. */
+const REFRESH_MS = 300_000;
+/** Time in ms by which a refresh may delay the end of a command. */
+const ASK_MS = 3_000;
+
+/** All pins of these hosts. */
+export function pinsOf(hosts: readonly KnownHost[]): string[] {
+  return hosts.flatMap(({ pins }) => pins);
+}
+
+/** The context with the hosts that the cluster has now. */
+export function refreshed(saved: SavedContext, cluster: Whoami['cluster'], lastUrl: string | undefined): SavedContext {
+  const named = { ...saved, cluster: { id: cluster.id, name: cluster.name }, lastUrl, refreshedAtMs: Date.now() };
+  const endpoints = cluster.endpoints.map(({ host, urls, pins }) => ({ host, urls: urls.filter(isHttpsUrl), pins }));
+  if (isSshUrl(saved.url ?? '') || endpoints.length === 0) return named;
+  // The user's URL leads to a host if it has the pin of one. Any other pin belongs to a proxy, and stays.
+  const ofHosts = new Set(pinsOf([...saved.endpoints, ...endpoints]));
+  const foreign = saved.pins.filter((pin) => !ofHosts.has(pin));
+  const pins = foreign.length === saved.pins.length ? foreign : [...foreign, ...pinsOf(endpoints)];
+  return { ...named, endpoints, pins };
+}
+
+/** The project of a caller whose grants are all in one. */
+export function onlyProject({ grants }: Whoami): string | undefined {
+  const [first, ...others] = new Set(grants.map(({ project }) => project));
+  return others.length === 0 ? first : undefined;
+}
+
+/** Refreshes a context after a command: if that is due, if another host has answered, or if `always` is set. */
+export async function refreshContext(
+  env: Terminal['env'],
+  saved: SavedContext,
+  client: ApiClient,
+  always: boolean,
+): Promise<void> {
+  const isRecent = saved.cluster !== undefined && Math.abs(Date.now() - saved.refreshedAtMs) < REFRESH_MS;
+  if (!always && isRecent && client.answeredBy === saved.lastUrl) return;
+  try {
+    const { cluster } = await client.call('whoami', { deadline: new Deadline(ASK_MS) });
+    await changeContexts(env, (file) => {
+      // Another n3xctl may have replaced or removed it since.
+      const now = file.contexts.find(
+        ({ name, key, url }) => name === saved.name && key === saved.key && url === saved.url,
+      );
+      return now === undefined ? file : withContext(file, refreshed(now, cluster, client.answeredBy));
+    });
+  } catch (error) {
+    // The command has its result, and a read-only file is legitimate. The next command tries again.
+    if (!(error instanceof N3xError || error instanceof ConnectionError || error instanceof UsageError)) throw error;
+  }
+}

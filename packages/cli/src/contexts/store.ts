@@ -1,0 +1,78 @@
+/** Changes `contexts.json`: one writer at a time, completely or not at all, and readable only by its owner. */
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { UsageError } from '../arguments/usage-error.ts';
+import { Deadline, pause } from '../client/deadline.ts';
+import { codeOf } from '../client/dialer.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { contextsPath, readContexts } from './file.ts';
+import { type ContextFile, checkFile, isContextName, type SavedContext } from './schema.ts';
+
+/** Age in ms from which a lock belongs to a killed process. A writer holds it only for one read and one write. */
+const STALE_MS = 10_000;
+const RETRY_MS = 20;
+
+async function takeLock(lock: string): Promise<void> {
+  const deadline = new Deadline(3 * STALE_MS);
+  for (;;) {
+    try {
+      return writeFileSync(lock, '', { flag: 'wx', mode: 0o600 });
+    } catch (error) {
+      if (codeOf(error) !== 'EEXIST' || deadline.passed) throw error;
+    }
+    const takenAtMs = statSync(lock, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Math.abs(Date.now() - takenAtMs) > STALE_MS) rmSync(lock, { force: true });
+    await pause(RETRY_MS);
+  }
+}
+
+/** Applies `change` to the current content, and returns the result. Rejects with `N3X_STORAGE` if it cannot write. */
+export async function changeContexts(
+  env: Terminal['env'],
+  change: (file: ContextFile) => ContextFile,
+): Promise<ContextFile> {
+  const named = contextsPath(env);
+  if (named === undefined) throw new UsageError('there is no place for contexts: set HOME or XDG_CONFIG_HOME');
+  const refuse = (why: string) => new N3xError(ERROR_CODES.storage, `cannot write ${named}: ${why}`);
+  try {
+    mkdirSync(dirname(named), { recursive: true, mode: 0o700 });
+    // A link stays a link.
+    const path = existsSync(named) ? realpathSync(named) : named;
+    const [lock, next] = [`${path}.lock`, `${path}.${randomUUID()}`];
+    await takeLock(lock);
+    try {
+      const file = change(readContexts(env));
+      checkFile(file, refuse);
+      writeFileSync(next, `${JSON.stringify(file, null, 2)}\n`, { flag: 'wx', mode: 0o600, flush: true });
+      renameSync(next, path);
+      return file;
+    } finally {
+      for (const one of [next, lock]) rmSync(one, { force: true });
+    }
+  } catch (error) {
+    if (error instanceof N3xError || codeOf(error) === undefined) throw error;
+    throw refuse(`${describeError(error)}. XDG_CONFIG_HOME chooses another directory`);
+  }
+}
+
+/** The file with this context, in place of one with the same name. */
+export function withContext(file: ContextFile, saved: SavedContext): ContextFile {
+  const others = file.contexts.filter(({ name }) => name !== saved.name);
+  return { ...file, contexts: [...others, saved].sort((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+/** The file without a context. No other one becomes current, because the next command would go to another cluster. */
+export function withoutContext(file: ContextFile, name: string): ContextFile {
+  const current = file.current === name ? undefined : file.current;
+  return { ...file, current, contexts: file.contexts.filter((one) => one.name !== name) };
+}
+
+/** Throws unless a new context can have this name. */
+export function requireFreeName({ contexts }: ContextFile, name: string): void {
+  if (!isContextName(name)) throw new UsageError('the name of a context has 1 to 80 of A-Z a-z 0-9 . _ @ -');
+  if (contexts.every((one) => one.name !== name)) return;
+  const message = `context ${name} exists already: choose another name, or run "n3xctl context remove ${name}"`;
+  throw new N3xError(ERROR_CODES.conflict, message);
+}

@@ -1,0 +1,102 @@
+/** Chooses the cluster of a command: options, then variables, then a local socket, then the current context. */
+import { resolve } from 'node:path';
+import { isSshUrl, parseKeyText, parsePins, parseUrl } from '../arguments/remote.ts';
+import { UsageError } from '../arguments/usage-error.ts';
+import { ConnectionError } from '../client/connection-error.ts';
+import { discoverSockets, SYSTEM_SOCKET } from '../client/discovery.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { findContext, readContexts } from './file.ts';
+import type { Remote, SavedContext } from './schema.ts';
+
+/** Where a command goes. */
+export type Target =
+  | {
+      readonly type: 'local';
+      readonly sockets: readonly string[];
+      readonly key: string | undefined;
+      /** The current context, if the user may expect it in place of the sockets. */
+      readonly shadowed?: string | undefined;
+    }
+  | { readonly type: 'remote'; readonly remote: Remote; readonly saved?: SavedContext }
+  /** Only commands that need n3xd fail. */
+  | { readonly type: 'none'; readonly error: ConnectionError };
+
+type Surroundings = Pick<Terminal, 'env' | 'cwd'>;
+
+/** The places where n3xctl looks for local sockets. */
+export const LOCAL_PLACES = { ownDirectory: import.meta.dirname, systemSocket: SYSTEM_SOCKET };
+/** Variables that name a cluster. */
+export const TARGET_VARIABLES = ['N3X_SOCKET', 'N3X_URL', 'N3X_CONTEXT'] as const;
+
+function keyOf({ env }: Surroundings): string | undefined {
+  return env.N3X_TOKEN ? parseKeyText('N3X_TOKEN', env.N3X_TOKEN) : undefined;
+}
+
+/** The path in `N3X_CA_FILE`. */
+export function caFileOf({ env, cwd }: Surroundings): string | undefined {
+  return env.N3X_CA_FILE ? resolve(cwd, env.N3X_CA_FILE) : undefined;
+}
+
+function ofVariables(surroundings: Surroundings, urls: string): Target {
+  const { N3X_PIN: pin } = surroundings.env;
+  const [url = '', ...others] = urls.split(',').map((one) => parseUrl('N3X_URL', one));
+  if (others.length > 0 && [url, ...others].some(isSshUrl)) throw new UsageError('N3X_URL: ssh:// must stand alone');
+  const [key, caFile] = [keyOf(surroundings), caFileOf(surroundings)];
+  if (key === undefined && !isSshUrl(url)) {
+    throw new UsageError('N3X_URL needs a key in N3X_TOKEN: create one with "n3xctl key create"');
+  }
+  if (pin && caFile !== undefined) throw new UsageError('N3X_PIN and N3X_CA_FILE are both set: unset one');
+  const pins = pin ? parsePins('N3X_PIN', pin) : [];
+  const endpoints = others.map((one) => ({ host: one, urls: [one], pins }));
+  return { type: 'remote', remote: { url, pins, caFile, key, endpoints } };
+}
+
+function ofContext(surroundings: Surroundings, saved: SavedContext): Target {
+  // The other variables belong to that URL, and its key must not go to another cluster.
+  if (surroundings.env.N3X_URL) return { type: 'remote', remote: saved, saved };
+  if (surroundings.env.N3X_PIN) throw new UsageError('N3X_PIN needs N3X_URL: a context has its own pins');
+  const remote = { ...saved, key: keyOf(surroundings) ?? saved.key, caFile: caFileOf(surroundings) ?? saved.caFile };
+  return { type: 'remote', remote, saved };
+}
+
+function currentName({ env }: Surroundings): string | undefined {
+  try {
+    return readContexts(env).current;
+  } catch (error) {
+    // The socket is the way of rescue, so it works with a damaged file too.
+    if (error instanceof UsageError) return undefined;
+    throw error;
+  }
+}
+
+/** Throws `UsageError` for wrong or contradicting input, and `N3X_NOT_FOUND` for an unknown context. */
+export function chooseTarget(
+  surroundings: Surroundings,
+  { socket, context }: { readonly socket?: string; readonly context?: string },
+  places = LOCAL_PLACES,
+): Target {
+  const { env, cwd } = surroundings;
+  const named = (name: string) => ofContext(surroundings, findContext(readContexts(env), name));
+  if (socket !== undefined && context !== undefined) throw new UsageError('use either --socket or --context');
+  if (context !== undefined) return named(context);
+  if (socket === undefined) {
+    const set = TARGET_VARIABLES.filter((name) => env[name]);
+    if (set.length > 1) throw new UsageError(`${set.join(' and ')} each name a cluster: set only one`);
+    if (env.N3X_URL) return ofVariables(surroundings, env.N3X_URL);
+    if (env.N3X_CONTEXT) return named(env.N3X_CONTEXT);
+  }
+  try {
+    const sockets = discoverSockets({ socket, environment: env.N3X_SOCKET, cwd, ...places });
+    const shadowed = socket !== undefined || env.N3X_SOCKET ? undefined : currentName(surroundings);
+    return { type: 'local', sockets, key: keyOf(surroundings), shadowed };
+  } catch (error) {
+    if (!(error instanceof ConnectionError)) throw error;
+    const { current, contexts } = readContexts(env);
+    if (current !== undefined) return named(current);
+    const hint =
+      contexts.length > 0
+        ? `choose a context: n3xctl context use ${contexts.map(({ name }) => name).join('|')}`
+        : `${error.hint}. For a cluster elsewhere: "n3xctl login" or "n3xctl context add"`;
+    return { type: 'none', error: new ConnectionError(error.message, { connected: false, hint }) };
+  }
+}
