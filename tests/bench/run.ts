@@ -19,6 +19,7 @@ import { benchNetworks } from './networks.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchSimulator } from './simulator.ts';
+import { benchAccess } from './access.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {
@@ -33,6 +34,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
 }
 
 const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
+  access: benchAccess,
   memory: onCluster(benchMemory),
   create: onCluster(benchCreate),
   commits: benchCommits,

@@ -1,8 +1,9 @@
 /**
- * A keep-alive connection over a Unix socket with a minimal HTTP/1.1 client, which costs little compared with the
+ * A keep-alive connection with a minimal HTTP/1.1 client, which costs little compared with the
  * measured system.
  */
 import { connect, type Socket } from 'node:net';
+import { once } from 'node:events';
 
 /** One connection, one request at a time. */
 export class Http1Connection {
@@ -19,14 +20,13 @@ export class Http1Connection {
   }
 
   static open(path: string): Promise<Http1Connection> {
-    return new Promise((resolve, reject) => {
-      const socket = connect(path);
-      socket.once('error', reject);
-      socket.once('connect', () => {
-        socket.off('error', reject);
-        resolve(new Http1Connection(socket));
-      });
-    });
+    return Http1Connection.over(connect(path), 'connect');
+  }
+
+  /** Uses a socket that is still connecting. */
+  static async over(socket: Socket, ready: 'connect' | 'secureConnect'): Promise<Http1Connection> {
+    await once(socket, ready);
+    return new Http1Connection(socket);
   }
 
   /** Whether it can send no more requests. */
@@ -35,7 +35,7 @@ export class Http1Connection {
   }
 
   /** Sends a request and returns the status of its answer. */
-  send(method: 'GET' | 'POST', path: string, body = '', headers = ''): Promise<number> {
+  send(method: 'GET' | 'POST' | 'PUT', path: string, body = '', headers = ''): Promise<number> {
     const entity =
       body === '' ? '' : `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;
     return new Promise((resolve, reject) => {
