@@ -45,6 +45,7 @@ import { Operators } from './workloads/operators.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
+import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
@@ -315,9 +316,14 @@ class Run {
       this.#access = new AccessClients(world, this.#random.fork('access'), this.#trace, this.#checkers.access);
       this.#access.start();
     }
-    if (workload.agents !== undefined) {
+    if (workload.brokenAgents === true) {
       this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents);
       this.#agents.start();
+    }
+    const secrets = secretUsers(world, this.#random.fork('secrets'), this.#trace);
+    if (workload.secrets === true) {
+      secrets.start();
+      keepWraps(world, this.#random.fork('wraps'));
     }
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
@@ -335,6 +341,7 @@ class Run {
     keepers.finish();
     adopters.finish();
     reinstalls.finish();
+    secrets.finish();
     this.#agents?.finish();
     this.#access?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
@@ -454,6 +461,7 @@ class Run {
         ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
+        ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),
         restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.held, 0),

@@ -19,6 +19,7 @@ import { LogMatching } from './log-matching.ts';
 import { LogViews } from './log-views.ts';
 import { Quorums } from './quorums.ts';
 import { ReferenceMachine } from './reference-machine.ts';
+import { SecretRules } from './secrets.ts';
 import { SetRules } from './sets.ts';
 
 /** The state of a host at the last check. */
@@ -41,6 +42,8 @@ export class SafetyCheckers implements WorldObserver {
   readonly access = new AccessRules();
   /** Checks the proposals of agents. */
   readonly agents = new AgentRules();
+  /** Checks the wraps of secrets. */
+  readonly secrets = new SecretRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -78,6 +81,7 @@ export class SafetyCheckers implements WorldObserver {
         if (proposal !== undefined) {
           this.access.applied(proposal);
           this.agents.applied(proposal);
+          if (this.#reference !== undefined) this.secrets.applied(proposal, this.#reference.state);
         }
         this.locks.applied(changes);
         this.addresses.applied(changes);
@@ -110,6 +114,10 @@ export class SafetyCheckers implements WorldObserver {
     this.elections.sending(host, message);
     this.#quorums.sending(host, message);
     this.#promises.sending(host, message, this.views.of(host));
+  }
+
+  vm(host: ObservedHost, uid: string, runs: boolean): void {
+    if (runs && this.#reference !== undefined) this.secrets.starts(host, uid, this.#reference.state);
   }
 
   answered(host: ObservedHost, requestId: string, outcome: CommandOutcome): void {

@@ -30,6 +30,7 @@ import {
   ROLLOUT_TRUTH,
   SHARED_SLOTS,
 } from '../checkers/rollouts.ts';
+import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
@@ -63,6 +64,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [NO_ESCALATION]: 'nobody gives or takes a role that they do not have',
   [LAST_ADMIN]: 'only root on a server can remove the last admin',
   [AGENTS_CONFINED]: 'in a cluster with users, an agent gets only commands about its own host into the log',
+  [SECRET_READERS]: 'an agent gets a wrap only for a VM that it has or is getting',
+  [SECRET_READY]: 'a VM starts only after its host got a wrap, and each wrap opens the current version',
   [LEFT_ALONE]: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
   [OTHERS_LEFT_ALONE]: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',
   [ANSWERED_ONCE]: 'a request is answered once, by its deadline',

@@ -320,6 +320,16 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?',
     shows: ['entries', 'applies'],
   },
+  'secrets readers': {
+    promise: 'Servers wrap a secret for an agent only while a VM there needs it.',
+    broken: 'An agent can read a secret without a reason. Look at the hosts of the VMs with that secret.',
+    shows: ['applies'],
+  },
+  'secrets ready': {
+    promise: 'A VM waits until its host has a wrap for each of its secrets. Wraps of earlier versions are dropped.',
+    broken: 'A host cannot read a secret. Look at its last rotation, and at the assignment of the VM.',
+    shows: ['applies'],
+  },
   'no-crash': {
     promise:
       'A daemon ends when it is told to, and restarts when its disk fails. It never reaches an impossible state.',

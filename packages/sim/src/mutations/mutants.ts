@@ -23,6 +23,7 @@ import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RESTART_LEASE_MUTATIONS } from './restart-leases.ts';
 import { RESTART_MUTATIONS } from './restarts.ts';
 import { ROLLOUT_MUTATIONS } from './rollouts.ts';
+import { SECRET_MUTATIONS } from './secrets.ts';
 import { SET_MUTATIONS } from './sets.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
@@ -59,4 +60,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...OTHERS_MUTATIONS,
   ...ROLLOUT_MUTATIONS,
   ...ACCESS_MUTATIONS,
+  ...SECRET_MUTATIONS,
 ];

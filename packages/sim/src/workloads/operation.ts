@@ -95,8 +95,12 @@ export interface Workload {
   readonly sets?: true;
   /** Adds users who get rights, use them and lose them. */
   readonly access?: true;
-  /** Least number of agents at the start. They propose more than they may, and hosts change their roles. */
+  /** Least number of agents at the start. */
   readonly agents?: number;
+  /** Agents propose more than they may, and hosts change their roles. */
+  readonly brokenAgents?: true;
+  /** Adds VMs with secrets. */
+  readonly secrets?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

@@ -357,7 +357,11 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   agents: {
     ...{ name: 'agents', summary: 'agents that propose more than they may, while hosts change their roles' },
-    ...{ clients: 1, pauseMs: 1_000, membership: false, voters: 3, agents: 2, next: vmRead },
+    ...{ clients: 1, pauseMs: 1_000, membership: false, voters: 3, agents: 2, brokenAgents: true, next: vmRead },
+  },
+  secrets: {
+    ...{ name: 'secrets', summary: 'VMs with secrets that rotate, on servers and agents' },
+    ...{ clients: 1, pauseMs: 1_000, membership: false, agents: 2, secrets: true, next: vmRead },
   },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },

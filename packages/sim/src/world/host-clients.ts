@@ -53,10 +53,16 @@ export class HostClients implements ClientPort {
   }
 
   /** Sends a command. Returns a function with which the client stops waiting. */
-  command(requestId: string, command: AskedCommand, deadlineMs: number, done: CommandDone, by?: Requester): () => void {
+  command(
+    requestId: string,
+    command: AskedCommand,
+    deadlineMs: number,
+    done: CommandDone,
+    by: Requester = { principal: 'client' },
+  ): () => void {
     const id = this.#nextRequest++;
     this.#commands.set(id, { requestId, deadlineMs, done });
-    this.#input({ type: 'command', id, requestId, command, principal: 'client', ...by, deadlineMs });
+    this.#input({ type: 'command', id, requestId, command, ...by, deadlineMs });
     return () => {
       if (this.#commands.delete(id)) this.#input({ type: 'cancel', id });
     };
