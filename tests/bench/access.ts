@@ -68,7 +68,12 @@ const REQUESTS = {
 async function compare(stage: string, ways: Record<string, Way>, host: Host): Promise<Figure[]> {
   const figures: Figure[] = [];
   for (const [what, request] of Object.entries(REQUESTS)) {
-    const results = Object.entries(ways).map(([name, way]) => ({ name, way, rates: [] as number[], ms: [] as number[] }));
+    const results = Object.entries(ways).map(([name, way]) => ({
+      name,
+      way,
+      rates: [] as number[],
+      ms: [] as number[],
+    }));
     for (let turn = 0; turn <= ROUNDS; turn++) {
       for (const { way, rates, ms } of results) {
         const many = await durations(way, CLIENTS, request);
@@ -99,7 +104,8 @@ function decisions(): Figure[] {
     const start = performance.now();
     for (let at = 0; at < count; at++) {
       const need = { action: 'vm.stop', project: 'p0', name: vm(at) };
-      if (!decide(principal, need, policies.evaluator(made.state, { via: 'socket' })).allowed) throw new Error('refused');
+      if (!decide(principal, need, policies.evaluator(made.state, { via: 'socket' })).allowed)
+        throw new Error('refused');
     }
     return { name: `one decision: ${name}`, value: round(((performance.now() - start) * 1000) / count), unit: 'µs' };
   };
@@ -120,16 +126,24 @@ async function requests(cluster: Cluster): Promise<Figure[]> {
   await writeFile(host.config, (await readFile(host.config, 'utf8')).replace('[api]\n', api));
   await host.kill('SIGTERM');
   await host.start();
-  await until('the host has announced its API', async () => (await host.ctl(['host', 'list', '-o', 'json'])).stdout.includes(`:${port}`));
+  await until('the host has announced its API', async () =>
+    (await host.ctl(['host', 'list', '-o', 'json'])).stdout.includes(`:${port}`),
+  );
   const root = { open: () => Http1Connection.open(host.socket) };
-  const tls = () => Http1Connection.over(connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay(), 'secureConnect');
+  const tls = () =>
+    Http1Connection.over(connect({ host: '127.0.0.1', port, rejectUnauthorized: false }).setNoDelay(), 'secureConnect');
   const [invitation, login] = [newKey(), newKey()];
   await clients(root, 1, async (send) => {
     for (const name of PROJECTS) await send('POST', '/v1/projects', { name });
     await send('POST', '/v1/vms', { name: 'p0.web', power: 'stopped', spec: { source: { kind: 'inline' } } });
-    await send('POST', '/v1/users/dev/invite', { secretHash: invitation.secretHash, grant: { role: 'member', project: 'p0' } });
+    await send('POST', '/v1/users/dev/invite', {
+      secretHash: invitation.secretHash,
+      grant: { role: 'member', project: 'p0' },
+    });
   });
-  await clients({ ...root, key: invitation.text }, 1, (send) => send('POST', '/v1/login', { secretHash: login.secretHash }));
+  await clients({ ...root, key: invitation.text }, 1, (send) =>
+    send('POST', '/v1/login', { secretHash: login.secretHash }),
+  );
   const ways = {
     'root on the socket': root,
     'member on the socket': { ...root, key: login.text },

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../e2e/cluster.ts';
+import { benchAccess } from './access.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCreate } from './create.ts';
@@ -19,7 +20,6 @@ import { benchNetworks } from './networks.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchSimulator } from './simulator.ts';
-import { benchAccess } from './access.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {

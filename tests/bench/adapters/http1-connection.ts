@@ -2,8 +2,9 @@
  * A keep-alive connection with a minimal HTTP/1.1 client, which costs little compared with the
  * measured system.
  */
-import { connect, type Socket } from 'node:net';
+
 import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 
 /** One connection, one request at a time. */
 export class Http1Connection {
