@@ -126,7 +126,7 @@ async function requests(cluster: Cluster): Promise<Figure[]> {
   await writeFile(host.config, (await readFile(host.config, 'utf8')).replace('[api]\n', api));
   await host.kill('SIGTERM');
   await host.start();
-  await until('the host has announced its API', async () =>
+  await until('the host has announced its API', 30_000, async () =>
     (await host.ctl(['host', 'list', '-o', 'json'])).stdout.includes(`:${port}`),
   );
   const root = { open: () => Http1Connection.open(host.socket) };

@@ -16,8 +16,9 @@ import { z } from 'zod';
 import { RateLimit } from '../transport/rate-limit.ts';
 import type { AccessHost, AccessNote } from './access-host.ts';
 import { type Arrival, Caller, unauthenticated } from './caller.ts';
+import { partyOf } from './client-address.ts';
 import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
-import { Policies } from './policies.ts';
+import { type Origin, Policies } from './policies.ts';
 
 /** Requests per second that one key may send, on average over {@link BURST_SECONDS}. */
 export const REQUESTS_PER_SECOND = 50;
@@ -48,6 +49,10 @@ export function callerOf(request: IncomingMessage): Caller {
   return caller;
 }
 
+function originOf(request: IncomingMessage, entrance: Exclude<Entrance, { via: 'tunnel' }>): Origin {
+  return entrance.via === 'tls' ? { via: 'tls', ip: entrance.addressOf(request) } : { via: 'socket' };
+}
+
 function overloaded(what: string, retryAfterSeconds: number): N3xError {
   const details = { retryAfterSeconds, outcome: 'none' };
   return new N3xError('N3X_OVERLOADED', `${what}: try again in ${retryAfterSeconds} s`, { details });
@@ -76,11 +81,19 @@ export class Gate {
     return caller;
   }
 
+  /** Records a refusal that comes before the caller is known, and returns its error. */
+  turnAway(error: N3xError, request: IncomingMessage, entrance: Entrance, route: Route | undefined): N3xError {
+    const origin = entrance.via === 'tunnel' ? {} : originOf(request, entrance);
+    return this.#refused(error, route, { ...origin, principal: 'unknown' });
+  }
+
   #identify(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Arrival | Promise<Arrival> {
     if (entrance.via === 'tunnel') return this.#fromMember(request, entrance.hostId, route);
     const claimed = [FORWARDED_HEADER, CALLER_HEADER].find((name) => request.headers[name] !== undefined);
-    if (claimed !== undefined)
-      throw new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${claimed}: leave it out`);
+    if (claimed !== undefined) {
+      const error = new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${claimed}: leave it out`);
+      throw this.turnAway(error, request, entrance, route);
+    }
     if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
     // A key limits its bearer on a socket too. Nobody should get more than they asked for.
     if (/^bearer +n3xk_/i.test(request.headers.authorization ?? '')) return this.#withKey(request, entrance, route);
@@ -117,11 +130,14 @@ export class Gate {
     entrance: Exclude<Entrance, { via: 'tunnel' }>,
     route: Route | undefined,
   ): Promise<Arrival> {
-    const origin = { via: entrance.via, ...(entrance.via === 'tls' ? { ip: entrance.addressOf(request) } : {}) };
+    const origin = originOf(request, entrance);
     if (route?.access.action === 'open') return { ...origin, identity: 'nobody' };
     const parts = parseKey(/^bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
     const before = this.#accepted(parts, route);
-    if (before === undefined && !this.#failures.take(origin.ip ?? 'socket', performance.now())) {
+    if (
+      before === undefined &&
+      !this.#failures.take(origin.ip === undefined ? 'socket' : partyOf(origin.ip), performance.now())
+    ) {
       throw overloaded('too many requests from this address had a key that the cluster does not accept', 60);
     }
     if (before !== undefined && !this.#requests.take(before.id, performance.now())) {

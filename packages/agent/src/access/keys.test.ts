@@ -257,3 +257,56 @@ t.test('a console that fails ends both connections, and nothing after it is a re
   t.match(sent, ops.id);
   t.notMatch(sent, new RegExp(`DELETE|${ops.secret}`));
 });
+
+t.test('refusals before the key is read are in the audit log too', async (t) => {
+  const lab = await guarded(t);
+  for (const headers of [{ origin: 'https://example.org' }, { 'n3x-caller': '{}' }]) {
+    await call(lab.remote, 'GET', '/v1/vms', undefined, headers);
+  }
+  const note = {
+    via: 'tls',
+    ip: '192.0.2.7',
+    principal: 'unknown',
+    action: 'vm.list',
+    decision: 'refused',
+    code: 'N3X_FORBIDDEN',
+  };
+  t.same(lab.one.host.notes, [note, note]);
+});
+
+t.test('the addresses of one IPv6 subnet share the limit on wrong keys', async (t) => {
+  const stranger = (await guarded(t)).bearer(newKey());
+  const from = async (address: string) =>
+    (await stranger.ask('GET', '/v1/vms', undefined, { 'test-address': address })).status;
+  for (let at = 1; at <= 10; at++) await from(`2001:db8::${at}`);
+  t.same([await from('2001:db8::ff'), await from('2001:db8:1::ff')], [429, 401]);
+});
+
+t.test('an invitation ends with the rights of its maker', async (t) => {
+  const ci = newKey();
+  const losses: Command[] = [
+    { type: 'keyRevoke', id: ci.id },
+    { type: 'userRevoke', name: 'ops', grant: ADMIN },
+    { type: 'userSet', name: 'ops', disabled: true },
+    { type: 'userDelete', name: 'ops' },
+  ];
+  for (const loss of losses) {
+    const lab = await guarded(t);
+    await lab.user('ops', ADMIN).ask('POST', '/v1/keys', { name: 'ci', secretHash: ci.secretHash, grant: ADMIN });
+    const invitation = newKey();
+    const by = { principal: 'key:ci', host: 'n1', user: 'ops', key: ci.id, checkedAt: lab.cluster.state?.index };
+    t.ok(
+      lab.cluster.apply(
+        { type: 'userInvite', name: 'new', secretHash: invitation.secretHash, ttlSeconds: 600 },
+        'r',
+        by,
+      ).ok,
+    );
+    lab.must(loss);
+    t.equal(
+      (await lab.bearer(invitation).ask('POST', '/v1/login', { secretHash: newKey().secretHash })).status,
+      401,
+      loss.type,
+    );
+  }
+});

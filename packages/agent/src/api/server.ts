@@ -27,6 +27,8 @@ import { WATCH_LIMITS, type WatchLimits } from './watch.ts';
 const IDLE_MS = 72_000;
 /** Time in ms for a client to read the answer to a broken request. */
 const LINGER_MS = 1_000;
+/** Pipes, budgets and permissions all wait for the end of a stream. Node warns above 10 listeners. */
+const STREAM_LISTENERS_MAX = 20;
 const MAIN_SOCKET: Entrance = { via: 'socket' };
 /** Protocols that a connection can upgrade to. */
 const UPGRADES = [CONSOLE, TUNNEL];
@@ -89,8 +91,14 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
       request.socket.destroy();
       throw new N3xError('N3X_OVERLOADED', 'this connection has too many open requests');
     }
-    refuseCrossSite(request.headers, hasName);
-    const caller = await gate.enter(request, entrances.get(request.socket) ?? MAIN_SOCKET, route);
+    const entrance = entrances.get(request.socket) ?? MAIN_SOCKET;
+    try {
+      refuseCrossSite(request.headers, hasName);
+    } catch (error) {
+      throw error instanceof N3xError ? gate.turnAway(error, request, entrance, route) : error;
+    }
+    if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);
+    const caller = await gate.enter(request, entrance, route);
     budgets.charge(request, caller, payerOf(caller, backend), isStream(route));
     return caller;
   };

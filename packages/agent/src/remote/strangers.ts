@@ -1,5 +1,5 @@
 /** Connections that have not shown a valid key yet. */
-import { partyOf } from './client-address.ts';
+import { partyOf } from '../access/client-address.ts';
 
 /** Most connections of strangers, and the time in ms that each has from its first packet to a valid key. */
 export const STRANGER_LIMITS = { connections: 64, timeMs: 10_000 };

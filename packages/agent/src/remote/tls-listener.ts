@@ -5,8 +5,8 @@ import type { Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { plainAddress } from '../access/client-address.ts';
 import type { ApiServer } from '../api/server.ts';
-import { plainAddress } from './client-address.ts';
 import type { Credentials } from './credentials.ts';
 import type { Strangers } from './strangers.ts';
 

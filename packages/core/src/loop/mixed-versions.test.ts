@@ -2,9 +2,9 @@ import t from 'tap';
 import { encodeProposal } from '../machine/proposal-codec.ts';
 import { FACTS, SETTINGS, type TestHost, TestWorld } from './test-world.ts';
 
-/** Three voters whose builds read formats 3 and 4, and say so only once they are told to. */
+/** Three voters whose builds read formats 4 and 5, and say so only once they are told to. */
 function upgrading(): TestWorld {
-  const world = new TestWorld({ commandFormats: [2, 4] });
+  const world = new TestWorld({ commandFormats: [2, 5] });
   world.run(2_000);
   world.join(2);
   world.join(3);
@@ -12,7 +12,7 @@ function upgrading(): TestWorld {
 }
 
 function report(world: TestWorld, host: TestHost): void {
-  const facts = { ...FACTS, commandFormats: [2, 4] as [number, number] };
+  const facts = { ...FACTS, commandFormats: [2, 5] as [number, number] };
   const addresses = [`/ip4/127.0.0.1/tcp/${host.id}`];
   host.loop.handle({ type: 'hostInfo', addresses, settings: SETTINGS, facts });
   world.run(2_000);
@@ -24,9 +24,9 @@ t.test('the format rises when the last host is upgraded, and commands go on', as
   const world = upgrading();
   report(world, world.host(1));
   report(world, world.host(2));
-  t.same(formats(world), [3, 3, 3]);
-  report(world, world.host(3));
   t.same(formats(world), [4, 4, 4]);
+  report(world, world.host(3));
+  t.same(formats(world), [5, 5, 5]);
   world.must({ type: 'tokenRevoke', id: '0000000000000002' });
 });
 
@@ -42,24 +42,24 @@ t.test('a proposal of a format that is not in force does not reach the log', asy
     leader.loop.handle({ type: 'received', from, message: { type: 'raft', message } });
     world.settle();
   };
-  propose(4);
+  propose(5);
   t.equal(leader.loop.status.commitIndex, before);
   t.ok(leader.events.includes('loop.proposalRefused'));
-  propose(3);
+  propose(4);
   t.equal(leader.loop.status.commitIndex, before + 1);
 });
 
 t.test('an old agent that was away does not hold the others up and stops before it reads on', async (t) => {
   const world = upgrading();
-  world.join(4, { role: 'agent', commandFormats: [2, 3] });
+  world.join(4, { role: 'agent', commandFormats: [2, 4] });
   const agent = world.host(4);
   agent.connected = false;
   world.run(6_000);
   for (const id of [1, 2, 3]) report(world, world.host(id));
-  t.same(formats(world).slice(0, 3), [4, 4, 4]);
+  t.same(formats(world).slice(0, 3), [5, 5, 5]);
   agent.connected = true;
-  t.throws(() => world.run(5_000), { code: 'N3X_VERSION', details: { format: 4 } });
-  t.equal(agent.loop.state.cluster?.commandFormat, 4, 'stopped at the entry that raised it');
+  t.throws(() => world.run(5_000), { code: 'N3X_VERSION', details: { format: 5 } });
+  t.equal(agent.loop.state.cluster?.commandFormat, 5, 'stopped at the entry that raised it');
 });
 
 t.test(
