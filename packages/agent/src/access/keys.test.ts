@@ -8,7 +8,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import { DAY_MS } from '@n3x/core/model/user';
 import t from 'tap';
-import { call } from '../api/test-cluster.ts';
+import { call, tunnelPair } from '../api/test-cluster.ts';
 import { guarded, newKey, PLAIN } from './test-access.ts';
 
 const MEMBER = { role: 'member', project: 'shop' } as const;
@@ -309,4 +309,22 @@ t.test('an invitation ends with the rights of its maker', async (t) => {
       loss.type,
     );
   }
+});
+
+t.test('a client that leaves while its key is checked leaves no watch behind', async (t) => {
+  const lab = await guarded(t);
+  const ops = lab.user('ops', MEMBER);
+  const [asked, held] = [Promise.withResolvers<void>(), Promise.withResolvers<number>()];
+  lab.one.host.readBarrier = () => {
+    asked.resolve();
+    return held.promise;
+  };
+  const [near, far] = tunnelPair();
+  lab.one.host.server?.accept(far, { via: 'socket' });
+  near.write(`GET /v1/watch HTTP/1.1\r\nhost: n3x\r\nauthorization: Bearer ${ops.text}\r\n\r\n`);
+  await asked.promise;
+  await once(far.destroy(), 'close');
+  held.resolve(0);
+  await ops.ask('GET', '/v1/whoami');
+  t.equal(lab.cluster.listeners.size, 0);
 });

@@ -194,3 +194,24 @@ t.test('a new project does not inherit the grants of a deleted one', async (t) =
   lab.must({ type: 'projectCreate', name: 'blog', quotas: {} });
   t.equal((await dev.ask('GET', '/v1/projects/blog')).status, 403);
 });
+
+t.test('approvals and policies can be narrow', async (t) => {
+  const lab = await guarded(t);
+  const dev = lab.user('dev', MEMBER);
+  lab.must(LAN);
+  await lab.root('POST', '/v1/projects/blog/settings', {
+    approve: { sources: ['github:me/vms#web'], networks: ['lan'] },
+  });
+  let count = 0;
+  const create = async (spec: unknown) =>
+    (await dev.ask('POST', '/v1/vms', { name: `blog.vm${count++}`, spec })).status;
+  t.equal(await create(FLAKE_SPEC), 201);
+  t.equal(await create({ source: { ...FLAKE_SPEC.source, attribute: 'db' } }), 403);
+  t.equal(await create(inline({ nixpkgs: 'github:me/vms' })), 403);
+  t.equal(await create(inline({ interfaces: [{ type: 'tap', network: 'lan' }] })), 201);
+  t.equal(await create(inline({ interfaces: [{ type: 'tap', network: 'lan', routed: true }] })), 403);
+  const user = inline({ interfaces: [{ type: 'user' }] });
+  t.equal(await create(user), 201);
+  await lab.root('PUT', '/v1/policies/nets', { text: 'forbid(principal, action == Action::"vm.usernet", resource);' });
+  t.same([await create(user), await create(PLAIN)], [403, 201]);
+});

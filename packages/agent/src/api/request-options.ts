@@ -38,6 +38,7 @@ export function timeoutOf(headers: IncomingHttpHeaders): number {
 /** A signal that fires when the client disconnects before its answer. */
 export function abortWhenGone(response: ServerResponse): AbortSignal {
   const controller = new AbortController();
+  if (response.destroyed && !response.writableFinished) controller.abort();
   response.once('close', () => {
     if (!response.writableFinished) controller.abort();
   });

@@ -174,6 +174,7 @@ function registerStream<Id extends StreamId>(
       try {
         const call = readCall(backend, request, reply, id);
         if (route.access.action === 'reveal') await call.caller.record();
+        if (reply.raw.destroyed) return reply.hijack();
         await handler(call);
       } catch (error) {
         if (!reply.raw.headersSent) throw error;

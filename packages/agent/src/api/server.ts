@@ -99,6 +99,8 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     }
     if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);
     const caller = await gate.enter(request, entrance, route);
+    // Nothing would end a stream whose client has left during the wait.
+    if (request.socket.destroyed && isStream(route)) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
     budgets.charge(request, caller, payerOf(caller, backend), isStream(route));
     return caller;
   };

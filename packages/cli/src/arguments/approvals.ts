@@ -17,9 +17,9 @@ function listed(
   refs: readonly string[] = [],
   networks: readonly string[] = [],
 ): Approved {
-  if (refs.some((ref) => ref.includes('#'))) throw new UsageError(`${flag}: name the whole flake, without #`);
   // `vm create` writes a reference in the same way. The path itself only needs to exist on the hosts.
-  return { sources: refs.map((ref) => absoluteFlake(flag, ref, { ...base, isRemote: true })), networks: [...networks] };
+  const written = (ref: string): string => absoluteFlake(flag, ref, { ...base, isRemote: true });
+  return { sources: refs.map((one) => one.replace(/^[^#]*/, written)), networks: [...networks] };
 }
 
 /** The fields of the request; none without such flags. Throws `UsageError`. */

@@ -3,7 +3,7 @@ import type { Access, Route } from '../api/route.ts';
 import { ROUTES } from '../api/routes.ts';
 import { assert } from '../base/assert.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
-import { type ActionGroup, PRIVILEGED, ROLES, type RoleName } from '../model/role.ts';
+import { type ActionGroup, PRIVILEGED, ROLES, type RoleName, USER_NETWORKING } from '../model/role.ts';
 
 /** An action that needs a role. */
 export interface Action {
@@ -19,7 +19,10 @@ export function actionName({ resource, verb }: Access): string {
 }
 
 function collect(): Map<string, Action> {
-  const actions = new Map<string, Action>([[PRIVILEGED, { group: 'govern', resource: 'vm', inProject: true }]]);
+  const actions = new Map<string, Action>([
+    [PRIVILEGED, { group: 'govern', resource: 'vm', inProject: true }],
+    [USER_NETWORKING, { group: 'write', resource: 'vm', inProject: true }],
+  ]);
   for (const { access } of Object.values<Route>(ROUTES)) {
     const { action: group, resource } = access;
     if (group === 'open' || group === 'self') continue;

@@ -5,7 +5,7 @@ import { projectOfVolume, volumeProjects, volumesIn, volumesNamed } from '../mac
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Permit } from '../model/actor.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
-import { PRIVILEGED } from '../model/role.ts';
+import { PRIVILEGED, USER_NETWORKING } from '../model/role.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { actionName } from './actions.ts';
@@ -45,9 +45,11 @@ export function volumeNeed(state: ClusterState, action: string, uid: string): Ne
 export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   const project = projectOf(name);
   const because = whyPrivileged(spec, project, state.table('project').get(project)?.approved);
+  const hasUser = spec.source.kind === 'inline' && spec.source.interfaces.some(({ type }) => type === 'user');
   const taken = volumesIn(spec).filter((uid) => state.indexes.volumeOwner(uid) !== name);
   return [
     ...(because === undefined ? [] : [{ action: PRIVILEGED, project, name, because }]),
+    ...(hasUser ? [{ action: USER_NETWORKING, project, name, because: 'Choose another network with --net' }] : []),
     ...taken.map((uid) => volumeNeed(state, 'volume.attach', uid)),
   ];
 }

@@ -16,21 +16,25 @@ function* ofProbe(probe: Probe | undefined): Generator<string> {
   if (/[*+?{(]/.test(probe.pattern)) yield 'Its console pattern could keep the host busy: use plain text';
 }
 
+function flakesOf({ source }: VmSpec): { readonly ref: string; readonly attribute?: string }[] {
+  if (source.kind === 'flake') return [source];
+  const inputs = [source.nixpkgs, source.microvm].flatMap((ref) => (ref === undefined ? [] : [{ ref }]));
+  return [...inputs, ...source.modules.filter((one) => one.kind === 'flake')];
+}
+
 function* reasons(spec: VmSpec, project: string, approved: Approved | undefined): Generator<string> {
   const { source } = spec;
-  const refs =
-    source.kind === 'flake'
-      ? [source.ref]
-      : [source.nixpkgs, source.microvm, ...source.modules.map((one) => (one.kind === 'flake' ? one.ref : undefined))];
-  for (const ref of refs) {
+  for (const { ref, attribute } of flakesOf(spec)) {
+    const exact = attribute === undefined ? ref : `${ref}#${attribute}`;
     // Only the whole text counts. A longer reference can name a commit of a fork, or another server.
-    if (ref === undefined || approved?.sources.includes(ref) === true) continue;
-    yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${ref}\``;
+    if (approved?.sources.some((one) => one === ref || one === exact) === true) continue;
+    yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${exact}\``;
   }
   for (const one of source.kind === 'flake' ? (source.networks ?? []) : source.interfaces) {
     if ('type' in one && (one.type === 'bridge' || one.type === 'macvtap'))
       yield 'It is attached to a link of the host';
     if ('type' in one && one.type === 'user') continue;
+    if ('routed' in one && one.routed === true) yield 'Its routed tap has none of the filters of a network';
     if (one.network === undefined) yield 'It has a tap without a network';
     else if (approved?.networks.includes(one.network) !== true) {
       yield `Or an admin approves its network: \`n3xctl project set ${project} --network ${one.network}\``;

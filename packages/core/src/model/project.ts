@@ -1,6 +1,6 @@
 /** Projects. A project groups VMs, has its own names for them, and sets quotas for them. */
 import { z } from 'zod';
-import { annotationsSchema, flakeRefSchema, nameSchema } from './names.ts';
+import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { strategySchema } from './placement.ts';
 import { type Vm, type VmSpec, vmResources } from './vm.ts';
 import { DEFAULT_PROJECT, projectNameSchema } from './vm-name.ts';
@@ -61,9 +61,15 @@ export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 /** Most sources, and most networks, that a project approves. */
 export const APPROVED_MAX = 64;
 
+const sourceSchema = z.string().refine((text) => {
+  const [ref, attribute = 'all', ...rest] = text.split('#');
+  return rest.length === 0 && flakeRefSchema.safeParse(ref).success && attributeSchema.safeParse(attribute).success;
+}, 'a source is a flake reference without spaces or quotes, and optionally #ATTRIBUTE');
+
 /** The flakes and networks that users may give to a project's VMs without the role `privileged`. */
 export const approvedSchema = z.strictObject({
-  sources: z.array(flakeRefSchema).max(APPROVED_MAX).default([]),
+  /** `REF` for all outputs of a flake, `REF#ATTRIBUTE` for one. */
+  sources: z.array(sourceSchema).max(APPROVED_MAX).default([]),
   networks: z.array(nameSchema).max(APPROVED_MAX).default([]),
 });
 /** The flakes and networks that a project approves. */

@@ -13,6 +13,9 @@ export type ActionGroup = (typeof ACTION_GROUPS)[number];
 /** The action of giving a VM something that its project has not approved. It leads to root on the hosts. */
 export const PRIVILEGED = 'vm.privileged';
 
+/** The action of giving a VM user networking, whose connections come from the host itself. */
+export const USER_NETWORKING = 'vm.usernet';
+
 /** The names of the roles, from the weakest to the strongest. */
 export const ROLE_NAMES = ['viewer', 'operator', 'deploy', 'member', 'owner', 'privileged', 'admin'] as const;
 /** The name of a role. */
@@ -40,7 +43,16 @@ export const ROLES: Readonly<Record<RoleName, Role>> = {
   deploy: {
     summary: 'reads; creates and updates VMs from approved sources',
     groups: ['own', 'read'],
-    actions: ['vm.create', 'vm.update', 'vm.rollback', 'vmset.create', 'vmset.update', 'vmset.rollback', 'vmset.scale'],
+    actions: [
+      'vm.create',
+      'vm.update',
+      'vm.rollback',
+      'vmset.create',
+      'vmset.update',
+      'vmset.rollback',
+      'vmset.scale',
+      USER_NETWORKING,
+    ],
     includes: ['viewer'],
   },
   member: {

@@ -49,7 +49,7 @@ export function addProjects(program: Command, terminal: Terminal): void {
   })
     .argument(...PROJECT)
     .argument('[setting...]', 'KEY=VALUE or KEY-')
-    .addOption(repeated('--source <ref>', 'let its members use this flake'))
+    .addOption(repeated('--source <ref>', 'let its members use this flake, or with REF#NAME one output'))
     .addOption(repeated('--network <network>', 'let its members use this network'))
     .addOption(repeated('--withdraw-source <ref>', 'withdraw the approval of a flake'))
     .addOption(repeated('--withdraw-network <network>', 'withdraw the approval of a network'));
