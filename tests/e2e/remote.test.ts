@@ -158,7 +158,8 @@ await t.test('an ssh context starts ssh once per command', async (t) => {
   t.match(await home.must('cluster backup backup'), /3 hosts/);
   t.match(await home.must('vm tunnel web', 'hello\n'), /^SSH-2/);
   t.match(await home.must(`vm delete web ${WAIT}`), /shop\.web: deleted/);
-  t.equal(ssh.calls().length, 4);
+  await home.must('lock run other -- true');
+  t.equal(ssh.calls().length, 5);
 });
 
 await t.test('another host answers, and the context forgets a removed one', async (t) => {

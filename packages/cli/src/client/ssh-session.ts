@@ -57,6 +57,29 @@ export function joinPipes(input: Readable, output: Writable): Duplex {
   return pipes;
 }
 
+/**
+ * A stream of HTTP/2 that closes when the other side has ended. It passes on only single buffers with content: Node 20
+ * garbles the batch of text and an empty chunk that its HTTP client writes.
+ */
+function asSocket(stream: Duplex): Duplex {
+  const socket = new Duplex({
+    allowHalfOpen: false,
+    read: () => void stream.resume(),
+    write: (chunk: Buffer, _encoding, done) => (chunk.length === 0 ? done() : void stream.write(chunk, done)),
+    final: (done) => {
+      stream.end();
+      done();
+    },
+    destroy: (error, done) => {
+      stream.destroy();
+      done(error);
+    },
+  });
+  stream.on('data', (chunk) => socket.push(chunk) || stream.pause());
+  stream.once('end', () => socket.push(null)).once('close', () => stream.readableEnded || socket.destroy());
+  return socket.on('error', () => socket.destroy());
+}
+
 /** A running ssh. */
 export class SshSession {
   readonly #url: string;
@@ -144,8 +167,7 @@ export class SshSession {
         });
       });
       const failure = await Promise.race([late.promise, answered]);
-      // Like a socket, it closes when the other side has ended.
-      if (failure === undefined) return stream.once('end', () => stream.end());
+      if (failure === undefined) return asSocket(stream);
       stream.destroy();
       throw failure;
     } finally {
