@@ -73,7 +73,7 @@ export class TlsDialer implements Dialer {
 }
 
 function allFailed(failures: readonly ConnectionError[]): ConnectionError {
-  // A peer that is not trusted matters more than one that is down.
+  // An untrusted peer matters more than an unreachable peer.
   const sorted = failures.toSorted((a, b) => Number(a.hint === undefined) - Number(b.hint === undefined));
   const named = sorted.slice(0, NAMED_MAX).map(({ message }) => message);
   const more = sorted.length > NAMED_MAX ? `; and ${sorted.length - NAMED_MAX} more` : '';

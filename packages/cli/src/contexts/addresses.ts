@@ -7,7 +7,7 @@ import type { SshOptions } from '../client/ssh-session.ts';
 import { type Address, TlsDialer } from '../client/tls-dialer.ts';
 import type { Remote } from './schema.ts';
 
-/** Every URL once: the user's own, the one that answered last, the best one of each host, and then the rest. */
+/** Every URL once: the user's own, the last good one, the best one of each host, and then the rest. */
 export function addressesOf({ url: own, pins, endpoints, lastUrl }: Remote): Address[] {
   const announced = endpoints
     .flatMap(({ urls, ...host }) => urls.map((url, rank) => ({ ...host, url, rank: url === lastUrl ? -1 : rank })))

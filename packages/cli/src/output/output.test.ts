@@ -89,14 +89,16 @@ t.test('the quorum in words', async (t) => {
 t.test('exit codes', async (t) => {
   t.same(
     EXIT_CODE_MEANINGS.map(([code]) => code),
-    [0, 1, 2, 3, 4, 5, 6, 7, 8, 120, 121],
+    [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 120, 121],
   );
   t.equal(exitCodeOf(new UsageError('x')), EXIT_CODES.usage);
   t.equal(exitCodeOf(new ConnectionError('x', { connected: false })), EXIT_CODES.unreachable);
   t.equal(exitCodeOf(new Error('x')), EXIT_CODES.failed);
   for (const code of Object.values(ERROR_CODES)) {
     const exit = exitCodeOf(new N3xError(code, 'x'));
-    t.ok((exit >= 1 && exit <= 7) || exit === 120 || exit === 121, `${code} has an exit code of its own kind`);
+    if (code === ERROR_CODES.unauthenticated) t.equal(exit, 9);
+    else if (code === ERROR_CODES.forbidden) t.equal(exit, 10);
+    else t.ok((exit >= 1 && exit <= 7) || exit === 120 || exit === 121, `${code} has an exit code of its own kind`);
   }
 });
 

@@ -34,7 +34,7 @@ export async function set(
   const approvals = parseApprovals(flags, context.pathBase);
   const hasApprovals = Object.keys(approvals).length > 0;
   if (texts.length === 0 && !hasApprovals)
-    throw new UsageError('nothing to set: give KEY=VALUE, --source or --network');
+    throw new UsageError("missing required argument 'setting': give KEY=VALUE, --source or --network");
   const body = { ...parseProjectSettings(texts), ...approvals };
   const deadline = context.requestDeadline();
   const answer = await context.client.call('setProject', { deadline, params: { name }, query: {}, body });

@@ -1,4 +1,4 @@
-/** Roles: what they allow, who has them, and what follows from that. */
+/** The verbs of roles and grants. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/role';
 import { vmNameIn } from '../../arguments/project-name.ts';
