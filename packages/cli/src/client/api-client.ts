@@ -103,6 +103,7 @@ export class ApiClient {
   /** Whether any host has answered in this run. */
   #reached = false;
   #lastGood: HttpAnswer | undefined;
+  #sawNewKey = false;
 
   /** `to` is a dialer, or sockets in the order of preference. `onCall` is told how each call goes. */
   constructor(to: Dialer | readonly string[], onCall?: () => Patience, options: ClientOptions = {}) {
@@ -131,6 +132,11 @@ export class ApiClient {
     return this.#lastGood?.from;
   }
 
+  /** Whether a host has answered with its next TLS key. */
+  get sawNewKey(): boolean {
+    return this.#sawNewKey;
+  }
+
   /** When its key expires, if an answer has said so. */
   get keyExpiresAtMs(): number | undefined {
     return Date.parse(String(this.#lastGood?.headers[KEY_EXPIRES_HEADER])) || undefined;
@@ -157,6 +163,7 @@ export class ApiClient {
     this.#reached = true;
     if (answer.status >= 300) throw await answerError(answer);
     this.#lastGood = answer;
+    this.#sawNewKey ||= connection.hasNewKey === true;
     return answer;
   }
 

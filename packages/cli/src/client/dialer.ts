@@ -11,6 +11,8 @@ export interface Connection {
   readonly host: string;
   /** A proxy's path before `/v1`; usually empty. */
   readonly prefix: string;
+  /** Set if the host has shown another pin than its first: it has moved on to its next key. */
+  readonly hasNewKey?: boolean;
 }
 
 /** The ways to one cluster. */

@@ -12,7 +12,7 @@ const HANDSHAKE_MS = 8_000;
 /** Time in ms of silence after which the kernel probes the peer. This also keeps a console alive through a NAT. */
 const PROBE_MS = 30_000;
 const WRONG_PIN =
-  'no request was sent there. If the host has new keys, log in with a new invitation. A proxy needs --ca-file or N3X_CA_FILE';
+  'no request was sent there. If the host has new keys, update N3X_PIN, or log in with a new invitation. A proxy needs --ca-file or N3X_CA_FILE';
 const UNTRUSTED =
   'no request was sent there. Name the pin of the host (--pin, N3X_PIN) or a CA file (--ca-file, N3X_CA_FILE)';
 
@@ -58,5 +58,5 @@ export async function connectTls(
     throw new ConnectionError(`${url}: its key does not match the pin`, { connected: false, hint: WRONG_PIN });
   }
   stream.setNoDelay(true).setKeepAlive(true, PROBE_MS);
-  return { stream, name: url, host, prefix: pathname.replace(/\/+$/, '') };
+  return { stream, name: url, host, prefix: pathname.replace(/\/+$/, ''), hasNewKey: isPinned && pin !== pins[0] };
 }

@@ -129,3 +129,31 @@ t.test('a login without an answer is repeated with the same key, even after the 
   const { contexts, pending } = readContexts(env);
   t.same([contexts.map(({ key }) => key), pending], [[stored?.key], []]);
 });
+
+t.test('a host that shows its next key makes a fresh context ask for the one after it', async (t) => {
+  const [one, former] = [await host(t), await host(t)];
+  const env = { HOME: scratchDirectory(t), N3X_CONTEXT: 'lab' };
+  const endpoints = [{ ...one.known, pins: [former.pin, one.pin] }];
+  const fresh = { cluster: { id: CLUSTER.id, name: 'lab' }, lastUrl: one.url, refreshedAtMs: Date.now() };
+  await changeContexts(env, (file) => withContext(file, { name: 'lab', pins: [], endpoints, ...fresh }));
+  await runCli(['vm', 'list'], { env });
+  t.equal(one.seen.paths.at(-1), '/v1/whoami');
+});
+
+t.test('the removal of a compromised host sends nothing to it, and the context forgets it', async (t) => {
+  const [bad, good] = [await host(t), await host(t)];
+  const env = { HOME: scratchDirectory(t), N3X_CONTEXT: 'lab' };
+  const endpoints = [
+    { ...bad.known, host: 'n1' },
+    { ...good.known, host: 'n2' },
+  ];
+  await changeContexts(env, (file) =>
+    withContext(file, { name: 'lab', url: bad.url, pins: [bad.pin, good.pin], endpoints, refreshedAtMs: 0 }),
+  );
+  t.match(await runCli(['host', 'remove', 'n1', '--compromised', '--yes'], { env }), {
+    code: 0,
+    stdout: /recovery-key/,
+  });
+  t.same([bad.seen.bytes, good.seen.paths.length], [0, 1]);
+  t.notOk(JSON.stringify(readContexts(env)).includes(bad.pin));
+});

@@ -32,13 +32,22 @@ export function refreshed(saved: SavedContext, cluster: Whoami['cluster'], lastU
   return { ...named, endpoints, pins };
 }
 
+/** The context without the addresses and pins of one host. */
+export function withoutHost(saved: SavedContext, name: string): SavedContext {
+  const gone = pinsOf(saved.endpoints.filter(({ host }) => host === name));
+  const pins = saved.pins.filter((pin) => !gone.includes(pin));
+  // Without its last pin, the user's URL would be checked against the system's CAs.
+  const url = pins.length === 0 && saved.pins.length > 0 ? undefined : saved.url;
+  return { ...saved, url, pins, endpoints: saved.endpoints.filter(({ host }) => host !== name) };
+}
+
 /** The project of a caller whose grants are all in one. */
 export function onlyProject({ grants }: Whoami): string | undefined {
   const [first, ...others] = new Set(grants.map(({ project }) => project));
   return others.length === 0 ? first : undefined;
 }
 
-/** Refreshes a context after a command: if that is due, if another host has answered, or if `always` is set. */
+/** Refreshes a context after a command: if that is due, if another host or key has answered, or if `always` is set. */
 export async function refreshContext(
   env: Terminal['env'],
   saved: SavedContext,
@@ -46,7 +55,7 @@ export async function refreshContext(
   always: boolean,
 ): Promise<void> {
   const isRecent = saved.cluster !== undefined && Math.abs(Date.now() - saved.refreshedAtMs) < REFRESH_MS;
-  if (!always && isRecent && client.answeredBy === saved.lastUrl) return;
+  if (!always && isRecent && !client.sawNewKey && client.answeredBy === saved.lastUrl) return;
   try {
     const { cluster } = await client.call('whoami', { deadline: new Deadline(ASK_MS) });
     await changeContexts(env, (file) => {

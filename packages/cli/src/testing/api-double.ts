@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Duplex, PassThrough } from 'node:stream';
+import { Duplex, Writable } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { type OperationId, ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import {
@@ -176,7 +176,11 @@ export class ApiDouble {
   #tunnel(request: IncomingMessage, stream: Duplex): void {
     const port = Number(new URL(request.url ?? '/', 'http://n3xd').searchParams.get('port'));
     const head = ['HTTP/1.1 101 Switching Protocols', 'connection: Upgrade', `upgrade: ${TUNNEL_UPGRADE}`];
-    const answer = new PassThrough();
+    // Writes wait for the head below. The end waits for the socket, which the finished tunnel destroys.
+    const answer = new Writable({
+      write: (chunk, _encoding, done) => queueMicrotask(() => stream.write(chunk, done)),
+      final: (done) => queueMicrotask(() => stream.end(done)),
+    });
     const tunnel = Duplex.from({ readable: stream, writable: answer });
     tunnel.on('error', () => stream.destroy());
     try {
@@ -188,7 +192,6 @@ export class ApiDouble {
       return;
     }
     stream.write([...head, `${GUEST_STARTED_HEADER}: ${this.guestStarted}`, '', ''].join('\r\n'));
-    answer.pipe(stream);
   }
 }
 

@@ -216,12 +216,12 @@ t.test('no host has to read a newer format with its previous n3xd', (t) => {
   };
   lab.begin();
   for (const id of [1, 2, 3]) lab.built(id, id === 1 ? {} : { unchanged: true });
-  format(4);
+  format(5);
   t.equal(nextFormat(lab.state), undefined, 'hosts may still go back');
   lab.update(1);
   lab.control({ type: 'finish' });
-  t.equal(nextFormat(lab.state), 4);
-  lab.apply({ type: 'commandFormatRaise', format: 4 });
+  t.equal(nextFormat(lab.state), 5);
+  lab.apply({ type: 'commandFormatRaise', format: 5 });
   const back = { type: 'rolloutSet', name: 'r', action: 'abort', back: true } as const;
   t.match(lab.apply(back), { error: { message: /newer command format/ } });
   t.end();

@@ -3,7 +3,7 @@ import { SampleCluster } from '../sample.ts';
 
 t.test('VMs with one name in two projects have machine ids of their own', async (t) => {
   const lab = new SampleCluster();
-  t.equal(lab.state.cluster?.commandFormat, 3);
+  t.equal(lab.state.cluster?.commandFormat, 4);
   lab.apply({ type: 'projectCreate', name: 'shop', quotas: {} });
   lab.create('web');
   lab.create('shop.web');
