@@ -33,7 +33,7 @@ const SHOWN_BY: { readonly [K in SubjectKind]?: string } = {
 /** The same answer for every key that the cluster does not accept. */
 export function unauthenticated(): N3xError {
   const message =
-    'the cluster does not accept this key: it is missing, wrong, expired or revoked, or its user is disabled. Ask for a new invitation or key';
+    'the cluster does not accept this key: it is missing, wrong, expired or revoked, or its user is disabled. Ask an admin';
   return new N3xError('N3X_UNAUTHENTICATED', message);
 }
 
@@ -125,7 +125,7 @@ export class Caller {
     if (state.table('policy').size > 0) {
       for (const { name } of [{ name: DEFAULT_PROJECT }, ...state.table('project').all()]) projects.add(name);
     }
-    let refused = need;
+    let refused: Need = { ...need, isAnywhere: true };
     for (const project of projects) {
       const { allowed, policies } = this.decisionFor(principal, { ...need, project });
       if (allowed) return { ...need, project };

@@ -10,7 +10,7 @@ import { assert } from '@n3x/core/base/assert';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import { viaSchema } from '@n3x/core/model/actor';
-import { DAY_MS, type Key } from '@n3x/core/model/user';
+import { DAY_MS, type Key, principalOf } from '@n3x/core/model/user';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { z } from 'zod';
 import { RateLimit } from '../transport/rate-limit.ts';
@@ -147,7 +147,9 @@ export class Gate {
     const isCurrent = parts !== undefined && (await this.#catchUp(request));
     const key = this.#accepted(parts, route);
     if (key === undefined) {
-      const facts = { ...origin, principal: 'unknown', ...(parts === undefined ? {} : { key: parts.id }) };
+      const stored = this.#matching(parts);
+      const principal = stored === undefined ? 'unknown' : principalOf(stored);
+      const facts = { ...origin, principal, ...(parts === undefined ? {} : { key: parts.id }) };
       throw this.#refused(this.#whyNot(parts, route), route, facts);
     }
     if (entrance.via === 'tls') entrance.proven();

@@ -112,3 +112,9 @@ t.test('a policy in a newer language waits for all hosts', async (t) => {
   const refused = new SampleCluster().apply({ ...HARMLESS, language: POLICY_LANGUAGE + 1 });
   t.match(refused, { error: { code: 'N3X_VERSION', details: { hosts: ['n1'] } } });
 });
+
+t.test('a policy that names something unknown, or locks its author out, gets a warning', async (t) => {
+  const ops = (await guarded(t)).user('ops', { role: 'admin' });
+  const text = 'forbid(principal == User::"ops", action, resource) unless { resource in Project::"shpo" };';
+  t.match((await ops.ask('PUT', '/v1/policies/rule', { text })).at('notes'), [/project shpo/, /Root on a server can/]);
+});

@@ -58,6 +58,17 @@ async function problems(...hosts: Host[]): Promise<string[]> {
 
 const good = [await having(2, 4, 6), await having(2, 4, 6)] as const;
 
+t.test('a removed file can be put back without losing later lines', async (t) => {
+  const host = await having(2, 4);
+  const lines = await host.file();
+  const files = [lines, lines.replace(/jsonl$/, 'chain')];
+  const saved = await Promise.all(files.map((file) => readFile(file)));
+  for (const file of files) await rm(file);
+  await host.apply([6]);
+  for (const [at, file] of files.entries()) await writeFile(file, saved[at] ?? '');
+  t.same(await problems(host, ...good), []);
+});
+
 t.test('a host alone finds edits, also after a restart', async (t) => {
   const edits: [string, (rows: string[]) => string[]][] = [
     ['changed 4', (rows) => rows.with(1, `${rows[1]} `)],

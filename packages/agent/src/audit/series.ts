@@ -141,7 +141,12 @@ export class Series {
       if (bytes === head.bytes && chainBytes === head.chainBytes) return head;
     }
     const pruned = await this.#prune(head);
-    const number = Math.max(pruned.first, ((await listSegments(directory)).at(-1)?.number ?? 0) + 1);
+    // Never reuse the name of a removed segment, because somebody may put it back.
+    const last = Math.max(
+      (await listSegments(directory)).at(-1)?.number ?? 0,
+      Number.parseInt(head.segment ?? '0', 10),
+    );
+    const number = Math.max(pruned.first, last + 1);
     const segment = `${String(number).padStart(8, '0')}-${day}${head.cluster === '' ? '' : `-${head.cluster}`}`;
     return await this.#commit({ ...pruned, segment, bytes: 0, chainBytes: 0 });
   }

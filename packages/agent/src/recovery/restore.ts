@@ -113,6 +113,12 @@ function restoreText(
     '',
     `This host, ${name}, becomes the only member of a new cluster with these objects, in ${dataDir}; it ${place}.`,
     'Changes made after the backup are lost.',
+    ...(state.table('user').size === 0
+      ? []
+      : ['A backup has no logins and keys: check the grants, then invite the users again.']),
+    ...(state.cluster?.recoveryRecipient === undefined
+      ? []
+      : ['The recovery key of that time applies again. If you have replaced it since, replace it once more.']),
     others.length === 0
       ? 'The old cluster had no other hosts.'
       : `The other hosts (${others.join(', ')}) and their VMs show as lost until they join again.`,

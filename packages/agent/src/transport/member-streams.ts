@@ -60,7 +60,8 @@ export class MemberStreams {
   async open(hostId: NodeId, timeoutMs = OPEN_MS): Promise<Duplex> {
     const { node, transport, protocol, maxStreams } = this.#options;
     const peer = transport.peer(hostId);
-    if (peer === undefined) throw new N3xError(ERROR_CODES.unreachable, `host ${hostId} is unknown`);
+    if (peer === undefined)
+      throw new N3xError(ERROR_CODES.unreachable, `host ${hostId} is unknown, or must join again`);
     const control = new AbortController();
     const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
     try {

@@ -23,3 +23,9 @@ export async function throwIfRevoked(client: ApiClient, query: { action: string;
 export function cutOff(denial: N3xError): N3xError {
   return new N3xError(denial.code, `your access has ended: ${denial.message}`);
 }
+
+/** Returns `error`. A denial during a wait must not look as if the change itself was refused. */
+export function whileWaiting(error: unknown): unknown {
+  if (!isDenial(error)) return error;
+  return new N3xError(error.code, `the request was accepted, but n3xctl cannot wait for it: ${error.message}`);
+}

@@ -165,6 +165,8 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Fence', fenceText(host, paint)],
     ['n3x', facts === undefined ? undefined : printable(facts.n3xVersion)],
     ['Addresses', printable(host.addresses.join(', '))],
+    ['Remote API', facts?.api === undefined ? undefined : printable(facts.api.urls.join(', '))],
+    ['Pins', facts?.api?.pins.join(',') || undefined],
     ['Peer id', printable(host.peerId)],
     ['Keys', host.rekeyIndex === undefined ? undefined : 'the host was asked to replace them'],
     ['Modified', `index ${host.modifiedIndex}`],

@@ -2,6 +2,7 @@
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
 import { type Deadline, pause } from '../client/deadline.ts';
+import { whileWaiting } from '../client/revocation.ts';
 import type { Context } from '../context.ts';
 import { orInterrupted, type Standing, timedOut } from './early-end.ts';
 
@@ -41,7 +42,7 @@ async function lookUntil<T>(wait: Poll<T>, interrupted: AbortSignal): Promise<T>
       const result = await look();
       if (result !== undefined) return result;
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isPassing(error)) throw whileWaiting(error);
       onTrouble(error.message);
     }
     await pause(Math.min(pauseMs, Math.max(1, deadline.remainingMs())), interrupted);

@@ -4,6 +4,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
 import { Deadline } from '../client/deadline.ts';
 import { readText } from '../client/http.ts';
+import { whileWaiting } from '../client/revocation.ts';
 import { watch } from '../client/watch.ts';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
@@ -70,8 +71,12 @@ class VmFollower {
   }
 
   async run(): Promise<VmView> {
-    while (!this.#signal.aborted) {
-      if (await this.#round()) return this.#last;
+    try {
+      while (!this.#signal.aborted) {
+        if (await this.#round()) return this.#last;
+      }
+    } catch (error) {
+      throw whileWaiting(error);
     }
     throw timedOut(this.#wait.deadline, this.standing());
   }

@@ -34,6 +34,8 @@ export interface Need {
   readonly because?: string;
   /** Set if the project comes from a stored object. A refusal must not name it. */
   readonly isLookedUp?: true;
+  /** Set if the permission in any one project would be enough. */
+  readonly isAnywhere?: true;
 }
 
 /** A decision, with the roles (`role:NAME`) and policies behind it. */
@@ -91,7 +93,8 @@ export function forbidden(principal: Principal, need: Need, decision: ReturnType
   const project = isLookedUp === true ? undefined : need.project;
   const fits = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
   const role = ROLE_NAMES.find((one) => fits(one) && roleAllows(one, action)) ?? 'admin';
-  const grant = role === 'admin' ? role : isLookedUp === true ? `${role} in its project` : grantText({ role, project });
+  const placed = isLookedUp === true ? `${role} in its project` : grantText({ role, project });
+  const grant = role === 'admin' ? role : need.isAnywhere === true ? `${role} in a project` : placed;
   const who = refused?.type === 'User' && refused.name !== principal.name ? `its user ${refused.name}` : 'that';
   const why = policies.length > 0 ? `policy ${policies.join(', ')} forbids it` : `${who} needs the role ${grant}`;
   const message = `${principal.name} may not do ${needText(need)}: ${why}${because === undefined ? '' : `. ${because}`}`;

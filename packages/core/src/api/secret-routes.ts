@@ -54,7 +54,7 @@ export const SECRET_ROUTES = {
     access: { action: 'read', resource: 'secret', verb: 'list', anywhere: true },
     query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
     answer: { type: 'json', schema: listSchema(secretViewSchema) },
-    errors: READ,
+    errors: [...READ, 'N3X_NOT_FOUND'],
   },
   getSecret: {
     method: 'GET',

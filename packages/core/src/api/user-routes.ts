@@ -247,7 +247,7 @@ export const USER_ROUTES = {
     access: { action: 'govern', resource: 'policy', verb: 'set' },
     params: policyParams,
     body: z.strictObject({ text: policyTextSchema, check: z.boolean().default(false) }),
-    answer: { type: 'json', schema: changeResponseSchema },
+    answer: { type: 'json', schema: changeResponseSchema.extend({ notes: z.array(z.string()) }) },
     errors: EDIT,
   },
   deletePolicy: {

@@ -28,7 +28,7 @@ function forAgents(state: ClusterState, secrets: Iterable<{ name: string; wraps:
   );
 }
 
-/** Names a wrap that an agent no longer needs; undefined when there is none. */
+/** Names a wrap that an agent no longer needs, if it has one. */
 export function whyWrapsNotSettled(state: ClusterState): string | undefined {
   const left = forAgents(state, state.table('secret').all()).find((one) => !needed(state).has(one));
   return left === undefined ? undefined : `the wrap of ${left} stays, but no VM there needs it`;

@@ -82,7 +82,10 @@ async function inviteUser(call: Call<'inviteUser'>): Promise<RouteResult<'invite
     const message = `nobody could use the invitation, because ${NOBODY_LISTENS}. Or use ssh: \`n3xctl context add NAME ssh://root@HOST\``;
     throw new N3xError('N3X_REFUSED', message);
   }
-  return await create(call, { type: 'userInvite', name: call.params.name, ...call.body });
+  const { name } = call.params;
+  const isNew = call.stateNow().table('user').get(name) === undefined;
+  const answer = await create(call, { type: 'userInvite', name, ...call.body });
+  return { ...answer, notes: [...answer.notes, ...(isNew ? [`user ${name} was created`] : [])] };
 }
 
 /** `POST /v1/login` */

@@ -7,6 +7,7 @@ import { projectOfObject } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
+import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { machineKey } from '@n3x/core/machine/user/key';
 import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
@@ -90,14 +91,28 @@ async function getPolicy(call: Call<'getPolicy'>): Promise<RouteResult<'getPolic
   return policy;
 }
 
+/** Warns about typos that the schema cannot find. A `forbid` for a wrong name protects nothing. */
+function unknownNames(state: ClusterState, text: string): string[] {
+  const notes = [...text.matchAll(/\b(Project|User)::"([\w.-]{1,64})"/g)].flatMap(([, type = '', name = '']) => {
+    const found = type === 'User' ? state.table('user').get(name) : findProject(state, name);
+    return found === undefined ? [`the policy names ${type.toLowerCase()} ${name}, which does not exist`] : [];
+  });
+  return [...new Set(notes)].slice(0, 8);
+}
+
 /** `PUT /v1/policies/:name` */
 async function setPolicy(call: Call<'setPolicy'>): Promise<RouteResult<'setPolicy'>> {
   const { name } = call.params;
   const { text, check } = call.body;
   checkPolicy(name, text);
-  if (check) return { changed: false, index: call.stateNow().index };
+  const notes = unknownNames(call.stateNow(), text);
+  if (check) return { changed: false, index: call.stateNow().index, notes };
   const { changed, index } = await call.command({ type: 'policySet', name, text, language: POLICY_LANGUAGE });
-  return { changed, index };
+  await call.stateAt(index);
+  if (!call.caller.allows({ action: 'policy.delete', name })) {
+    notes.push(`you may no longer delete this policy from here. Root on a server can: n3xctl policy delete ${name}`);
+  }
+  return { changed, index, notes };
 }
 
 /** `DELETE /v1/policies/:name` */

@@ -3,6 +3,7 @@ import { timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { findProject } from '@n3x/core/machine/project/find';
 import { canOpen, isLocked, isRecoverable, missingReaders, servers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -122,6 +123,8 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
 async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'listSecrets'>> {
   const { project } = call.query;
   return await call.list(call.query, (state) => {
+    if (project !== undefined && findProject(state, project) === undefined)
+      throw unknownObject(state, 'project', project);
     const uses = secretUses(state);
     return [...state.table('secret').all()]
       .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('secret', name))

@@ -64,7 +64,7 @@ async function print(context: Context, texts: AsyncIterable<string>, isFollowed:
     else await context.showItem(line, () => auditText(line, context.paint, context.options.output === 'wide'));
   }
   if (isDocument) await context.showStructured({ items, more, warnings });
-  else if (more && !context.quiet) context.note('n3xctl: there are earlier lines: use --lines or --until');
+  else if (more && !context.quiet) context.note('note: there are earlier lines: use --lines or --until');
 }
 
 /** `audit` */

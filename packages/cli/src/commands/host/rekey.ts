@@ -22,10 +22,12 @@ export async function rekey(
   }
   const deadline = context.deadline(WAIT_MS);
   let why = 'asked';
+  let pins: readonly string[] = [];
   const peerId = await poll(context, {
     deadline,
     look: async () => {
       const host = await context.client.call('getHost', { deadline, params, query: {} });
+      pins = host.facts?.api?.pins ?? [];
       why = host.reachable ? 'its journal has the reason' : 'it is unreachable';
       return host.peerId === asked.formerPeerId ? undefined : host.peerId;
     },
@@ -36,4 +38,6 @@ export async function rekey(
   });
   const text = () => `host ${name}: keys replaced, its peer id is now ${printable(peerId)}\n`;
   await context.show({ name, ...asked, peerId }, { names: [name], text });
+  if (pins.length === 0) return;
+  context.tell(`update N3X_PIN and CA files before the next rekey: n3xctl host show ${name}, n3xctl context ca`);
 }

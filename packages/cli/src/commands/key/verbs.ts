@@ -28,7 +28,8 @@ export async function create(
   const [host] = answer.cluster.endpoints;
   if (host === undefined) return;
   const pins = host.pins.length === 0 ? '' : ` N3X_PIN=${host.pins.join(',')}`;
-  context.tell(`use it as N3X_TOKEN, with N3X_URL=${host.urls[0]}${pins}`);
+  const project = grant.project === undefined ? '' : `N3X_PROJECT=${grant.project} `;
+  context.tell(`use it as N3X_TOKEN, with ${project}N3X_URL=${host.urls[0]}${pins}`);
 }
 
 /** `key list`. */

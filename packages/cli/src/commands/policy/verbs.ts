@@ -29,7 +29,13 @@ export const { list, show } = readingVerbs<Policy, Policy>({
 
 async function send(context: Context, name: string, file: string, check: boolean) {
   const body = { text: await readInput(context.terminal, file), check };
-  return await context.client.call('setPolicy', { deadline: context.requestDeadline(), params: { name }, body });
+  const answer = await context.client.call('setPolicy', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body,
+  });
+  context.warn(answer.notes);
+  return answer;
 }
 
 /** `policy set NAME FILE`. */

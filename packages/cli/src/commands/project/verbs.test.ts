@@ -93,7 +93,7 @@ t.test('projects are made, changed and deleted', async (t) => {
     throw apiError('N3X_REFUSED', 'project shop has 2 VMs: delete them first');
   });
   t.match(await project('delete', 'shop'), { code: 7, stderr: 'n3xctl: project shop has 2 VMs: delete them first\n' });
-  t.match(await project('set', 'shop'), { code: 2, stderr: /nothing to set: give KEY=VALUE/ });
+  t.match(await project('set', 'shop'), { code: 2, stderr: /missing required argument 'setting'/ });
 });
 
 t.test('projects are shown in every form', async (t) => {
