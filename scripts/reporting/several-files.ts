@@ -7,6 +7,13 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import t from 'tap';
 
+// tap would end the root test after such a file, and the next file would hang.
+Object.defineProperty(t, 'teardown', {
+  value: () => {
+    throw new Error('test files share this process: call t.teardown inside a test');
+  },
+});
+
 for await (const file of createInterface({ input: new Socket({ fd: 3 }) })) {
   try {
     await import(resolve(file));

@@ -11,6 +11,7 @@ const FILES = {
   'throws.ts': `${TAP}t.test('before', async (t) => { t.pass(); });\nthrow new Error('cannot load');`,
   'exits.ts': `${TAP}await t.test('before', async (t) => { t.pass(); });\nprocess.exit(0);`,
   'hangs.ts': `${TAP}await t.test('for ever', async () => { setInterval(() => {}, 1_000); await new Promise(() => {}); });`,
+  'tears.ts': `${TAP}t.teardown(() => {});`,
   'last.ts': `${TAP}await t.test('one', async (t) => { t.pass(); });`,
   'empty.ts': '',
 };
@@ -43,6 +44,7 @@ t.test('every file gives its own result, whatever became of the one before', asy
     t.ok((counts['exits.ts']?.[1] ?? 0) > 0, 'a file that ends the process fails');
     t.ok((counts['hangs.ts']?.[1] ?? 0) > 0, 'so does one that hangs');
     t.equal(results.size, files.length);
+    t.match(results.get('tears.ts')?.text, /inside a test/);
     t.match(results.get('throws.ts')?.text, /cannot load/);
   }
 });

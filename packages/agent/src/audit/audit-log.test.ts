@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import { appendFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import { DAY_MS, listSegments, readRows } from './files.ts';
 import { prove } from './proof.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'n3x-audit-'));
-t.teardown(() => rm(root, { recursive: true, force: true }));
+process.once('exit', () => rmSync(root, { recursive: true, force: true }));
 let count = 0;
 let nowMs = Date.UTC(2026, 4, 1);
 
