@@ -156,7 +156,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   });
   app.setErrorHandler((thrown, request, reply) => {
     const caller = knownCaller(request.raw);
-    const error = errorFor(caller, backend.state(), thrown);
+    const error = errorFor(caller, backend, thrown);
     const answer = errorAnswer(error, journal, `${request.method} ${request.routeOptions.url ?? request.url}`);
     if (reply.sent || reply.raw.headersSent) {
       // The stream broke off. Only cutting the connection tells the client.

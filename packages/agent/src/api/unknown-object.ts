@@ -5,6 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS, type SubjectKind } from '@n3x/core/model/object-kinds';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { AccessHost } from '../access/access-host.ts';
 import type { Caller } from '../access/caller.ts';
 
 /**
@@ -67,9 +68,10 @@ export function suggesting(state: ClusterState | null, error: unknown): unknown 
 }
 
 /** Returns `error` without the names that the caller does not see. Every error passes here on its way out. */
-export function errorFor(caller: Caller | undefined, state: ClusterState | null, error: unknown): unknown {
-  if (caller === undefined || caller.isSocket || state === null || !(error instanceof N3xError)) return error;
-  if (error.code === 'N3X_INTERNAL') return error;
+export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'state'>, error: unknown): unknown {
+  if (caller === undefined || caller.isSocket || !(error instanceof N3xError)) return error;
+  const state = host.state();
+  if (state === null || error.code === 'N3X_INTERNAL') return error;
   const { kind: told, name, suggestion } = error.details ?? {};
   const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
   if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);

@@ -85,11 +85,7 @@ export async function answerUpgrade(
     await context.enter(request, ROUTES[kind.operation]);
     await connect(context.backend, kind, request, socket, head, gone.signal);
   } catch (error) {
-    const answer = errorAnswer(
-      errorFor(knownCaller(request), context.backend.state(), error),
-      context.journal,
-      kind.operation,
-    );
+    const answer = errorAnswer(errorFor(knownCaller(request), context.backend, error), context.journal, kind.operation);
     // Nothing that the client has sent after its request is ever read as a request.
     socket.resume().end(rawErrorAnswer(answer));
     const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
