@@ -1,0 +1,2 @@
+/** Holds one watch for all tabs. */
+export {};
