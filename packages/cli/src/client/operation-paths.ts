@@ -55,6 +55,7 @@ export const OPERATIONS = {
   compareSystems: { method: 'GET', path: '/v1/hosts/:name/differences' },
   getHostDrift: { method: 'GET', path: '/v1/hosts/:name/drift' },
   checkNetwork: { method: 'GET', path: '/v1/hosts/:name/networks/:network/check' },
+  examineHost: { method: 'GET', path: '/v1/hosts/:name/doctor' },
   listProjects: { method: 'GET', path: '/v1/projects' },
   getProject: { method: 'GET', path: '/v1/projects/:name' },
   createProject: { method: 'POST', path: '/v1/projects' },

@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import { ADOPTION_ROUTES } from './adoption-routes.ts';
 import { AUDIT_ROUTES } from './audit-routes.ts';
 import { CLUSTER_ROUTES } from './cluster-routes.ts';
+import { DOCTOR_ROUTES } from './doctor-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
 import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
@@ -35,6 +36,7 @@ export const ROUTES = {
   ...HOST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,
+  ...DOCTOR_ROUTES,
   ...PROJECT_ROUTES,
   ...VM_ROUTES,
   ...PLACEMENT_ROUTES,
