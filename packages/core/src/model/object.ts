@@ -35,4 +35,6 @@ export interface ObjectChange {
   readonly name: string;
   /** The object as of `index`; null when it was deleted. */
   readonly object: ClusterObject | null;
+  /** The object before the entry; null when it is new. It never leaves the host. */
+  readonly before?: ClusterObject | null;
 }

@@ -2,6 +2,8 @@
  * The changes of one log entry. They are written to the state immediately, so that later steps of the same entry see
  * them. `finish` returns the changes for the store and for watchers, each object once.
  */
+
+import { assert } from '../../base/assert.ts';
 import type { Stamp } from '../../model/actor.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import type { ReleasedAddress } from '../../model/network.ts';
@@ -24,6 +26,12 @@ export function clip(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, max - 3)}...`;
 }
 
+/** Changes that may still be taken back. */
+interface Attempt {
+  readonly steps: { readonly before: RecordObject | undefined; readonly after?: RecordObject }[];
+  readonly events: ClusterEvent[];
+}
+
 /** The changes of one entry. */
 export class Transaction {
   readonly state: ClusterState;
@@ -35,6 +43,7 @@ export class Transaction {
   readonly #records = new Map<string, RecordObject | null>();
   readonly #objects = new Map<string, ObjectChange>();
   #events = 0;
+  #attempt: Attempt | undefined;
 
   constructor(state: ClusterState, index: number, atMs: number, by?: Stamp) {
     this.by = by;
@@ -50,22 +59,51 @@ export class Transaction {
 
   /** Like {@link Transaction.put}, for an object that the caller just created. */
   #keep<T extends Subject>(next: T): T {
-    const object = inOrder(next, this.state.current(next));
+    const before = this.state.current(next);
+    const object = inOrder(next, before);
     this.state.put(object);
-    this.#note(object, nameOf(object.kind, object), object);
+    this.#attempt?.steps.push({ before, after: object });
+    this.#note(object, nameOf(object.kind, object), object, before);
     return object;
   }
 
   /** Removes an object. */
   delete(object: Subject): void {
+    const before = this.state.current(object);
     this.state.delete(object);
-    this.#note(object, nameOf(object.kind, object), null);
+    this.#attempt?.steps.push({ before });
+    this.#note(object, nameOf(object.kind, object), null, before);
   }
 
-  #note(of: ClusterObject, name: string, object: ClusterObject | null): void {
+  #note(of: ClusterObject, name: string, object: ClusterObject | null, replaced?: Subject): void {
     const key = recordKey(of);
     this.#records.set(key, object);
-    this.#objects.set(key, { index: this.index, kind: of.kind, name, object });
+    const { before = replaced ?? null } = this.#objects.get(key) ?? {};
+    this.#objects.set(key, { index: this.index, kind: of.kind, name, object, before });
+  }
+
+  /**
+   * Keeps the changes of `work` only if its result is ok. It must be the first work of the entry. Its events reach the
+   * state at its end.
+   */
+  allOrNothing<Result extends { readonly ok: boolean }>(work: () => Result): Result {
+    assert(this.#attempt === undefined && this.#records.size === 0, 'an attempt is the first work of its entry');
+    const attempt: Attempt = { steps: [], events: [] };
+    this.#attempt = attempt;
+    const result = work();
+    this.#attempt = undefined;
+    if (result.ok) {
+      for (const event of attempt.events) this.#store(event);
+      return result;
+    }
+    for (const { before, after } of attempt.steps.toReversed()) {
+      if (before !== undefined) this.state.put(before);
+      else if (after !== undefined) this.state.delete(after);
+    }
+    this.#records.clear();
+    this.#objects.clear();
+    this.#events = 0;
+    return result;
   }
 
   /** Replaces the status of a VM. `sinceMs` changes only with the phase. */
@@ -79,11 +117,13 @@ export class Transaction {
   /** Stores a released address. Watchers are not told, because its network's record shows the release. */
   putReleased(next: ReleasedAddress): void {
     const released = inOrder({ ...next, modifiedIndex: this.index });
+    this.#attempt?.steps.push({ before: this.state.addresses.released(released.address), after: released });
     this.state.put(released);
     this.#records.set(recordKey(released), released);
   }
 
   deleteReleased(released: ReleasedAddress): void {
+    this.#attempt?.steps.push({ before: released });
     this.state.delete(released);
     this.#records.set(recordKey(released), null);
   }
@@ -107,6 +147,11 @@ export class Transaction {
       ...(this.by === undefined ? {} : { by: { principal: this.by.principal, host: this.by.host } }),
     });
     this.#events += 1;
+    if (this.#attempt === undefined) this.#store(event);
+    else this.#attempt.events.push(event);
+  }
+
+  #store(event: ClusterEvent): void {
     const evicted = this.state.put(event);
     this.#note(event, `${event.index}.${event.ordinal}`, event);
     if (evicted === undefined) return;
