@@ -20,6 +20,7 @@ import type { AccessHost } from '../access/access-host.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { Keyring } from '../secrets/keyring.ts';
+import type { HostMeter } from '../usage/usage-meter.ts';
 import type { Sight } from './sight.ts';
 
 /** Time limit and id of a request. */
@@ -129,6 +130,7 @@ export interface ApiBackend extends AccessHost {
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
   readonly audit: AuditLog;
+  readonly usage: HostMeter;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */

@@ -22,6 +22,7 @@ import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
 import { Keyring } from '../secrets/keyring.ts';
+import { steadyMeter } from '../usage/test-meter.ts';
 import type { ApiBackend, ChangeListener, HostAdoption, HostSystems, LogOptions, RequestOptions } from './backend.ts';
 import { type ApiServer, startApiServer } from './server.ts';
 import type { Sight } from './sight.ts';
@@ -131,6 +132,7 @@ export class TestHost implements ApiBackend {
     far.pipe(far);
     return { stream: near, startedAtMs: 1234 };
   };
+  usage: ApiBackend['usage'] = steadyMeter(() => this.cluster.state?.vmsOnHost(this.hostId) ?? []);
   #keyring: Keyring | undefined;
   /** Real keys, next to the socket. */
   keyring = async (): Promise<Keyring> => {

@@ -168,6 +168,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#onHost(name, this.#daemon.driver.openConsole(name, signal));
   }
 
+  get usage(): ApiBackend['usage'] {
+    return this.#daemon.driver.usage;
+  }
+
   async vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }> {
     return this.#onHost(vm.name, this.#daemon.driver.openPort(vm, port));
   }

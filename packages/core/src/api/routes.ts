@@ -22,6 +22,7 @@ import { SECRET_ROUTES } from './secret-routes.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
+import { USAGE_ROUTES } from './usage-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 import { VM_ROUTES } from './vm-routes.ts';
 import { VOLUME_ROUTES } from './volume-routes.ts';
@@ -41,6 +42,7 @@ export const ROUTES = {
   ...VM_ROUTES,
   ...PLACEMENT_ROUTES,
   ...MOVE_ROUTES,
+  ...USAGE_ROUTES,
   ...ADOPTION_ROUTES,
   ...REVISION_ROUTES,
   ...SET_ROUTES,

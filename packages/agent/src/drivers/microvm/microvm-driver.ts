@@ -13,6 +13,7 @@ import {
   type ObservedVm,
 } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { UsageMeter } from '../../usage/usage-meter.ts';
 import { closeVmFiles } from '../close-file.ts';
 import { exec } from '../exec.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
@@ -118,6 +119,8 @@ export class MicrovmDriver implements DriverPort {
   readonly #systemd: SystemdSupervisor;
   #watched: readonly DriverVm[] = [];
   readonly choice: SupervisorChoice;
+  /** Measures the host, and the VMs that n3x manages on it. */
+  readonly usage = new UsageMeter(() => this.#observer.processes);
 
   private constructor(options: MicrovmDriverOptions, layout: Layout, choice: SupervisorChoice) {
     this.#options = options;
@@ -436,6 +439,7 @@ export class MicrovmDriver implements DriverPort {
   async close(): Promise<void> {
     this.#abort.abort();
     this.#observer.stop();
+    this.usage.close();
     await this.#buildersGone;
     await this.#queue.idle();
     await this.#direct.close();

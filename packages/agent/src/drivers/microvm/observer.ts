@@ -2,6 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import type { EvaluatedTap } from '@n3x/core/model/revision';
 import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { VmProcess } from '../../usage/counters.ts';
 import type { Exec } from '../exec.ts';
 import { readBuilt } from './built-file.ts';
 import { listensOn } from './host-sockets.ts';
@@ -64,6 +65,8 @@ export class Observer {
   #looking: Promise<void> | null = null;
   #again = false;
   #stopped = false;
+  /** The processes of managed VMs at the last check. */
+  processes: readonly VmProcess[] = [];
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -140,6 +143,9 @@ export class Observer {
       this.#probes.delete(name);
     }
     this.#running = running;
+    this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
+      managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
+    );
     this.#stalled.keep(new Set(running.values()));
     this.#report(found);
   }

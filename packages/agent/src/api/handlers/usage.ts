@@ -1,0 +1,134 @@
+/** Usage of hosts and VMs. It needs no quorum. Another host is believed only about itself and the VMs assigned to it. */
+import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
+import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { findProject } from '@n3x/core/machine/project/find';
+import type { Host } from '@n3x/core/model/host';
+import { type Vm, vmResources } from '@n3x/core/model/vm';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { z } from 'zod';
+import { hostRates, vmRates } from '../../usage/rates.ts';
+import type { Call } from '../call.ts';
+import { askHost } from '../forward.ts';
+import { mayPass } from '../on-host.ts';
+import { withDeadline } from '../request-options.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { openTunnel } from './vm-streams.ts';
+
+type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;
+
+const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.local().hostId;
+
+/** The usage of this host, and of those of `vms` that run. */
+async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<RouteResult<'getHostUsage'>> {
+  const interval = await call.backend.usage.interval();
+  const items = vms.flatMap((vm) => {
+    const rates = vmRates(interval, vm);
+    const { vcpu, memoryMib } = vmResources(vm);
+    return rates === undefined ? [] : { name: vm.name, host: host.name, vcpu, memoryMib, ...rates };
+  });
+  return { host: { name: host.name, ...hostRates(interval) }, items };
+}
+
+/** The answer of another host to the same request. The time limit includes the whole answer. */
+async function ask<T>(call: AnyCall, { id, name }: Host, schema: z.ZodType<T>, limitMs: number): Promise<T> {
+  mayPass(call, name);
+  const tunnel = await openTunnel(call.backend, { type: 'there', hostId: id, hostName: name }, limitMs, '');
+  const failure = (what: string) =>
+    new N3xError('N3X_UNREACHABLE', `host ${name} ${what}`, { details: { host: name } });
+  try {
+    const asking = askHost(tunnel, call.request, limitMs, name);
+    const answer = schema.safeParse(await withDeadline(asking, limitMs, `asking host ${name}`, () => undefined));
+    if (answer.success) return answer.data;
+    throw failure('sent figures that are not valid');
+  } catch (error) {
+    const isOld = error instanceof N3xError && error.message.includes('is not a route of this API');
+    throw isOld ? failure('runs an older n3xd that measures no usage: upgrade it') : error;
+  } finally {
+    tunnel.destroy();
+  }
+}
+
+/** The VMs of a host that the caller may see. */
+function visibleOn(call: AnyCall, host: Host, project?: string): Vm[] {
+  return [...call.stateNow().vmsOnHost(host.id)].filter(
+    ({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('vm', name),
+  );
+}
+
+/** The part of a host's answer that is about `vms`, once for each. */
+function believed(items: readonly VmUsage[], host: Host, vms: readonly Vm[]): VmUsage[] {
+  const open = new Set(vms.map(({ name }) => name));
+  return items.filter((item) => item.host === host.name && open.delete(item.name));
+}
+
+/** One host's part of the cluster's usage. */
+async function partOf(call: Call<'getUsage'>, host: Host, vms: readonly Vm[], limitMs: number): Promise<Usage> {
+  if (isHere(call, host)) {
+    const own = await measure(call, host, vms);
+    return { items: own.items, hosts: [own.host], unanswered: [] };
+  }
+  const { items, hosts, unanswered } = await ask(call, host, ROUTES.getUsage.answer.schema, limitMs);
+  if (unanswered[0] !== undefined) throw new N3xError('N3X_DRIVER', unanswered[0].message);
+  const itself = hosts.filter(({ name }) => name === host.name).slice(0, 1);
+  return { items: believed(items, host, vms), hosts: itself, unanswered };
+}
+
+/** `GET /v1/usage`. A host that gets it from another host answers only for itself. */
+async function getUsage(call: Call<'getUsage'>): Promise<Usage> {
+  const { project, host: only, waitMs } = call.query;
+  const state = call.stateNow();
+  const seesHosts = call.caller.seesIn('host', undefined);
+  if (project !== undefined && findProject(state, project) === undefined)
+    throw unknownObject(state, 'project', project);
+  if (seesHosts && only !== undefined && state.hostByName(only) === undefined) throw unknownObject(state, 'host', only);
+  const limitMs = Math.min(waitMs, call.timeoutMs);
+  const asked = [...state.hosts()]
+    .filter((host) =>
+      call.caller.arrival.isForwarded === true ? isHere(call, host) : host.name === (only ?? host.name),
+    )
+    .map((host) => ({ host, vms: visibleOn(call, host, project) }))
+    .filter(({ vms }) => seesHosts || vms.length > 0);
+  const parts = await Promise.all(
+    asked.map(async ({ host, vms }): Promise<Usage> => {
+      try {
+        return await withDeadline(partOf(call, host, vms, limitMs), limitMs, 'measuring', () => undefined);
+      } catch (error) {
+        if (!(error instanceof N3xError)) throw error;
+        const message = error.code === 'N3X_TIMEOUT' ? `no answer within ${limitMs} ms` : error.message.slice(0, 256);
+        return { items: [], hosts: [], unanswered: [{ host: host.name, message }] };
+      }
+    }),
+  );
+  return {
+    items: parts.flatMap(({ items }) => items),
+    hosts: seesHosts ? parts.flatMap(({ hosts }) => hosts) : [],
+    unanswered: parts.flatMap(({ unanswered }) => unanswered),
+  };
+}
+
+/** `GET /v1/hosts/:name/usage` */
+async function getHostUsage(call: Call<'getHostUsage'>): Promise<RouteResult<'getHostUsage'>> {
+  const state = call.stateNow();
+  const host = state.hostByName(call.params.name);
+  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const vms = visibleOn(call, host);
+  if (isHere(call, host)) return await measure(call, host, vms);
+  const answer = await ask(call, host, ROUTES.getHostUsage.answer.schema, call.timeoutMs);
+  return { host: { ...answer.host, name: host.name }, items: believed(answer.items, host, vms) };
+}
+
+/** `GET /v1/vms/:name/usage` */
+async function getVmUsage(call: Call<'getVmUsage'>): Promise<RouteResult<'getVmUsage'>> {
+  const { name } = call.params;
+  const vm = call.stateNow().vm(name) ?? (await call.stateFor('linearizable')).vm(name);
+  if (vm === undefined) throw unknownObject(call.stateNow(), 'vm', name);
+  const host = call.stateNow().host(vm.assignment?.hostId ?? 0);
+  if (host === undefined) return { usage: null };
+  if (isHere(call, host)) return { usage: (await measure(call, host, [vm])).items[0] ?? null };
+  const { usage } = await ask(call, host, ROUTES.getVmUsage.answer.schema, call.timeoutMs);
+  return { usage: believed(usage === null ? [] : [usage], host, [vm])[0] ?? null };
+}
+
+/** The handlers by operation id. */
+export const USAGE_HANDLERS = { getUsage, getHostUsage, getVmUsage };

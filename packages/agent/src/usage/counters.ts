@@ -1,0 +1,158 @@
+/** Finds and parses the kernel's counters. Sources: proc(5), and the kernel's admin-guide/cgroup-v2. */
+import { readFile } from 'node:fs/promises';
+import type { VmCounters } from '@n3x/core/api/usage-routes';
+import { exists } from '../drivers/microvm/layout.ts';
+import { readRunner } from '../drivers/microvm/runner.ts';
+import { isListable, type Lines } from './kernel-files.ts';
+
+/** The lines that this module reads. Lines of `stat` and `loadavg` begin with a number, lines of `net/dev` with a link. */
+export const WANTED_LINES =
+  '^([0-9]|cpu|usage_usec |anon |shmem |VmRSS:|HugetlbPages:|read_bytes:|write_bytes:|MemTotal:|MemAvailable:| *[^ :]+:( +[0-9]+){16})';
+/** USER_HZ, the unit of times in `/proc`. */
+const TICKS_PER_SECOND = 100;
+const KIB = 1024;
+
+/** The process of a VM on this host. */
+export interface VmProcess {
+  readonly name: string;
+  readonly uid: string;
+  readonly pid: number;
+  readonly runner: string | undefined;
+}
+
+/** Where the counters of one process are. That is decided once, so that no counter jumps between sources. */
+export interface Sources extends VmProcess {
+  readonly cpu: string;
+  readonly memory: string;
+  readonly disk: string;
+  readonly links: readonly { readonly name: string; readonly isTap: boolean }[];
+}
+
+/** The counters of a VM at one moment. */
+export interface VmSample {
+  readonly name: string;
+  readonly uid: string;
+  readonly pid: number;
+  readonly memoryBytes: number;
+  readonly total: VmCounters;
+}
+
+/** The counters of the host at one moment. */
+export interface HostSample {
+  readonly cpus: number;
+  readonly busySeconds: number;
+  readonly idleSeconds: number;
+  readonly load: number;
+  readonly memoryBytes: number;
+  readonly memoryTotalBytes: number;
+}
+
+/** The control group of a VM's own unit. Without a unit, a VM is in the group of n3xd. */
+async function groupOf(root: string, { name, pid }: VmProcess): Promise<string | undefined> {
+  // A process that has ended has no other counters either.
+  const text = await readFile(`${root}/proc/${pid}/cgroup`, 'utf8').catch(() => '');
+  const group = /^0::(.*)$/m.exec(text)?.[1] ?? '';
+  if (!group.endsWith(`/microvm@${name}.service`) || !isListable(group)) return undefined;
+  for (const mount of [`${root}/sys/fs/cgroup`, `${root}/sys/fs/cgroup/unified`]) {
+    if (await exists(`${mount}${group}/cpu.stat`)) return `${mount}${group}`;
+  }
+  return undefined;
+}
+
+/** Chooses the files for a process. `root` is the folder with `proc` and `sys`, without the last slash. */
+export async function findSources(root: string, vm: VmProcess): Promise<Sources> {
+  const process = `${root}/proc/${vm.pid}`;
+  const group = await groupOf(root, vm);
+  const hasMemory = group !== undefined && (await exists(`${group}/memory.stat`));
+  const { interfaces = [], macs = [] } = vm.runner === undefined ? {} : await readRunner(vm.runner);
+  return {
+    ...vm,
+    cpu: group === undefined ? `${process}/stat` : `${group}/cpu.stat`,
+    memory: hasMemory ? `${group}/memory.stat` : `${process}/status`,
+    // Not the group's `io.stat`. It is off by default, and lists the same bytes for each layer of LVM, LUKS or RAID.
+    disk: `${process}/io`,
+    // A runner lists its macvtaps last, and only their MACs.
+    links: interfaces.map((name, at) => ({ name, isTap: at < interfaces.length - macs.length })),
+  };
+}
+
+/** The files of the host itself. */
+export function hostFiles(root: string): string[] {
+  return ['stat', 'meminfo', 'loadavg', 'net/dev'].map((file) => `${root}/proc/${file}`);
+}
+
+/** The number after a key; null without that key. */
+function after(text: string, key: string): number | null {
+  const at = text.indexOf(key);
+  return at < 0 ? null : Number.parseInt(text.slice(at + key.length), 10);
+}
+
+/** Bytes that the host received and sent, by link. */
+export type Traffic = ReadonlyMap<string, readonly [received: number, sent: number]>;
+
+/** Parses `/proc/net/dev`. */
+export function trafficOf(root: string, lines: Lines): Traffic {
+  const traffic = new Map<string, [number, number]>();
+  for (const found of (lines.get(`${root}/proc/net/dev`) ?? '').matchAll(/\n *(\S+): +(\d+)(?: +\d+){7} +(\d+)/g)) {
+    traffic.set(found[1] ?? '', [Number(found[2]), Number(found[3])]);
+  }
+  return traffic;
+}
+
+/** Parses the {@link hostFiles}. */
+export function hostSample(root: string, lines: Lines): HostSample {
+  const [stat = '', memory = '', load = '0'] = hostFiles(root).map((path) => lines.get(path));
+  const [all = '', ...cores] = stat.trim().split('\n');
+  // The later columns are the time of guests, which the first ones include.
+  const ticks = all.split(/ +/).slice(1, 9).map(Number);
+  const idle = (ticks[3] ?? 0) + (ticks[4] ?? 0);
+  const totalKib = after(memory, 'MemTotal:') ?? 0;
+  return {
+    cpus: cores.length,
+    busySeconds: (ticks.reduce((sum, one) => sum + one, 0) - idle) / TICKS_PER_SECOND,
+    idleSeconds: idle / TICKS_PER_SECOND,
+    load: Number.parseFloat(load),
+    memoryBytes: (totalKib - (after(memory, 'MemAvailable:') ?? 0)) * KIB,
+    memoryTotalBytes: totalKib * KIB,
+  };
+}
+
+function cpuSecondsOf(text: string): number | null {
+  // The command in parentheses may contain anything, so count fields from the last parenthesis.
+  const end = text.lastIndexOf(')');
+  if (end < 0) {
+    const micros = after(text, 'usage_usec');
+    return micros === null ? null : micros / 1e6;
+  }
+  const times = /^\) \S(?: \S+){10} (\d+) (\d+)/.exec(text.slice(end));
+  return times === null ? null : (Number(times[1]) + Number(times[2])) / TICKS_PER_SECOND;
+}
+
+function memoryBytesOf(text: string): number {
+  const residentKib = after(text, 'VmRSS:');
+  if (residentKib !== null) return (residentKib + (after(text, 'HugetlbPages:') ?? 0)) * KIB;
+  return (after(text, 'anon') ?? 0) + (after(text, 'shmem') ?? 0);
+}
+
+/** The counters of a VM. Undefined when its process has ended. */
+export function vmSample(sources: Sources, lines: Lines, traffic: Traffic): VmSample | undefined {
+  const cpu = lines.get(sources.cpu);
+  const memory = lines.get(sources.memory);
+  if (cpu === undefined || memory === undefined) return undefined;
+  const disk = lines.get(sources.disk) ?? '';
+  const total: VmCounters = {
+    cpuSeconds: cpuSecondsOf(cpu),
+    diskReadBytes: after(disk, 'read_bytes:'),
+    diskWrittenBytes: after(disk, 'write_bytes:'),
+    networkReceivedBytes: null,
+    networkSentBytes: null,
+  };
+  for (const { name, isTap } of sources.links) {
+    const bytes = traffic.get(name);
+    if (bytes === undefined) continue;
+    // A tap receives what the guest sends. A macvtap counts as the guest does.
+    total.networkReceivedBytes = (total.networkReceivedBytes ?? 0) + bytes[isTap ? 1 : 0];
+    total.networkSentBytes = (total.networkSentBytes ?? 0) + bytes[isTap ? 0 : 1];
+  }
+  return { name: sources.name, uid: sources.uid, pid: sources.pid, memoryBytes: memoryBytesOf(memory), total };
+}

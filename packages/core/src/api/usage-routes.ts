@@ -1,0 +1,109 @@
+/** Routes about the resources that hosts and VMs use now. Each host measures for itself, and nothing goes through the log. */
+import { z } from 'zod';
+import type { ErrorCode } from '../base/errors.ts';
+import { nameSchema } from '../model/names.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { READ } from './route-errors.ts';
+
+const amount = z.number().min(0);
+/** Null when the host cannot measure it. */
+const measured = amount.nullable();
+
+/** Counters since the start of a VM's process. Directions are the guest's. User networking has no counters. */
+const vmCountersSchema = z.object({
+  cpuSeconds: measured,
+  diskReadBytes: measured,
+  diskWrittenBytes: measured,
+  networkReceivedBytes: measured,
+  networkSentBytes: measured,
+});
+/** Counters of a VM, or their growth per second. */
+export type VmCounters = z.infer<typeof vmCountersSchema>;
+
+/** The usage of a running VM. */
+export const vmUsageSchema = z.object({
+  name: vmNameSchema,
+  host: nameSchema,
+  /** The size of the VM. */
+  vcpu: amount,
+  memoryMib: amount,
+  /** Memory of the host that it occupies, with its hypervisor. */
+  memoryBytes: amount,
+  total: vmCountersSchema,
+  /** Growth over the last seconds, so `cpuSeconds` is the number of busy cores. All null for a VM that has just started. */
+  perSecond: vmCountersSchema,
+});
+/** The usage of a running VM. */
+export type VmUsage = z.infer<typeof vmUsageSchema>;
+
+/** The usage of a whole host, with everything that runs on it. */
+export const hostUsageSchema = z.object({
+  name: nameSchema,
+  cpus: amount,
+  /** Number of busy cores over the last seconds. */
+  busyCpus: amount,
+  /** Load average of one minute. */
+  load: amount,
+  /** Memory in use, without caches that the kernel can drop. */
+  memoryBytes: amount,
+  memoryTotalBytes: amount,
+});
+/** The usage of a whole host. */
+export type HostUsage = z.infer<typeof hostUsageSchema>;
+
+/** The usage of some hosts and of their VMs. */
+export const usageSchema = z.object({
+  /** The running VMs that the caller may see. */
+  items: z.array(vmUsageSchema),
+  /** Empty for a caller who may not list hosts. */
+  hosts: z.array(hostUsageSchema),
+  /** Hosts whose figures are missing, and why. */
+  unanswered: z.array(z.object({ host: z.string(), message: z.string() })),
+});
+/** The usage of some hosts and of their VMs. */
+export type Usage = z.infer<typeof usageSchema>;
+
+const errors: readonly ErrorCode[] = [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_CONFLICT'];
+
+/** The routes by operation id. */
+export const USAGE_ROUTES = {
+  getUsage: {
+    method: 'GET',
+    path: '/v1/usage',
+    tag: 'cluster',
+    summary: 'Measure CPU, memory, disk and network use of all hosts and running VMs',
+    description: 'Each host has `waitMs` to answer. `unanswered` names the others.',
+    changes: false,
+    access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
+    query: z.strictObject({
+      project: projectNameSchema.optional(),
+      host: nameSchema.optional(),
+      waitMs: z.coerce.number().int().min(1_000).max(60_000).default(2_000),
+    }),
+    answer: { type: 'json', schema: usageSchema },
+    errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+  getHostUsage: {
+    method: 'GET',
+    path: '/v1/hosts/:name/usage',
+    tag: 'hosts',
+    summary: 'Measure the usage of one host and its running VMs',
+    changes: false,
+    access: { action: 'read', resource: 'host', verb: 'get' },
+    params: z.strictObject({ name: nameSchema }),
+    answer: { type: 'json', schema: z.object({ host: hostUsageSchema, items: z.array(vmUsageSchema) }) },
+    errors,
+  },
+  getVmUsage: {
+    method: 'GET',
+    path: '/v1/vms/:name/usage',
+    tag: 'vms',
+    summary: 'Measure the usage of one VM',
+    description: '`usage` is null while the VM has no process.',
+    changes: false,
+    access: { action: 'read', resource: 'vm', verb: 'get' },
+    params: z.strictObject({ name: vmNameSchema }),
+    answer: { type: 'json', schema: z.object({ usage: vmUsageSchema.nullable() }) },
+    errors,
+  },
+} as const;
