@@ -15,6 +15,7 @@ import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
 import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.ts';
 import { getBackup } from './handlers/backup.ts';
 import { DOCTOR_HANDLERS } from './handlers/doctor.ts';
+import { FORECAST_HANDLERS } from './handlers/forecasts.ts';
 import { HOST_NETWORK_HANDLERS } from './handlers/host-networks.ts';
 import { HOST_SYSTEM_HANDLERS } from './handlers/host-systems.ts';
 import { HOST_HANDLERS } from './handlers/hosts.ts';
@@ -67,6 +68,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...ADOPTION_HANDLERS,
   ...ANNOTATION_HANDLERS,
   ...AUDIT_HANDLERS,
+  ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,
   ...HOST_NETWORK_HANDLERS,
   ...DOCTOR_HANDLERS,

@@ -51,6 +51,8 @@ export const OPERATIONS = {
   rekeyHost: { method: 'POST', path: '/v1/hosts/:name/rekey' },
   getHostAnnotations: { method: 'GET', path: '/v1/hosts/:name/annotations' },
   annotateHost: { method: 'POST', path: '/v1/hosts/:name/annotations' },
+  getHostForecast: { method: 'GET', path: '/v1/hosts/:name/forecast' },
+  getCoverage: { method: 'GET', path: '/v1/cluster/coverage' },
   listGenerations: { method: 'GET', path: '/v1/hosts/:name/generations' },
   compareSystems: { method: 'GET', path: '/v1/hosts/:name/differences' },
   getHostDrift: { method: 'GET', path: '/v1/hosts/:name/drift' },

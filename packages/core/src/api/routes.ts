@@ -7,6 +7,7 @@ import { ADOPTION_ROUTES } from './adoption-routes.ts';
 import { AUDIT_ROUTES } from './audit-routes.ts';
 import { CLUSTER_ROUTES } from './cluster-routes.ts';
 import { DOCTOR_ROUTES } from './doctor-routes.ts';
+import { FORECAST_ROUTES } from './forecast-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
 import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
@@ -35,6 +36,7 @@ export const ROUTES = {
   ...SECRET_ROUTES,
   ...USER_ROUTES,
   ...HOST_ROUTES,
+  ...FORECAST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,
   ...DOCTOR_ROUTES,

@@ -15,16 +15,18 @@ import { PassLoads } from '../scheduler/loads.ts';
 import { type Relocation, relocate } from '../scheduler/relocation.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
+type View = Pick<LeaderView, 'selfId' | 'wallMs' | 'inFlight'>;
+
 const PREFIX = 'move/';
 
 /** Most VMs that are examined per host in one pass. The cost of each grows with the number of hosts. */
 export const LOOKS_PER_HOST = 64;
 
 /** The same limit for a host whose VMs fitted nowhere when last examined. */
-const LOOKS_WHEN_STUCK = 8;
+export const LOOKS_WHEN_STUCK = 8;
 
 /** Time in ms after which the next VMs are examined, if a host has many. */
-const TURN_MS = 1_000;
+export const TURN_MS = 1_000;
 
 /** Most VMs named in a note. */
 const NAMED = 8;
@@ -89,7 +91,7 @@ function planHost(
   host: Host,
   drain: Drain,
   loads: PassLoads,
-  { wallMs, selfId: by }: LeaderView,
+  { wallMs, selfId: by }: View,
 ): Progress {
   const moves: Decision[] = [];
   const stuck: string[] = [];
@@ -192,7 +194,7 @@ function note(
  * The next moves. Returns nothing while earlier decisions about moves are in flight, because the state does not include
  * them yet.
  */
-export function planMoves(state: ClusterState, view: LeaderView): Decision[] {
+export function planMoves(state: ClusterState, view: View): Decision[] {
   for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
   const decisions = planCancellations(state);
   if (decisions.length > 0) return decisions;

@@ -5,7 +5,8 @@ import type { Host } from '../model/host.ts';
 /** Most hosts named in one note. */
 const SHOWN = 4;
 
-function named(hosts: readonly Host[]): string {
+/** The names of the first hosts, and the number of the others. */
+export function hostNames(hosts: readonly Pick<Host, 'name'>[]): string {
   const names = hosts.map(({ name }) => name);
   const more = names.length - SHOWN;
   return names.slice(0, SHOWN).join(', ') + (more > 0 ? ` and ${more} more` : '');
@@ -33,8 +34,8 @@ export function votersNote(state: ClusterState): string | undefined {
   const letAgent =
     agent === undefined ? '' : `, or let ${agent.name} vote with \`n3xctl host set ${agent.name} --role auto\``;
   if (silent.length > 0) {
-    const what = `${named(silent)} ${is(silent)} unreachable`;
-    if (here.length > 0) return `${what}: ${named(here)} can take over after ${settings.replaceAfterSeconds} s`;
+    const what = `${hostNames(silent)} ${is(silent)} unreachable`;
+    if (here.length > 0) return `${what}: ${hostNames(here)} can take over after ${settings.replaceAfterSeconds} s`;
     return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, join another${letAgent}`;
   }
   const total = voters.length + spare.length;

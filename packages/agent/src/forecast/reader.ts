@@ -1,0 +1,67 @@
+/** Computes forecasts on request, in slices, and keeps the last one about all hosts. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Coverage } from '@n3x/core/api/forecast-routes';
+import { type Forecast, forecastDeaths } from '@n3x/core/forecast/forecast';
+import { type Steps, snapshotOf } from '@n3x/core/forecast/sandbox';
+import { coverageView } from '@n3x/core/forecast/views';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+
+/** Time in ms after which other work gets its turn. */
+const SLICE_MS = 1;
+/** Up to this many VMs, every change of the state gives a new coverage. */
+const SMALL_VMS = 100;
+/** Time in ms per VM for which a larger cluster keeps its coverage: a minute for 10,000 VMs. */
+const KEPT_MS_PER_VM = 6;
+
+/** The end of the last computation. They run one after the other, so there is only one copy of the state. */
+let queue: Promise<unknown> = Promise.resolve();
+
+/** Does the steps without blocking the event loop. Rejects when `signal` aborts. */
+export function inSlices<T>(steps: Steps<T>, signal?: AbortSignal): Promise<T> {
+  const result = queue.then(async () => {
+    for (;;) {
+      await nextTurn();
+      signal?.throwIfAborted();
+      const endMs = performance.now() + SLICE_MS;
+      do {
+        const step = steps.next();
+        if (step.done) return step.value;
+      } while (performance.now() < endMs);
+    }
+  });
+  queue = Promise.allSettled([result]).then(() => undefined);
+  return result;
+}
+
+interface Kept {
+  readonly index: number;
+  readonly atMs: number;
+  readonly forecasts: Promise<Forecast[]>;
+  /** Monotonic time until which it also answers for later states. */
+  untilMs: number;
+}
+
+const KEPT = new WeakMap<ClusterState, Kept>();
+
+function compute(state: ClusterState): Kept {
+  const snapshot = snapshotOf(state, Date.now());
+  const forecasts = inSlices(forecastDeaths(snapshot));
+  const kept: Kept = { index: snapshot.index, atMs: snapshot.atMs, forecasts, untilMs: Number.POSITIVE_INFINITY };
+  void Promise.allSettled([forecasts]).then(() => {
+    kept.untilMs = performance.now() + state.vmCount * KEPT_MS_PER_VM;
+  });
+  KEPT.set(state, kept);
+  return kept;
+}
+
+/**
+ * What the death of any one host would cost. All callers share one computation. `state` must have a cluster. `sees`
+ * chooses the VMs that count. Default: all.
+ */
+export async function readCoverage(state: ClusterState, sees?: (vm: string) => boolean): Promise<Coverage> {
+  const last = KEPT.get(state);
+  const isRecent = state.vmCount > SMALL_VMS && performance.now() < (last?.untilMs ?? 0);
+  const { index, atMs, forecasts } = last && (last.index === state.index || isRecent) ? last : compute(state);
+  const basis = { index, atMs: index === state.index ? Date.now() : atMs, stale: false };
+  return coverageView(await forecasts, basis, sees);
+}

@@ -1,0 +1,108 @@
+/** Routes that say what would happen without a host. `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { nameSchema } from '../model/names.ts';
+import { READ } from './route-errors.ts';
+import { readQuerySchema } from './schemas.ts';
+
+const hostEventSchema = z.enum(['dies', 'drains']);
+/** What happens to the host. */
+export type HostEvent = z.infer<typeof hostEventSchema>;
+
+/** What would become of a VM that should run. */
+export const vmFateSchema = z.object({
+  name: z.string(),
+  from: z.string(),
+  /** `moves`: it runs again on `to`. `down`: it does not run. `stays`: it keeps running, and the drain is stuck. */
+  outcome: z.enum(['moves', 'down', 'stays']),
+  to: z.string().nullable(),
+  /** Empty for a VM that just moves. */
+  reason: z.enum(['', 'HasData', 'Stays', 'Pinned', 'Manual', 'NoRoom', 'Preempted', 'NoQuorum']),
+  /** One line for people. It follows the name of the VM. */
+  message: z.string(),
+  /** What would change the outcome. Empty for a VM that moves. */
+  remedy: z.string(),
+});
+/** What would become of a VM. */
+export type VmFate = z.infer<typeof vmFateSchema>;
+
+const resourcesSchema = z.object({ vcpu: z.int(), memoryMib: z.int() });
+
+/** The forecast for one host in short. It counts only the VMs that the caller sees. */
+const hostCoverageSchema = z.object({
+  host: z.string(),
+  /**
+   * The worst consequence. `quorum`: the cluster stops. `uncovered`: a VM finds no room. `bound`: a VM is bound to the
+   * host by its data or its spec. `covered`: every VM runs again.
+   */
+  verdict: z.enum(['quorum', 'uncovered', 'bound', 'covered']),
+  /** The verdict in one sentence. */
+  summary: z.string(),
+  /** Affected VMs. `total` is the sum of the others. */
+  counts: z.object({ total: z.int(), moves: z.int(), bound: z.int(), noRoom: z.int(), noQuorum: z.int() }),
+});
+/** The forecast for one host in short. */
+export type HostCoverage = z.infer<typeof hostCoverageSchema>;
+
+/** The state that a forecast is about: its index, and the wall clock at which it was read. */
+const basis = { index: z.int(), atMs: z.number(), stale: z.boolean() };
+
+/** Most VMs that a forecast lists. */
+export const FORECAST_VMS_MAX = 1_000;
+
+const hostForecastSchema = hostCoverageSchema.extend({
+  event: hostEventSchema,
+  /** The voters afterwards. */
+  quorum: z.object({ holds: z.boolean(), voters: z.int(), needed: z.int(), reachable: z.int() }),
+  /** VMs that do not move come first. At most 1,000. */
+  vms: z.array(vmFateSchema),
+  /** The hosts that take VMs, as they are afterwards. */
+  hosts: z.array(z.object({ name: z.string(), used: resourcesSchema, capacity: resourcesSchema })),
+  /** What is tight afterwards, one sentence each. */
+  tight: z.array(z.string()),
+  /** What the forecast takes for granted, one sentence each. */
+  assumed: z.array(z.string()),
+  ...basis,
+});
+/** What would happen if a host died or were drained now. */
+export type HostForecast = z.infer<typeof hostForecastSchema>;
+
+const coverageSchema = z.object({
+  /** One sentence about all hosts. */
+  summary: z.string(),
+  /** Names of the hosts with the verdict `uncovered`. */
+  uncovered: z.array(z.string()),
+  /** Every reachable host, by id. */
+  hosts: z.array(hostCoverageSchema),
+  ...basis,
+});
+/** What the death of any one host would cost. */
+export type Coverage = z.infer<typeof coverageSchema>;
+
+/** The routes by operation id. */
+export const FORECAST_ROUTES = {
+  getHostForecast: {
+    method: 'GET',
+    path: '/v1/hosts/:name/forecast',
+    tag: 'hosts',
+    summary: 'Show what would happen if a host died or were drained now',
+    description: 'The scheduler and the failover rules run on a copy of the state. Nothing changes.',
+    changes: false,
+    access: { action: 'read', resource: 'host', verb: 'get' },
+    params: z.strictObject({ name: nameSchema }),
+    query: readQuerySchema.extend({ event: hostEventSchema.default('dies') }),
+    answer: { type: 'json', schema: hostForecastSchema },
+    errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+  getCoverage: {
+    method: 'GET',
+    path: '/v1/cluster/coverage',
+    tag: 'cluster',
+    summary: 'Show for each host whether the cluster and its VMs would survive its death',
+    description: 'A large cluster may answer from an earlier state. `index` and `atMs` name that state.',
+    changes: false,
+    access: { action: 'read', resource: 'cluster', verb: 'get' },
+    query: readQuerySchema,
+    answer: { type: 'json', schema: coverageSchema },
+    errors: READ,
+  },
+} as const;

@@ -1,0 +1,96 @@
+/** Says what has become of a VM after an event, why, and what would help. */
+import type { VmFate } from '../api/forecast-routes.ts';
+import { findProject } from '../machine/project/find.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { strategyOf } from '../model/cluster.ts';
+import type { Host } from '../model/host.ts';
+import { isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { projectOf } from '../model/vm-name.ts';
+import { explainUnplaceable } from '../scheduler/feasible.ts';
+import { relocate } from '../scheduler/relocation.ts';
+
+type Why = Pick<VmFate, 'reason' | 'message' | 'remedy'>;
+
+/** Splits a text of the scheduler into the reason and its remedy. */
+function noRoom(text: string): Why {
+  const [message = '', remedy = 'join another host'] = text.split('. To make it fit: ');
+  return { reason: 'NoRoom', message, remedy };
+}
+
+function byHand(command: string): Why {
+  return { reason: 'Manual', message: 'has manual placement', remedy: `choose its host: n3xctl vm ${command} HOST` };
+}
+
+function pinned(host: string): Why {
+  return { reason: 'Pinned', message: `may run on ${host} only`, remedy: 'create it without --host' };
+}
+
+function hasData(vm: Vm, host: string): Why {
+  const isKnown = vmVolumes(vm).length > 0;
+  return {
+    reason: 'HasData',
+    message: isKnown ? `has volumes on ${host}` : `has its own flake, which may keep data on ${host}`,
+    remedy: `${isKnown ? 'keep a backup of its data. ' : ''}${isKnown ? 'If' : 'if'} it needs no data, create it with --disposable`,
+  };
+}
+
+/** Why a VM does not leave its dead host. */
+function boundTo(vm: Vm, host: string): Why {
+  if (!isDisposable(vm)) return hasData(vm, host);
+  if (vm.spec.placement.host !== undefined) return pinned(host);
+  return {
+    reason: 'Stays',
+    message: `waits for ${host} (failover: stay)`,
+    remedy: 'create it with --failover restart',
+  };
+}
+
+/** Why a VM does not leave a host that is drained. */
+function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
+  const goal = relocate(state, vm, 'drain');
+  const remedy = `move it yourself: n3xctl vm migrate ${vm.name}`;
+  if (goal.type !== 'stuck') return { reason: 'Stays', message: 'cannot move now', remedy };
+  if (goal.reason === 'HasData') return hasData(vm, host.name);
+  if (goal.reason === 'Pinned') return pinned(host.name);
+  if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);
+  return goal.reason === 'Stays' ? { reason: 'Stays', message: goal.message, remedy } : noRoom(goal.message);
+}
+
+/** Why a VM has no host. */
+function pending(state: ClusterState, vm: Vm, from: string): Why {
+  const { placement } = vm.spec;
+  if (placement.host !== undefined) return pinned(placement.host);
+  const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);
+  if (strategy === 'manual') return byHand(`place ${vm.name} --host`);
+  // With the dead host in the list, every remedy would be to bring it back.
+  const alive = [...state.hosts()].filter(({ reachable }) => reachable);
+  const why = explainUnplaceable(vm, alive, state.indexes);
+  return why?.reason === 'WaitsForData' ? hasData(vm, from) : noRoom(why?.message ?? 'fits on no other host');
+}
+
+/** The fate of a VM that was on `from`. `state` and `vm` are from after the event. */
+export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?: string): VmFate {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  const fate = { name: vm.name, from, to: null };
+  const preempted = { reason: 'Preempted', message: `is preempted for ${preemptedFor}` } as const;
+  if (host === undefined) {
+    const why = pending(state, vm, from);
+    return { ...fate, outcome: 'down', ...why, ...(preemptedFor === undefined ? {} : preempted) };
+  }
+  if (!host.reachable) return { ...fate, outcome: 'down', ...boundTo(vm, from) };
+  const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
+  if (preemptedFor !== undefined) return { ...moves, ...preempted };
+  if (host.name === from) return { ...fate, outcome: 'stays', ...stuckOn(state, vm, host) };
+  const losesData = vmVolumes(vm).length > 0 && state.hostByName(from)?.reachable === false;
+  return { ...moves, message: losesData ? 'starts with empty volumes' : '' };
+}
+
+/** The fate of a VM on `from` that stops when the quorum is lost. */
+export function fateWithoutQuorum(vm: Vm, from: string): VmFate {
+  const why: Why = {
+    reason: 'NoQuorum',
+    message: 'needs a lease, and no leader can grant one',
+    remedy: 'keep at least three voters reachable, and one more than a majority',
+  };
+  return { name: vm.name, from, to: null, outcome: 'down', ...(isFenced(vm.spec) ? why : boundTo(vm, from)) };
+}

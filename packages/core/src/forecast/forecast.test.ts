@@ -1,0 +1,100 @@
+import t from 'tap';
+import type { HostEvent, HostForecast } from '../api/forecast-routes.ts';
+import { assert } from '../base/assert.ts';
+import { SAMPLE_START_MS, type SampleCluster } from '../machine/sample.ts';
+import type { VmSpecInput } from '../model/vm.ts';
+import { forecastDeaths, forecastHost } from './forecast.ts';
+import { complete, snapshotOf } from './sandbox.ts';
+import { clusterWith } from './test-cluster.ts';
+import { coverageView, forecastView } from './views.ts';
+
+const BASIS = { index: 1, atMs: 0, stale: false };
+const DATA: Partial<VmSpecInput> = {
+  source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] },
+};
+
+function ask({ state }: SampleCluster, name: string, event: HostEvent = 'dies'): HostForecast {
+  const host = state.hostByName(name);
+  assert(host !== undefined, 'the host exists');
+  return forecastView(complete(forecastHost(snapshotOf(state, SAMPLE_START_MS), host, event)), BASIS);
+}
+
+const fates = ({ vms }: HostForecast) => vms.map((vm) => `${vm.name} ${vm.to ?? vm.outcome} ${vm.reason}`.trim());
+
+const mixed = () =>
+  clusterWith(3, [
+    ['a', 1, { vcpu: 7 }],
+    ['b', 3, { vcpu: 6 }],
+    ['big', 2, { vcpu: 3 }],
+    ['db', 2, DATA],
+    ['pin', 2, { placement: { host: 'n2' } }],
+    ['stay', 2, { failover: 'stay' }],
+    ['web', 2, { vcpu: 2 }],
+  ]);
+
+t.test('each VM of a dead host moves, or has a reason and a remedy', async (t) => {
+  const cluster = mixed();
+  const before = [...cluster.state.records()];
+  const forecast = ask(cluster, 'n2');
+  t.same(fates(forecast), ['big down NoRoom', 'db down HasData', 'pin down Pinned', 'stay down Stays', 'web n3']);
+  t.equal(forecast.summary, 'the cluster goes on; 1 of 5 VMs would run again');
+  t.match(forecast.vms[0]?.remedy, /^free 2 vcpu on n1/);
+  t.same(forecast.tight, [
+    '2 of 3 voters are left: the quorum tolerates no more failure',
+    'n3 has allocated 100 % of its vcpu',
+  ]);
+  t.same([...cluster.state.records()], before, 'the state is unchanged');
+});
+
+t.test('a drain takes volumes along, and leaves running what cannot move', async (t) => {
+  const cluster = clusterWith(3, [
+    ['a', 1, { vcpu: 8 }],
+    ['b', 3, { vcpu: 6 }],
+    ['big', 2, { vcpu: 3 }],
+    ['db', 2, DATA],
+  ]);
+  const forecast = ask(cluster, 'n2', 'drains');
+  t.same(fates(forecast), ['big stays NoRoom', 'db n3']);
+  t.equal(forecast.summary, 'the drain gets stuck; 1 of 2 VMs would move');
+});
+
+t.test('an important VM preempts another', async (t) => {
+  const cluster = clusterWith(3, [
+    ['batch', 1, { vcpu: 8, priority: -1 }],
+    ['b', 3, { vcpu: 8 }],
+    ['web', 2],
+  ]);
+  t.same(fates(ask(cluster, 'n2')), ['batch down Preempted', 'web n1']);
+});
+
+t.test('a VM with a grace period comes too late for the last room', async (t) => {
+  const cluster = clusterWith(3, [
+    ['a', 1, { vcpu: 8 }],
+    ['b', 3, { vcpu: 7 }],
+    ['old', 2, { hostLossGraceSeconds: 5 }],
+    ['young', 2],
+  ]);
+  t.same(fates(ask(cluster, 'n2')), ['old down NoRoom', 'young n3']);
+});
+
+t.test('without a quorum, VMs with a lease stop on the other hosts too', async (t) => {
+  const cluster = clusterWith(3, [
+    ['db', 1, DATA],
+    ['web', 1],
+  ]);
+  cluster.apply({ type: 'hostReachable', hostId: 3, reachable: false });
+  t.same(fates(ask(cluster, 'n2')), ['web down NoQuorum']);
+  t.equal(ask(cluster, 'n2').verdict, 'quorum');
+  t.equal(ask(cluster, 'n3').verdict, 'covered', 'a dead host does not die twice');
+});
+
+t.test('the coverage has the same forecasts from one copy, and counts only what the reader sees', async (t) => {
+  const cluster = mixed();
+  const all = complete(forecastDeaths(snapshotOf(cluster.state, SAMPLE_START_MS)));
+  t.same(
+    all.map((one) => forecastView(one, BASIS)),
+    ['n1', 'n2', 'n3'].map((name) => ask(cluster, name)),
+  );
+  t.equal(coverageView(all, BASIS).summary, 'VMs find no room if one of n1, n2, n3 dies; 3 VMs cannot fail over');
+  t.same(coverageView(all, BASIS, (vm) => vm === 'big').uncovered, ['n2']);
+});

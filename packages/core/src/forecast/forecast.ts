@@ -1,0 +1,97 @@
+/** What would happen if a host died or were drained now. */
+import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { type Host, hostCapacity } from '../model/host.ts';
+import { isFenced, type Vm } from '../model/vm.ts';
+import { fateOf, fateWithoutQuorum } from './fates.ts';
+import { Play } from './play.ts';
+import { Sandbox, type Snapshot, type Steps } from './sandbox.ts';
+
+/** A forecast with the VMs of all projects. `views.ts` makes answers from it. */
+export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'hosts' | 'tight'>;
+
+/** A host is tight from this share of its processors or its memory. */
+const TIGHT = 0.9;
+
+/** Whether a forecast counts the VM. */
+export function shouldRun(vm: Vm): boolean {
+  return vm.power === 'running' && !vm.deleting;
+}
+
+function quorumWithout(state: ClusterState, dead: Host | undefined): Forecast['quorum'] {
+  const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter');
+  const needed = Math.floor(voters.length / 2) + 1;
+  const reachable = voters.filter((host) => host.reachable && host.id !== dead?.id).length;
+  return { holds: reachable >= needed, voters: voters.length, needed, reachable };
+}
+
+function tightVoters(state: ClusterState, { voters, needed, reachable }: Forecast['quorum']): string[] {
+  if (reachable > needed || reachable === voters) return [];
+  const hasSpare = [...state.hosts()].some(
+    (host) => host.reachable && host.membership === 'learner' && host.settings.role !== 'agent',
+  );
+  const until = hasSpare ? `, until another host votes after ${state.cluster?.settings.replaceAfterSeconds} s` : '';
+  return [`${reachable} of ${voters} voters are left: the quorum tolerates no more failure${until}`];
+}
+
+function tightHost({ name, used, capacity }: Forecast['hosts'][number]): string[] {
+  const shares = { vcpu: used.vcpu / capacity.vcpu, memory: used.memoryMib / capacity.memoryMib };
+  const full = Object.entries(shares).filter(([, share]) => share >= TIGHT);
+  const parts = full.map(([what, share]) => `${Math.floor(share * 100)} % of its ${what}`);
+  return parts.length === 0 ? [] : [`${name} has allocated ${parts.join(' and ')}`];
+}
+
+/** Without a quorum no lease is renewed. So VMs stop on the other hosts too. */
+function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps<VmFate[]> {
+  const fates: VmFate[] = [];
+  for (const vm of state.vms()) {
+    const host = state.host(vm.assignment?.hostId ?? 0);
+    if (host === undefined || !shouldRun(vm)) continue;
+    if (host.id === dead?.id || isFenced(vm.spec)) fates.push(fateWithoutQuorum(vm, host.name));
+    yield;
+  }
+  return fates;
+}
+
+function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Forecast> {
+  const { state } = sandbox;
+  const dead = event === 'dies' ? host : undefined;
+  const quorum = quorumWithout(state, dead);
+  const about = { host: host.name, event, quorum };
+  if (!quorum.holds) return { ...about, vms: yield* fatesWithoutQuorum(state, dead), hosts: [], tight: [] };
+  const affected = new Set(state.vmsOnHost(host.id));
+  const play = new Play(sandbox, host);
+  yield* event === 'drains' && host.reachable ? play.drain() : play.death();
+  for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
+  const vms: VmFate[] = [];
+  for (const { name, assignment } of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const [vm, from] = [state.vm(name), state.host(assignment?.hostId ?? 0)];
+    if (vm && from && shouldRun(vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
+    yield;
+  }
+  const targets = new Set(vms.map(({ to }) => to));
+  const hosts = [...state.hosts()]
+    .filter(({ name }) => targets.has(name))
+    .map((target) => {
+      const { vcpu, memoryMib } = state.load(target.id);
+      return { name: target.name, used: { vcpu, memoryMib }, capacity: hostCapacity(target) };
+    });
+  return { ...about, vms, hosts, tight: [...tightVoters(state, quorum), ...hosts.flatMap(tightHost)] };
+}
+
+/** The forecast for one host of the snapshot. */
+export function* forecastHost(snapshot: Snapshot, host: Host, event: HostEvent): Steps<Forecast> {
+  return yield* forecastIn(yield* Sandbox.of(snapshot), host, event);
+}
+
+/** The forecast of the death of each reachable host, by id. */
+export function* forecastDeaths(snapshot: Snapshot): Steps<Forecast[]> {
+  const sandbox = yield* Sandbox.of(snapshot);
+  const forecasts: Forecast[] = [];
+  for (const host of [...sandbox.state.hosts()]) {
+    if (!host.reachable || host.membership === 'lost') continue;
+    forecasts.push(yield* forecastIn(sandbox, host, 'dies'));
+    yield* sandbox.reset();
+  }
+  return forecasts;
+}

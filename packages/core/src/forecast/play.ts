@@ -1,0 +1,101 @@
+/**
+ * Plays the death or the drain of a host in a sandbox. The leader's own controllers decide. The other hosts do their
+ * part immediately, and never fail.
+ */
+import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
+import type { Command } from '../machine/command.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { DRAIN_PARALLEL, isDraining } from '../model/drain.ts';
+import type { Host } from '../model/host.ts';
+import { isLeaving, moveOf } from '../model/move.ts';
+import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { SCHEDULE_LIMITS, schedule } from '../scheduler/schedule.ts';
+import { SANDBOX_TERM, type Sandbox, type Steps } from './sandbox.ts';
+
+/** A pass of the scheduler is one step, so it must be short. Reasons are only needed at the end. */
+const LIMITS = { ...SCHEDULE_LIMITS, assignments: 128, explanations: 0 };
+/** Most rounds for each VM of the cluster. A move takes four. */
+const ROUNDS_PER_VM = 8;
+
+/** The next thing that a host would report about a VM that is leaving. */
+function nextReport(state: ClusterState, vm: Vm): Command | undefined {
+  const { name, uid, assignment } = vm;
+  if (assignment === null || state.host(assignment.hostId)?.reachable !== true) return undefined;
+  const move = moveOf(vm);
+  const removed = { type: 'vmRemoved', name, uid, ...assignment } as const;
+  if (vm.deleting) return removed;
+  if (move === undefined) return isLeaving(vm) ? removed : undefined;
+  if (move.step === 'leave') return { ...removed, moveIndex: move.index };
+  const target = { name, uid, index: move.index, hostId: move.targetId ?? 0 };
+  if (move.step === 'prepare') return { type: 'vmMoveBuilt', ...target };
+  return { type: 'vmMoveCopied', ...target, volumes: vmVolumes(vm).map(({ uid, writer }) => ({ uid, epoch: writer })) };
+}
+
+/** One event in a sandbox. */
+export class Play {
+  /** For each preempted VM, the VM that took its room. */
+  readonly preempted = new Map<string, string>();
+  readonly #sandbox: Sandbox;
+  readonly #host: Host;
+
+  constructor(sandbox: Sandbox, host: Host) {
+    this.#sandbox = sandbox;
+    this.#host = host;
+  }
+
+  /** The host dies, and the others keep their quorum. */
+  *death(): Steps<void> {
+    const { id: hostId, restarting, drain } = this.#host;
+    const sandbox = this.#sandbox;
+    sandbox.apply({ type: 'hostReachable', hostId, reachable: false });
+    if (restarting) sandbox.apply({ type: 'hostRestartOver', hostId, index: restarting.index, cause: 'overdue' });
+    const fenced = [...sandbox.state.vmsOnHost(hostId)].filter(({ spec }) => isFenced(spec));
+    // A VM with a longer grace period gets only the room that the others have left.
+    const graceOf = ({ spec }: Vm) => (drain?.mode === 'evacuate' ? 0 : (spec.hostLossGraceSeconds ?? 0));
+    for (const grace of [...new Set(fenced.map(graceOf))].sort((a, b) => a - b)) {
+      for (const { name, uid, assignment } of fenced.filter((vm) => graceOf(vm) === grace)) {
+        sandbox.apply({ type: 'vmFailover', name, uid, hostId, epoch: assignment?.epoch ?? 0, term: SANDBOX_TERM });
+        yield;
+      }
+      yield* this.#settle(0);
+    }
+  }
+
+  /** The host is drained with the default settings, unless a drain is running. */
+  *drain(): Steps<void> {
+    const { id, name, drain } = this.#host;
+    if (!isDraining(drain)) this.#sandbox.apply({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
+    // The controller examines only some VMs of a large host in each turn.
+    yield* this.#settle(Math.floor(this.#sandbox.state.indexes.onHost(id).size / LOOKS_WHEN_STUCK));
+  }
+
+  /** Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. */
+  *#settle(patience: number): Steps<void> {
+    const { state, atMs } = this.#sandbox;
+    const selfId = this.#host.id;
+    let idle = 0;
+    for (let round = 0; idle <= patience && round < ROUNDS_PER_VM * state.vmCount; round++) {
+      const { version } = state.table('vm');
+      yield* this.#apply(schedule(state, selfId, LIMITS));
+      const moves = planMoves(state, { selfId, wallMs: atMs + idle * TURN_MS, inFlight: new Set() });
+      yield* this.#apply(moves.flatMap((decision) => (decision.type === 'command' ? decision.command : [])));
+      // Hosts are slower than the leader.
+      if (state.table('vm').version === version) {
+        const vms = [...state.indexes.moving].flatMap((name) => state.vm(name) ?? []);
+        yield* this.#apply(vms.flatMap((vm) => nextReport(state, vm) ?? []));
+      }
+      idle = state.table('vm').version === version ? idle + 1 : 0;
+    }
+  }
+
+  *#apply(commands: readonly Command[]): Steps<void> {
+    yield;
+    for (const command of commands) {
+      const { ok } = this.#sandbox.apply(command);
+      if (ok && command.type === 'vmPreempt') {
+        for (const { name } of command.victims) this.preempted.set(name, command.name);
+      }
+      yield;
+    }
+  }
+}

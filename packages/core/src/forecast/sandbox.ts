@@ -1,0 +1,101 @@
+/** A private copy of the state. A forecast applies real commands to it, and takes them back afterwards. */
+import { assert } from '../base/assert.ts';
+import { applyProposal } from '../machine/apply.ts';
+import type { Command } from '../machine/command.ts';
+import type { CommandResult } from '../machine/command-result.ts';
+import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
+import { ClusterState } from '../machine/state/state.ts';
+import type { Vm } from '../model/vm.ts';
+
+/** Long work in short steps. The caller may do other things between any two of them. */
+export type Steps<T> = Generator<void, T, void>;
+
+/** Does all steps now. */
+export function complete<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** The objects of a state at one index, without its history. They stay valid when the state moves on. */
+export interface Snapshot {
+  readonly index: number;
+  /** Wall clock at which it was taken. */
+  readonly atMs: number;
+  readonly objects: readonly RecordObject[];
+}
+
+/** Takes a snapshot of all that placement depends on. It copies only references. */
+export function snapshotOf(state: ClusterState, atMs: number): Snapshot {
+  assert(state.cluster !== undefined, 'a forecast needs a cluster');
+  const objects: RecordObject[] = [state.cluster, ...state.hosts()];
+  for (const kind of ['network', 'project', 'rollout', 'secret', 'vm', 'vmset', 'volume'] as const) {
+    for (const object of state.table(kind).all()) objects.push(object);
+  }
+  return { index: state.index, atMs, objects };
+}
+
+/** The term of every entry in a sandbox. */
+export const SANDBOX_TERM = 1;
+
+/** A private copy of the state. */
+export class Sandbox {
+  readonly state = new ClusterState({ events: 1, requests: 1 });
+  readonly atMs: number;
+  readonly #original = new Map<string, RecordObject>();
+  readonly #changed = new Map<string, RecordObject | null>();
+
+  private constructor(atMs: number) {
+    this.atMs = atMs;
+  }
+
+  /** Builds the copy. */
+  static *of({ index, atMs, objects }: Snapshot): Steps<Sandbox> {
+    const sandbox = new Sandbox(atMs);
+    for (const object of objects) {
+      sandbox.state.put(object);
+      sandbox.#original.set(recordKey(object), object);
+      yield;
+    }
+    sandbox.state.advance(index);
+    return sandbox;
+  }
+
+  /** Applies a command by the rules of the cluster's command format. */
+  apply(command: Command): CommandResult {
+    const { state, atMs } = this;
+    const index = state.index + 1;
+    const proposal = { format: state.cluster?.commandFormat ?? 0, requestId: `forecast-${index}`, atMs, command };
+    const outcome = applyProposal(state, { index, term: SANDBOX_TERM }, proposal);
+    assert(outcome.type === 'applied', 'a build reads the format of its own state');
+    for (const [key, object] of outcome.changes) {
+      const kind = (object ?? this.#original.get(key) ?? this.#changed.get(key))?.kind;
+      if (kind !== undefined && kind !== 'event' && kind !== 'request') this.#changed.set(key, object);
+    }
+    return outcome.result;
+  }
+
+  /** The VMs that commands have changed, as they were in the snapshot. */
+  *changedVms(): Generator<Vm> {
+    for (const key of this.#changed.keys()) {
+      const object = this.#original.get(key);
+      if (object?.kind === 'vm') yield object;
+    }
+  }
+
+  /** Takes all commands back. This is much cheaper than another copy. */
+  *reset(): Steps<void> {
+    // All changed VMs go first, because one may hold a port that another gets back.
+    for (const [key, object] of this.#changed) {
+      if (object !== null && (object.kind === 'vm' || !this.#original.has(key))) this.state.delete(object);
+      yield;
+    }
+    for (const key of this.#changed.keys()) {
+      const object = this.#original.get(key);
+      if (object !== undefined) this.state.put(object);
+      yield;
+    }
+    this.#changed.clear();
+  }
+}
