@@ -26,6 +26,7 @@ interface Recording {
 /** The builds, with the format that they write and the commands that their logs have shown so far. */
 const RELEASED = { commit: '66b8f75', format: 2, applied: new Set<string>() };
 const FORMAT_3 = { commit: '8098dbe', format: 3, applied: new Set<string>() };
+const FORMAT_4 = { commit: '418e983', format: 4, applied: new Set<string>() };
 
 function replay(t: Test, { format, applied }: typeof RELEASED, recording: Recording): void {
   const hashes = new Map(recording.hashes);
@@ -55,7 +56,7 @@ function replay(t: Test, { format, applied }: typeof RELEASED, recording: Record
   t.equal(state.cluster?.commandFormat, format);
 }
 
-for (const build of [RELEASED, FORMAT_3]) {
+for (const build of [RELEASED, FORMAT_3, FORMAT_4]) {
   const folder = join(import.meta.dirname, build.commit, 'log');
   for (const name of readdirSync(folder)) {
     t.test(`a log of ${name.replace('.json.gz', '')} gives the state that ${build.commit} had`, async (t) => {
@@ -81,4 +82,12 @@ t.test('the logs hold all other commands of the released build', async (t) => {
 t.test('the logs of format 3 hold its new commands, except for these', async (t) => {
   const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 3 && !FORMAT_3.applied.has(type));
   t.same(missing.map(([type]) => type).sort(), ['vmDataFound', 'vmPortsInUse', 'vmShape']);
+});
+
+t.test('the logs of format 4 hold its new commands, except for these', async (t) => {
+  const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 4 && !FORMAT_4.applied.has(type));
+  t.same(missing.map(([type]) => type).sort(), [
+    ...['hostRekey', 'hostRekeyAsk', 'keyUsed', 'policyDelete', 'policySet'],
+    ...['secretDelete', 'secretDeliver', 'secretRecovery'],
+  ]);
 });

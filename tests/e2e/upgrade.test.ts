@@ -11,7 +11,6 @@ import { SteadyClients } from './steady-clients.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
-const FORMAT = 3;
 
 interface HostSeen {
   readonly name: string;
@@ -110,7 +109,7 @@ await t.test('its hosts are upgraded one by one, under load', async (t) => {
   });
   t.notOk(await raised(), 'all commands are still written as the released build reads them');
   await restart(t, clients, last, N3XD);
-  await until(`command format ${FORMAT} is in force`, 60_000, raised);
+  await until('the newest command format is in force', 60_000, raised);
   await clients.goOn();
   await clients.stop();
 

@@ -1,4 +1,6 @@
 /** Hosts of the released build get this one, host by host, under load and faults. */
+
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { describeResult } from '@n3x/sim/commands/report';
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import { simulate } from '@n3x/sim/simulator';
@@ -11,6 +13,7 @@ const RUNS = [
   ['attaching', 22, 'startsWithData', 2],
   ['moves', 16, 'vmMoves', 2],
   ['access', 1, 'logins', 3],
+  ['access', 2, 'logins', 4],
 ] as const;
 
 for (const [workload, seed, count, from] of RUNS) {
@@ -26,7 +29,7 @@ for (const [workload, seed, count, from] of RUNS) {
       },
     });
     t.equal(result.verdict, 'passed', describeResult(options, result, 0));
-    t.same([...formats], [from, 4], 'the format rises once, when all hosts can read it');
+    t.same([...formats], [from, COMMAND_FORMATS[1]], 'the format rises once, when all hosts can read it');
     t.ok(result.counts[count], `${count}: ${result.counts[count]}`);
   });
 }

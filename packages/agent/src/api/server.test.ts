@@ -1,10 +1,15 @@
 import { N3xError } from '@n3x/core/base/errors';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import t from 'tap';
 import { call, FLAKE_SPEC, serve, TestCluster } from './test-cluster.ts';
 
 t.test('the host that answers', async (t) => {
   const { socket, cluster } = await serve(t);
-  t.match((await call(socket, 'GET', '/v1/version')).json, { version: '0.1.0', api: 'v1', commandFormats: [2, 4] });
+  t.match((await call(socket, 'GET', '/v1/version')).json, {
+    version: '0.1.0',
+    api: 'v1',
+    commandFormats: COMMAND_FORMATS,
+  });
   t.match((await call(socket, 'GET', '/v1/health')).json, { status: 'ok' });
   t.match((await call(socket, 'GET', '/v1/local')).json, { name: 'n1', hostId: 1, role: 'leader' });
   cluster.quorum = false;

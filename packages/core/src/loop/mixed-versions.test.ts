@@ -1,10 +1,14 @@
 import t from 'tap';
+import { COMMAND_FORMATS } from '../machine/command.ts';
 import { encodeProposal } from '../machine/proposal-codec.ts';
 import { FACTS, SETTINGS, type TestHost, TestWorld } from './test-world.ts';
 
-/** Three voters whose builds read formats 4 and 5, and say so only once they are told to. */
+/** This build's newest format, and that of a later build. */
+const [NOW, NEXT] = [COMMAND_FORMATS[1], COMMAND_FORMATS[1] + 1];
+
+/** Three voters whose builds read the next format, and say so only once they are told to. */
 function upgrading(): TestWorld {
-  const world = new TestWorld({ commandFormats: [2, 5] });
+  const world = new TestWorld({ commandFormats: [2, NEXT] });
   world.run(2_000);
   world.join(2);
   world.join(3);
@@ -12,7 +16,7 @@ function upgrading(): TestWorld {
 }
 
 function report(world: TestWorld, host: TestHost): void {
-  const facts = { ...FACTS, commandFormats: [2, 5] as [number, number] };
+  const facts = { ...FACTS, commandFormats: [2, NEXT] as [number, number] };
   const addresses = [`/ip4/127.0.0.1/tcp/${host.id}`];
   host.loop.handle({ type: 'hostInfo', addresses, settings: SETTINGS, facts });
   world.run(2_000);
@@ -24,9 +28,9 @@ t.test('the format rises when the last host is upgraded, and commands go on', as
   const world = upgrading();
   report(world, world.host(1));
   report(world, world.host(2));
-  t.same(formats(world), [4, 4, 4]);
+  t.same(formats(world), [NOW, NOW, NOW]);
   report(world, world.host(3));
-  t.same(formats(world), [5, 5, 5]);
+  t.same(formats(world), [NEXT, NEXT, NEXT]);
   world.must({ type: 'tokenRevoke', id: '0000000000000002' });
 });
 
@@ -42,24 +46,24 @@ t.test('a proposal of a format that is not in force does not reach the log', asy
     leader.loop.handle({ type: 'received', from, message: { type: 'raft', message } });
     world.settle();
   };
-  propose(5);
+  propose(NEXT);
   t.equal(leader.loop.status.commitIndex, before);
   t.ok(leader.events.includes('loop.proposalRefused'));
-  propose(4);
+  propose(NOW);
   t.equal(leader.loop.status.commitIndex, before + 1);
 });
 
 t.test('an old agent that was away does not hold the others up and stops before it reads on', async (t) => {
   const world = upgrading();
-  world.join(4, { role: 'agent', commandFormats: [2, 4] });
+  world.join(4, { role: 'agent', commandFormats: [2, NOW] });
   const agent = world.host(4);
   agent.connected = false;
   world.run(6_000);
   for (const id of [1, 2, 3]) report(world, world.host(id));
-  t.same(formats(world).slice(0, 3), [5, 5, 5]);
+  t.same(formats(world).slice(0, 3), [NEXT, NEXT, NEXT]);
   agent.connected = true;
-  t.throws(() => world.run(5_000), { code: 'N3X_VERSION', details: { format: 5 } });
-  t.equal(agent.loop.state.cluster?.commandFormat, 5, 'stopped at the entry that raised it');
+  t.throws(() => world.run(5_000), { code: 'N3X_VERSION', details: { format: NEXT } });
+  t.equal(agent.loop.state.cluster?.commandFormat, NEXT, 'stopped at the entry that raised it');
 });
 
 t.test(

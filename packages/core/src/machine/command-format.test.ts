@@ -7,6 +7,9 @@ import { COMMAND_SINCE } from './command-since.ts';
 import { FIELDS_SINCE } from './fields-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from './sample.ts';
 
+/** This build's newest format, and that of a later build. */
+const [NOW, NEXT] = [COMMAND_FORMATS[1], COMMAND_FORMATS[1] + 1];
+
 /** Three hosts, of which n1 and n2 vote. */
 function cluster(): SampleCluster {
   const made = new SampleCluster();
@@ -29,40 +32,40 @@ function report(made: SampleCluster, hostId: number, formats: [number, number]):
 
 t.test('a format comes into force once all read it', async (t) => {
   const made = cluster();
-  report(made, 1, [2, 6]);
-  report(made, 2, [2, 5]);
+  report(made, 1, [2, NEXT + 1]);
+  report(made, 2, [2, NEXT]);
   t.equal(nextFormat(made.state), undefined, 'n3 does not');
-  const refused = made.apply({ type: 'commandFormatRaise', format: 5 });
+  const refused = made.apply({ type: 'commandFormatRaise', format: NEXT });
   t.match(refused, { ok: false, error: { code: 'N3X_REFUSED', details: { hosts: ['n3'] } } });
-  report(made, 3, [2, 5]);
-  t.equal(nextFormat(made.state), 5, 'the highest that all read');
-  t.match(made.apply({ type: 'commandFormatRaise', format: 5 }), { ok: true, changed: true });
-  t.equal(made.state.cluster?.commandFormat, 5);
+  report(made, 3, [2, NEXT]);
+  t.equal(nextFormat(made.state), NEXT, 'the highest that all read');
+  t.match(made.apply({ type: 'commandFormatRaise', format: NEXT }), { ok: true, changed: true });
+  t.equal(made.state.cluster?.commandFormat, NEXT);
   t.match(made.state.lastEvent, { reason: 'CommandFormatRaised' });
   t.equal(nextFormat(made.state), undefined);
   t.match(made.apply({ type: 'commandFormatRaise', format: 3 }), { ok: true, changed: false }, 'it never falls');
-  t.equal(made.state.cluster?.commandFormat, 5);
+  t.equal(made.state.cluster?.commandFormat, NEXT);
 });
 
 t.test('an agent that is away does not hold the others up, a voter does', async (t) => {
   const made = cluster();
-  report(made, 1, [2, 5]);
+  report(made, 1, [2, NEXT]);
   made.apply({ type: 'hostReachable', hostId: 3, reachable: false });
   made.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.same(
-    hostsWithoutFormat(made.state, 5).map(({ name }) => name),
+    hostsWithoutFormat(made.state, NEXT).map(({ name }) => name),
     ['n2'],
   );
-  report(made, 2, [2, 5]);
-  t.equal(nextFormat(made.state), 5);
+  report(made, 2, [2, NEXT]);
+  t.equal(nextFormat(made.state), NEXT);
 });
 
 t.test('a host that does not read what is in force cannot join', async (t) => {
   const made = cluster();
-  for (const id of [1, 2, 3]) report(made, id, [2, 5]);
-  made.apply({ type: 'commandFormatRaise', format: 5 });
-  t.match(made.join('old'), { ok: false, error: { code: 'N3X_VERSION', details: { format: 5, reads: [2, 4] } } });
-  t.match(made.join('new', { facts: { commandFormats: [3, 6] } }), { ok: true });
+  for (const id of [1, 2, 3]) report(made, id, [2, NEXT]);
+  made.apply({ type: 'commandFormatRaise', format: NEXT });
+  t.match(made.join('old'), { ok: false, error: { code: 'N3X_VERSION', details: { format: NEXT, reads: [2, NOW] } } });
+  t.match(made.join('new', { facts: { commandFormats: [3, NEXT + 1] } }), { ok: true });
 });
 
 t.test('a client is told which hosts could not read its command', async (t) => {

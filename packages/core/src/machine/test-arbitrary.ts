@@ -5,6 +5,7 @@ import { type NetworkSpec, networkSpecSchema } from '../model/network.ts';
 import { type Vm, type VmPhase, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
 import type { ConfState } from '../raft/types.ts';
 import type { Command } from './command.ts';
+import { COMMAND_FORMATS } from './command.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
@@ -128,7 +129,10 @@ const always = fc.oneof(
     set: fc.dictionary(fc.constantFrom('owner', 'note'), fc.constantFrom('a', 'b', null), { minKeys: 1 }),
   }),
   fc.record({ type: fc.constant('vmDelete' as const), name: vmName }),
-  fc.record({ type: fc.constant('commandFormatRaise' as const), format: fc.integer({ min: 2, max: 4 }) }),
+  fc.record({
+    type: fc.constant('commandFormatRaise' as const),
+    format: fc.integer({ min: 2, max: COMMAND_FORMATS[1] }),
+  }),
   fc.record({ type: fc.constant('vmRestart' as const), name: vmName, ifModifiedIndex: fc.nat(30) }),
   fc.record({ type: fc.constant('hostLeave' as const), name: fc.constantFrom(...HOST_NAMES) }),
   fc.record({ type: fc.constant('hostRemove' as const), name: fc.constantFrom(...HOST_NAMES), force: fc.boolean() }),

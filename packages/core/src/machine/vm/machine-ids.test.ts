@@ -1,9 +1,10 @@
 import t from 'tap';
+import { COMMAND_FORMATS } from '../command.ts';
 import { SampleCluster } from '../sample.ts';
 
 t.test('VMs with one name in two projects have machine ids of their own', async (t) => {
   const lab = new SampleCluster();
-  t.equal(lab.state.cluster?.commandFormat, 4);
+  t.equal(lab.state.cluster?.commandFormat, COMMAND_FORMATS[1]);
   lab.apply({ type: 'projectCreate', name: 'shop', quotas: {} });
   lab.create('web');
   lab.create('shop.web');
