@@ -11,7 +11,7 @@ import { lean } from './lean-modules.ts';
 
 const ROOT = new URL('../', import.meta.url);
 /** Loaded from its installed location, because native code cannot be bundled. */
-const EXTERNAL = ['level'];
+const EXTERNAL = ['level', 'bufferutil', 'utf-8-validate'];
 /** CommonJS modules in the bundle may require Node's own modules. */
 const BANNER =
   "import { createRequire as n3xRequire } from 'node:module';\nconst require = n3xRequire(import.meta.url);";

@@ -111,6 +111,7 @@ export interface ApiBackend extends AccessHost {
   command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }>;
   /** Changes after `from`, or null when some of them are no longer kept. */
   changesSince(from: number): readonly ObjectChange[] | null;
+  timeline(): Timeline;
   subscribe(listener: ChangeListener): () => void;
   init(clusterName: string): Promise<{ clusterId: string; hostId: number }>;
   join(token: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }>;
@@ -148,4 +149,12 @@ export interface NetworkProbes {
   /** Why this host could not take a new address of the cluster; undefined when it could. */
   addressProblem(address: string): Promise<string | undefined>;
   neighbours(network: HostNetwork, signal: AbortSignal): Promise<Neighbours>;
+}
+
+/** When this host applied the changes that it keeps. Times are ms since 1970 by its own clock. */
+export interface Timeline {
+  /** The oldest state that it can restore. */
+  readonly oldest: { readonly index: number; readonly atMs: number };
+  /** The index of the last change up to a time. Null before the oldest state. */
+  indexAt(atMs: number): number | null;
 }

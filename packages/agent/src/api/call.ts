@@ -1,5 +1,6 @@
 /** One request inside a handler: its validated input, and access to the daemon. */
-import type { OperationId, RouteBody, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
+
+import type { BriefResult, OperationId, RouteBody, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
@@ -10,6 +11,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Caller } from '../access/caller.ts';
 import { callerOf } from '../access/gate.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
+import { isPast, type Moment, pastState } from './past-state.ts';
 import { abortWhenGone, requestIdOf, timeoutOf } from './request-options.ts';
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
@@ -100,12 +102,16 @@ export class Call<Id extends OperationId = OperationId> {
     return this.stateNow();
   }
 
-  /** A list at one index: `items` of a state that is as fresh as the request demands. */
+  /** A list at one index: `items` of a state that is as fresh as the request demands, or of a past one. */
   async list<T>(
-    { consistency }: { readonly consistency: 'linearizable' | 'stale' },
+    { consistency, ...moment }: Moment & { readonly consistency: 'linearizable' | 'stale' },
     items: (state: ClusterState) => T[],
   ): Promise<{ items: T[]; index: number; stale: boolean }> {
-    const state = await this.stateFor(consistency);
+    let state: ClusterState = await this.stateFor(consistency);
+    if (isPast(moment)) {
+      state = await pastState(this.backend, () => this.stateNow(), moment, this.signal);
+      this.caller.recheck();
+    }
     return { items: items(state), index: state.index, stale: consistency === 'stale' };
   }
 
@@ -151,7 +157,9 @@ export class Call<Id extends OperationId = OperationId> {
 }
 
 /** Handler of a route that returns one JSON document. */
-export type JsonHandler<Id extends OperationId> = (call: Call<Id>) => RouteResult<Id> | Promise<RouteResult<Id>>;
+export type JsonHandler<Id extends OperationId> = (
+  call: Call<Id>,
+) => RouteResult<Id> | Promise<RouteResult<Id> | BriefResult<Id>>;
 /** Handler of a route that writes the response itself. */
 export type StreamHandler<Id extends OperationId> = (call: Call<Id>) => Promise<void>;
 

@@ -1,6 +1,7 @@
 /** Creates the OpenAPI document from the route table and the schemas. */
 
 import { actionName } from '@n3x/core/access/actions';
+import { vmBriefSchema } from '@n3x/core/api/brief';
 import { COMMON_ERRORS, type Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import {
@@ -95,6 +96,7 @@ const ANSWERS: Readonly<Record<string, z.ZodType>> = {
   LocalStatus: localStatusSchema,
   Token: tokenViewSchema,
   Vm: vmViewSchema,
+  VmBrief: vmBriefSchema,
   Volume: volumeViewSchema,
   VmChange: vmChangeResponseSchema,
   WatchLine: watchLineSchema,
@@ -194,6 +196,9 @@ function answerOf(route: Route): Record<string, Response> {
   switch (answer.type) {
     case 'json': {
       const content = { 'application/json': { schema: schemaOf(answer.schema, 'output') } };
+      // A union would change the type in generated clients, also for callers without `view`.
+      if (answer.brief !== undefined)
+        return { 200: { description: 'Done. With view=brief, each item is a VmBrief', content } };
       if (answer.created !== true) return { 200: { description: 'Done', content } };
       return {
         200: { description: route.method === 'PUT' ? 'It existed before' : 'It already exists as requested', content },

@@ -23,7 +23,15 @@ import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
 import { Keyring } from '../secrets/keyring.ts';
 import { steadyMeter } from '../usage/test-meter.ts';
-import type { ApiBackend, ChangeListener, HostAdoption, HostSystems, LogOptions, RequestOptions } from './backend.ts';
+import type {
+  ApiBackend,
+  ChangeListener,
+  HostAdoption,
+  HostSystems,
+  LogOptions,
+  RequestOptions,
+  Timeline,
+} from './backend.ts';
 import { type ApiServer, startApiServer } from './server.ts';
 import type { Sight } from './sight.ts';
 import type { WatchLimits } from './watch.ts';
@@ -231,6 +239,10 @@ export class TestHost implements ApiBackend {
     const result = this.cluster.apply(command, options.requestId, by);
     if (result.ok) return { ...result, index: this.afterCommand?.(result.index) ?? result.index };
     throw new N3xError(result.error.code, result.error.message, { details: { ...result.error.details } });
+  }
+
+  timeline(): Timeline {
+    return { oldest: { index: this.cluster.forgottenUpTo, atMs: 0 }, indexAt: () => null };
   }
 
   changesSince(from: number): readonly ObjectChange[] | null {

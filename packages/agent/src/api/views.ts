@@ -1,4 +1,5 @@
 /** Objects in the form for clients: the stored fields, and values derived from the rest of the state. */
+import type { VmBrief } from '@n3x/core/api/brief';
 import type { LockView } from '@n3x/core/api/lock-schemas';
 import type { NetworkView } from '@n3x/core/api/network-schemas';
 import type { ProjectView } from '@n3x/core/api/project-routes';
@@ -17,7 +18,7 @@ import type { ClusterObject } from '@n3x/core/model/object';
 import { poolCapacity, poolNames } from '@n3x/core/model/pool';
 import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
-import { type Vm, type VmPhase, vmFailover } from '@n3x/core/model/vm';
+import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { rolloutView } from './rollout-view.ts';
 import { secretView } from './secret-view.ts';
@@ -41,6 +42,31 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
     ports: portsOf(vm),
+  };
+}
+
+/** A VM with only the fields of a table. */
+export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  const { phase, reason, message, sinceMs } = effectiveStatus(vm, host);
+  const { vcpu, memoryMib } = vmResources(vm);
+  return {
+    kind: 'vm',
+    name: vm.name,
+    uid: vm.uid,
+    project: projectOf(vm.name),
+    phase,
+    reason,
+    message,
+    sinceMs,
+    power: vm.power,
+    deleting: vm.deleting,
+    hostName: host?.name ?? null,
+    movingTo: state.host(moveTargetId(vm) ?? 0)?.name,
+    vcpu,
+    memoryMib,
+    labels: vm.spec.labels,
+    set: vm.memberOf?.set,
   };
 }
 

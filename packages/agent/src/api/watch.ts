@@ -6,7 +6,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../access/caller.ts';
 import type { ApiBackend } from './backend.ts';
-import { objectView } from './views.ts';
+import { objectView, vmBrief } from './views.ts';
 
 /** Limits of a watch. */
 export interface WatchLimits {
@@ -26,6 +26,7 @@ export interface WatchQuery {
   readonly from?: number | undefined;
   readonly kinds?: string | undefined;
   readonly name?: string | undefined;
+  readonly view?: 'full' | 'brief' | undefined;
 }
 
 /** Formatted lines, shared by all watches that send the same change. */
@@ -63,6 +64,7 @@ class Watch {
   readonly #limits: WatchLimits;
   readonly #kinds: ReadonlySet<string> | null;
   readonly #name: string | undefined;
+  readonly #isBrief: boolean;
   readonly #from: number;
   readonly #caller: Caller;
   /** Volumes that the caller sees. The removal of a volume does not tell its project. */
@@ -95,6 +97,7 @@ class Watch {
     this.#limits = limits;
     this.#kinds = query.kinds === undefined ? null : new Set(query.kinds.split(','));
     this.#name = query.name;
+    this.#isBrief = query.view === 'brief';
     this.#from = from;
     this.#backlog = backlog[Symbol.iterator]();
   }
@@ -206,10 +209,13 @@ class Watch {
   }
 
   #wholeLineOf(change: ObjectChange): string {
-    const made = madeLines.get(change);
-    if (made !== undefined) return made;
     const { index, kind, name, object } = change;
     const state = this.#backend.state();
+    if (this.#isBrief && object?.kind === 'vm' && state !== null) {
+      return lineText({ type: 'changed', index, kind, name, object: vmBrief(state, object) });
+    }
+    const made = madeLines.get(change);
+    if (made !== undefined) return made;
     let line: string;
     if (object === null || state === null) line = lineText({ type: 'removed', index, kind, name });
     else {

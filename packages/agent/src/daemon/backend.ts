@@ -18,6 +18,7 @@ import type {
   JoinOptions,
   LogOptions,
   RequestOptions,
+  Timeline,
 } from '../api/backend.ts';
 import type { Sight } from '../api/sight.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
@@ -128,6 +129,10 @@ export class DaemonBackend implements ApiBackend {
       if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum || !member.takenOut) throw error;
       throw new N3xError(ERROR_CODES.refused, TAKEN_OUT, { details: { ...error.details } });
     }
+  }
+
+  timeline(): Timeline {
+    return this.#daemon.requireMember().shell.timeline();
   }
 
   changesSince(from: number): readonly ObjectChange[] | null {

@@ -2,6 +2,7 @@
  * Runs a host's loop in real time. Passes it ticks and completions, flushes it once per turn of the event loop, and
  * converts its answers into promises.
  */
+
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volume-serving';
 import type { RestartLeaseState } from '@n3x/core/lease/restart-lease';
@@ -15,7 +16,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import type { ClientFailure, ClientPort, CommandOutcome, ReadOutcome } from '@n3x/core/ports/client';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { StoredState } from '@n3x/core/ports/storage';
-import type { ChangeListener, RequestOptions } from '../api/backend.ts';
+import type { ChangeListener, RequestOptions, Timeline } from '../api/backend.ts';
 import { bootMs } from '../drivers/fence/boot-clock.ts';
 import { ChangeHistory } from './change-history.ts';
 
@@ -154,6 +155,11 @@ export class LoopShell implements ClientPort {
       this.#cancelOn(options.signal, id, reject);
       this.handle({ type: 'read', id, deadlineMs: deadline(options.timeoutMs) });
     });
+  }
+
+  /** The times of the kept changes. */
+  timeline(): Timeline {
+    return this.#history;
   }
 
   /** Changes after `from`, or null when they are no longer kept. */

@@ -16,6 +16,7 @@ import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
 import { addSecrets } from './secret/tree.ts';
 import { addTokens } from './token/tree.ts';
+import { addUi } from './ui/tree.ts';
 import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
@@ -39,6 +40,7 @@ const NOUNS = [
     addRoles,
     addContexts,
     addLogin,
+    addUi,
     addApi,
     addGeneral,
   ],

@@ -3,13 +3,14 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { annotationRoutes } from './annotation-routes.ts';
-import { CHANGE, READ } from './route-errors.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
   hostRemoveQuerySchema,
   hostRemoveResponseSchema,
   hostSetRequestSchema,
   hostViewSchema,
+  listQuerySchema,
   listSchema,
   readQuerySchema,
 } from './schemas.ts';
@@ -27,9 +28,9 @@ export const HOST_ROUTES = {
     summary: 'List hosts with their total, allocatable and free resources',
     changes: false,
     access: { action: 'read', resource: 'host', verb: 'list' },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(hostViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   getHost: {
     method: 'GET',

@@ -9,8 +9,8 @@ import {
   lockTokenRequestSchema,
   lockViewSchema,
 } from './lock-schemas.ts';
-import { CHANGE, READ } from './route-errors.ts';
-import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
@@ -23,9 +23,9 @@ export const LOCK_ROUTES = {
     summary: 'List locks in use, with their holders and queues',
     changes: false,
     access: { action: 'read', resource: 'lock', verb: 'list' },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(lockViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   getLock: {
     method: 'GET',

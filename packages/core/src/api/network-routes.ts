@@ -11,8 +11,14 @@ import {
   networkDetailSchema,
   networkViewSchema,
 } from './network-schemas.ts';
-import { CHANGE, READ } from './route-errors.ts';
-import { changeResponseSchema, listSchema, readQuerySchema, vmChangeResponseSchema } from './schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import {
+  changeResponseSchema,
+  listQuerySchema,
+  listSchema,
+  readQuerySchema,
+  vmChangeResponseSchema,
+} from './schemas.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
@@ -25,9 +31,9 @@ export const NETWORK_ROUTES = {
     summary: 'List networks with their used, held and free addresses',
     changes: false,
     access: { action: 'read', resource: 'network', verb: 'list' },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(networkViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   createNetwork: {
     method: 'POST',

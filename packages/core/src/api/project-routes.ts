@@ -5,8 +5,8 @@ import { strategySchema } from '../model/placement.ts';
 import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
 import { projectNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
-import { CHANGE, READ } from './route-errors.ts';
-import { changeQuerySchema, changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import { changeQuerySchema, changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: projectNameSchema });
 
@@ -59,9 +59,9 @@ export const PROJECT_ROUTES = {
     summary: 'List projects with their quotas and usage',
     changes: false,
     access: { action: 'read', resource: 'project', verb: 'list', anywhere: true },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(projectViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   getProject: {
     method: 'GET',

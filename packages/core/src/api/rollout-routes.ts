@@ -4,8 +4,8 @@ import type { ErrorCode } from '../base/errors.ts';
 import { labelsSchema, nameSchema } from '../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSchema, rolloutSpecSchema } from '../model/rollout.ts';
 import { rolloutHostSchema, rolloutStepSchema } from '../model/rollout-host.ts';
-import { CHANGE, READ } from './route-errors.ts';
-import { listSchema, logsQuerySchema, readQuerySchema } from './schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import { listQuerySchema, listSchema, logsQuerySchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
@@ -92,9 +92,9 @@ export const ROLLOUT_ROUTES = {
     summary: 'List rollouts, oldest first',
     changes: false,
     access: { action: 'read', resource: 'rollout', verb: 'list' },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(rolloutViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   createRollout: {
     method: 'POST',

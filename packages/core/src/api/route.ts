@@ -6,8 +6,8 @@ import type { ActionGroup } from '../model/role.ts';
 
 /** The response of a successful request. */
 export type RouteAnswer =
-  /** One JSON document. With `created`, 201 means a new object and 200 an existing one. */
-  | { readonly type: 'json'; readonly schema: z.ZodType; readonly created?: true }
+  /** One JSON document. With `created`, 201 means a new object and 200 an existing one. `brief` is for `view=brief`. */
+  | { readonly type: 'json'; readonly schema: z.ZodType; readonly created?: true; readonly brief?: z.ZodType }
   /** Plain text, streamed. */
   | { readonly type: 'text' }
   /** Bytes in a format of the route's choosing, streamed. */

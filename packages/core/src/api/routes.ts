@@ -82,3 +82,9 @@ export type RouteResult<Id extends OperationId> = (typeof ROUTES)[Id]['answer'] 
 }
   ? z.output<Schema>
   : undefined;
+/** The JSON document that a route answers with `view=brief`. */
+export type BriefResult<Id extends OperationId> = (typeof ROUTES)[Id]['answer'] extends {
+  readonly brief: infer Schema extends z.ZodType;
+}
+  ? z.output<Schema>
+  : never;

@@ -41,8 +41,19 @@ export const consistencySchema = z.enum(['linearizable', 'stale']);
 /** Query of every read. */
 export const readQuerySchema = z.strictObject({ consistency: consistencySchema.default('linearizable') });
 
+/** Query of a list that can show the past. `GET /v1/history` says how far back. */
+export const listQuerySchema = readQuerySchema.extend({
+  /** Show the state at this index. */
+  at: z.coerce.number().int().min(0).optional(),
+  /** Show the state that the answering host had at this time, in ms since 1970. */
+  atMs: z.coerce.number().int().optional(),
+});
+
+/** `brief` shortens each VM to the fields of a table. */
+const viewSchema = z.enum(['full', 'brief']).optional();
+
 /** Query of the VM list. Without `project` it returns the VMs of all projects. */
-export const vmListQuerySchema = readQuerySchema.extend({ project: projectNameSchema.optional() });
+export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSchema.optional(), view: viewSchema });
 
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
 export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true }).extend({
@@ -290,6 +301,7 @@ export const watchQuerySchema = z.strictObject({
     )
     .optional(),
   name: z.string().max(64).optional(),
+  view: viewSchema,
 });
 
 /**

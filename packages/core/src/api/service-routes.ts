@@ -18,6 +18,8 @@ export const healthResponseSchema = z.object({
   status: z.enum(['ok', 'noLeader', 'notInitialised']),
 });
 
+const momentSchema = z.object({ index: z.int(), atMs: z.number() });
+
 /** The routes by operation id. */
 export const SERVICE_ROUTES = {
   getVersion: {
@@ -61,6 +63,17 @@ export const SERVICE_ROUTES = {
     query: eventsQuerySchema,
     answer: { type: 'json', schema: eventListSchema },
     errors: READ,
+  },
+  getHistory: {
+    method: 'GET',
+    path: '/v1/history',
+    tag: 'changes',
+    summary: 'Show how far back lists can go with `at` or `atMs`',
+    description: 'Each host keeps its own history in memory. It begins again when n3xd starts or receives a snapshot.',
+    changes: false,
+    access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
+    answer: { type: 'json', schema: z.object({ oldest: momentSchema, newest: momentSchema }) },
+    errors: ['N3X_NOT_INITIALISED'],
   },
   watch: {
     method: 'GET',

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { powerSchema, vmPhaseSchema, vmSpecSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema, vmSetSchema } from '../model/vm-set.ts';
-import { CHANGE, READ } from './route-errors.ts';
-import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: vmNameSchema });
 const ifGeneration = z.int().min(1).optional();
@@ -104,9 +104,9 @@ export const SET_ROUTES = {
     summary: 'List VM sets',
     changes: false,
     access: { action: 'read', resource: 'vmset', verb: 'list', anywhere: true },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(setViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   createSet: {
     method: 'POST',

@@ -5,7 +5,8 @@ import type { ErrorCode } from '../base/errors.ts';
 import { powerSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
-import { CHANGE, READ } from './route-errors.ts';
+import { vmBriefListSchema } from './brief.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   CONSOLE_UPGRADE,
   changeQuerySchema,
@@ -48,8 +49,8 @@ export const VM_ROUTES = {
     changes: false,
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: vmListQuerySchema,
-    answer: { type: 'json', schema: listSchema(vmViewSchema) },
-    errors: READ,
+    answer: { type: 'json', schema: listSchema(vmViewSchema), brief: vmBriefListSchema },
+    errors: LIST,
   },
   createVm: {
     method: 'POST',

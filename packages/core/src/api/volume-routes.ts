@@ -4,10 +4,11 @@ import { nameSchema } from '../model/names.ts';
 import { volumeSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { fileSystemSchema } from '../model/volume.ts';
-import { CHANGE, READ } from './route-errors.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeQuerySchema,
   changeResponseSchema,
+  listQuerySchema,
   listSchema,
   readQuerySchema,
   vmChangeResponseSchema,
@@ -88,9 +89,9 @@ export const VOLUME_ROUTES = {
     summary: 'List all volumes, with and without a VM',
     changes: false,
     access: { action: 'read', resource: 'volume', verb: 'list', anywhere: true },
-    query: readQuerySchema,
+    query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(volumeViewSchema) },
-    errors: READ,
+    errors: LIST,
   },
   getVolume: {
     method: 'GET',

@@ -4,6 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Call } from '../call.ts';
+import { isPast } from '../past-state.ts';
 import { exposure } from '../secret-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { hostView } from '../views.ts';
@@ -11,7 +12,8 @@ import { hostView } from '../views.ts';
 /** `GET /v1/hosts` */
 function listHosts(call: Call<'listHosts'>): Promise<RouteResult<'listHosts'>> {
   return call.list(call.query, (state) => {
-    const { leaderId } = call.backend.local();
+    // The state does not say who was the leader.
+    const leaderId = isPast(call.query) ? 0 : call.backend.local().leaderId;
     return [...state.hosts()].map((host) => hostView(state, host, leaderId));
   });
 }

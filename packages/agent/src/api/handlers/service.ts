@@ -32,5 +32,11 @@ async function getCluster(call: Call<'getCluster'>): Promise<RouteResult<'getClu
   return clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale');
 }
 
+/** `GET /v1/history` */
+function getHistory(call: Call<'getHistory'>): RouteResult<'getHistory'> {
+  const { index } = call.stateNow();
+  return { oldest: call.backend.timeline().oldest, newest: { index, atMs: Date.now() } };
+}
+
 /** Handlers for the daemon itself, by operation id. */
-export const SERVICE_HANDLERS = { getVersion, getHealth, getLocal, getCluster };
+export const SERVICE_HANDLERS = { getVersion, getHealth, getLocal, getCluster, getHistory };

@@ -1,25 +1,29 @@
 /** VMs: their state, and requests to change it. */
 
 import { randomUUID } from 'node:crypto';
-import type { RouteResult } from '@n3x/core/api/routes';
+import type { BriefResult, RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Vm } from '@n3x/core/model/vm';
 import type { Call } from '../call.ts';
 import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
+import { vmBrief, vmView } from '../views.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
 
 /** `GET /v1/vms` */
-async function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'>> {
-  const { consistency, project } = call.query;
-  const state = await call.stateFor(consistency);
-  if (project !== undefined && findProject(state, project) === undefined)
-    throw unknownObject(state, 'project', project);
-  const vms = project === undefined ? state.vms() : vmsOfProject(state, project);
-  const items = [...vms].filter(({ name }) => call.caller.sees('vm', name)).map((vm) => vmView(state, vm));
-  return { items, index: state.index, stale: consistency === 'stale' };
+function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefResult<'listVms'>> {
+  const { project, view } = call.query;
+  const seen = (state: ClusterState): Vm[] => {
+    if (project !== undefined && (findProject(state, project) ?? findProject(call.stateNow(), project)) === undefined)
+      throw unknownObject(call.stateNow(), 'project', project);
+    const vms = project === undefined ? state.vms() : vmsOfProject(state, project);
+    return [...vms].filter(({ name }) => call.caller.sees('vm', name));
+  };
+  if (view === 'brief') return call.list(call.query, (state) => seen(state).map((vm) => vmBrief(state, vm)));
+  return call.list(call.query, (state) => seen(state).map((vm) => vmView(state, vm)));
 }
 
 /** `GET /v1/vms/:name` */

@@ -7,6 +7,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { projectOf } from '@n3x/core/model/vm-name';
 import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
 import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../call.ts';
@@ -85,13 +86,12 @@ function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
 }
 
 /** `GET /v1/volumes` */
-async function listVolumes(call: Call<'listVolumes'>): Promise<RouteResult<'listVolumes'>> {
-  const { consistency } = call.query;
-  const state = await call.stateFor(consistency);
-  const items = [...allVolumes(state)]
-    .filter(({ volume }) => call.caller.sees('volume', volume.uid))
-    .map((owned) => volumeView(state, owned));
-  return { items, index: state.index, stale: consistency === 'stale' };
+function listVolumes(call: Call<'listVolumes'>): Promise<RouteResult<'listVolumes'>> {
+  return call.list(call.query, (state) =>
+    [...allVolumes(state)]
+      .map((owned) => volumeView(state, owned))
+      .filter(({ vm, formerVm }) => call.caller.seesIn('volume', projectOf(vm ?? formerVm ?? ''))),
+  );
 }
 
 /** `GET /v1/volumes/:ref` */

@@ -1,0 +1,77 @@
+/** `ui [PAGE]`: serves the web page until the user interrupts. */
+import { once } from 'node:events';
+import { parseWholeNumber } from '../../arguments/number.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { codeOf } from '../../client/dialer.ts';
+import type { Context } from '../../context.ts';
+import { browserCommand, forwardingAdvice, launch } from '../../ui/browser.ts';
+import { loadPage } from '../../ui/page-files.ts';
+import { serve, type UiServer } from '../../ui/server.ts';
+import { CODE_MS, Sessions } from '../../ui/sessions.ts';
+import { pagePath } from './pages.ts';
+
+/** Flags of `ui`. */
+export interface UiFlags {
+  readonly port?: string;
+  readonly open: boolean;
+  readonly readOnly?: true;
+}
+
+const PORT_PROBLEMS: Readonly<Record<string, string>> = { EADDRINUSE: 'is in use', EACCES: 'needs root' };
+
+async function listen(context: Context, flags: UiFlags, sessions: Sessions): Promise<UiServer> {
+  const port = flags.port === undefined ? 0 : parseWholeNumber('--port', flags.port, 0, 65_535);
+  const { client, timeoutMs } = context;
+  // A wrong key or a question of ssh belongs in the terminal.
+  await client.call('getVersion', { deadline: context.requestDeadline() });
+  const about = {
+    readOnly: flags.readOnly === true,
+    context: context.saved?.name ?? null,
+    project: context.chosenProject ?? null,
+  };
+  try {
+    return await serve({ port, client, timeoutMs, sessions, about, files: await loadPage() });
+  } catch (error) {
+    const problem = PORT_PROBLEMS[codeOf(error) ?? ''];
+    if (problem === undefined) throw error;
+    throw new UsageError(`--port: port ${port} ${problem}: choose another one, or leave --port out`);
+  }
+}
+
+/** Prints links on standard output, and advice on standard error. */
+export async function open(context: Context, [page = '']: readonly string[], flags: UiFlags): Promise<void> {
+  const { env, stdin, interrupted } = context.terminal;
+  const path = pagePath(page, context.project);
+  if (context.options.stale === true) throw new UsageError('--stale has no effect on the page: leave it out');
+  const sessions = new Sessions();
+  const { port, close } = await listen(context, flags, sessions);
+  const link = (use: keyof typeof CODE_MS) => `http://127.0.0.1:${port}${path}#code=${sessions.newCode(use)}`;
+  const print = (): Promise<void> => {
+    const url = link('printed');
+    return context.showItem({ url, port, expiresAtMs: Date.now() + CODE_MS.printed }, () => `${url}\n`);
+  };
+  const say = (text: string): void => {
+    if (!context.quiet && !context.structured) context.note(text);
+  };
+  try {
+    const browser = browserCommand(env);
+    context.nameCluster();
+    if (browser !== undefined && flags.open) {
+      say('Opening the page in your browser. You can also use this link:');
+      launch(browser, link('launched'), env, () => say(`${browser[0]} could not open the page: use the link above.`));
+    } else say('Open this link in your browser:');
+    await print();
+    if (browser === undefined) say(forwardingAdvice(env, port));
+    say(
+      `The link works once, within ${CODE_MS.printed / 60_000} minutes. Enter prints a new one. Ctrl-C ends the page.`,
+    );
+    stdin.on('error', () => stdin.destroy());
+    stdin.on('data', (typed: Buffer | string) => {
+      if (typed.includes('\n')) void print();
+    });
+    if (!interrupted.aborted) await once(interrupted, 'abort');
+  } finally {
+    stdin.destroy();
+    await close();
+  }
+}

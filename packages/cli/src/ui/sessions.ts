@@ -1,0 +1,65 @@
+/** The single-use codes in links, and the tokens that browsers get for them. Both end with the process. */
+import { createHash, randomBytes } from 'node:crypto';
+import { N3xError } from '@n3x/core/base/errors';
+
+/**
+ * Lifetimes of codes in ms. The reader of a printed link may first have to set up `ssh -L`. A launched link is in the
+ * arguments of a process, where other users can read it.
+ */
+export const CODE_MS = { printed: 15 * 60_000, launched: 60_000 } as const;
+/** Most codes, and most tokens. A further one replaces the oldest. */
+const KEPT_MAX = 64;
+const WAY_OUT = 'for a new link, press Enter where "n3xctl ui" runs, or start it again';
+
+type Use = keyof typeof CODE_MS;
+
+/** Secrets are looked up by digest, so the time of a lookup tells nothing about them. */
+function digest(secret: string): string {
+  return createHash('sha256').update(secret).digest('hex');
+}
+
+function draw<T>(kept: Map<string, T>, value: T): string {
+  const secret = randomBytes(16).toString('hex');
+  const [oldest = ''] = kept.keys();
+  if (kept.size === KEPT_MAX) kept.delete(oldest);
+  kept.set(digest(secret), value);
+  return secret;
+}
+
+/** Who may use one proxy. Methods that refuse throw `N3X_UNAUTHENTICATED`. */
+export class Sessions {
+  readonly #codes = new Map<string, { readonly use: Use; readonly untilMs: number }>();
+  readonly #tokens = new Map<string, true>();
+  readonly #nowMs: () => number;
+
+  constructor(nowMs: () => number = Date.now) {
+    this.#nowMs = nowMs;
+  }
+
+  /** A code for one link. */
+  newCode(use: Use): string {
+    return draw(this.#codes, { use, untilMs: this.#nowMs() + CODE_MS[use] });
+  }
+
+  /** Exchanges a code for a token. Another user can neither use a launched code nor spoil it. */
+  redeem(code: string, isOwnUser: () => boolean): string {
+    const found = this.#codes.get(digest(code));
+    if (found === undefined || found.untilMs <= this.#nowMs()) {
+      throw new N3xError('N3X_UNAUTHENTICATED', `this link was used already, or has expired: ${WAY_OUT}`);
+    }
+    if (found.use === 'launched' && !isOwnUser()) {
+      throw new N3xError(
+        'N3X_UNAUTHENTICATED',
+        'this browser runs as another user: open the link that "n3xctl ui" printed',
+      );
+    }
+    this.#codes.delete(digest(code));
+    return draw(this.#tokens, true);
+  }
+
+  /** Returns the token if it is valid. */
+  require(token: unknown): string {
+    if (typeof token === 'string' && this.#tokens.has(digest(token))) return token;
+    throw new N3xError('N3X_UNAUTHENTICATED', `this browser has no session: ${WAY_OUT}`);
+  }
+}

@@ -1,0 +1,23 @@
+/** The short form of a VM, for tables of thousands. */
+import { z } from 'zod';
+import { vmStatusSchema } from '../model/vm.ts';
+import { listSchema, vmViewSchema } from './schemas.ts';
+
+/** A VM in a list or watch with `view=brief`. */
+export const vmBriefSchema = vmViewSchema
+  .pick({ kind: true, name: true, uid: true, project: true, phase: true, power: true, deleting: true })
+  .extend({
+    ...vmViewSchema.pick({ hostName: true, movingTo: true }).shape,
+    ...vmStatusSchema.pick({ reason: true, message: true, sinceMs: true }).shape,
+    /** The resources that count on its host. */
+    vcpu: z.int(),
+    memoryMib: z.int(),
+    labels: z.record(z.string(), z.string()),
+    /** The set that it belongs to. */
+    set: z.string().optional(),
+  });
+/** A VM in a list or watch with `view=brief`. */
+export type VmBrief = z.infer<typeof vmBriefSchema>;
+
+/** The answer of `GET /v1/vms?view=brief`. */
+export const vmBriefListSchema = listSchema(vmBriefSchema);
