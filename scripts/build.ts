@@ -2,12 +2,14 @@
  * Bundles n3xd and n3xctl, each into the `dist` folder of its package. They also run without a bundle (see `launch.mjs`
  * of core), but a bundle starts faster and needs less memory.
  */
+
 import { spawnSync } from 'node:child_process';
 import { copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
 import { lean } from './lean-modules.ts';
+import { bundlePage } from './page.ts';
 
 const ROOT = new URL('../', import.meta.url);
 /** Loaded from its installed location, because native code cannot be bundled. */
@@ -71,6 +73,8 @@ for (const { folder, program, options } of [
     await copyFile(join(source, script), join(outdir, basename(script)));
   }
 }
+
+await writeFile(new URL('packages/cli/dist/page.json', ROOT), await bundlePage());
 
 const client = fileURLToPath(new URL('packages/cli/dist/n3xctl.mjs', ROOT));
 await copyFile(new URL('packages/cli/src/compiled.mjs', ROOT), client);

@@ -48,7 +48,7 @@ async function inPieces<T>(items: Iterable<T>, each: (item: T) => void): Promise
 export async function undone(now: ClusterState, later: readonly ObjectChange[], index: number): Promise<ClusterState> {
   const objects = new Map<string, Subject>();
   await inPieces(subjectsOf(now), (object) => objects.set(keyOf(object), object));
-  await inPieces(later.toReversed(), ({ before, object }) => {
+  await inPieces(later.toReversed(), ({ before = null, object }) => {
     if (object !== null && object.kind !== 'event' && before === null) objects.delete(keyOf(object));
     if (before !== null && before.kind !== 'event') objects.set(keyOf(before), before);
   });

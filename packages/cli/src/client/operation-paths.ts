@@ -4,6 +4,7 @@ export const OPERATIONS = {
   getHealth: { method: 'GET', path: '/v1/health' },
   getLocal: { method: 'GET', path: '/v1/local' },
   listEvents: { method: 'GET', path: '/v1/events' },
+  getHistory: { method: 'GET', path: '/v1/history' },
   watch: { method: 'GET', path: '/v1/watch' },
   getOpenApi: { method: 'GET', path: '/openapi.json' },
   getCluster: { method: 'GET', path: '/v1/cluster' },

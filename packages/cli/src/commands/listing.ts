@@ -1,8 +1,10 @@
 /** The verbs `list` and `show`, the same for every kind of object that has a name. */
+
 import type { ApiClient } from '../client/api-client.ts';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context, StaleMark } from '../context.ts';
 import type { Paint } from '../output/terminal.ts';
+import { type Moment, momentOf } from './moment.ts';
 import { findStale } from './stale-lookup.ts';
 import type { Handler } from './verb.ts';
 
@@ -34,7 +36,13 @@ export interface Rows<Item> {
 }
 
 /** Shows a list. */
-export function showList<Item>(context: Context, answer: Listed<Item>, { name, table }: Rows<Item>): Promise<void> {
+export function showList<Item>(
+  context: Context,
+  answer: Listed<Item>,
+  { name, table }: Rows<Item>,
+  { at, atMs }: Moment = {},
+): Promise<void> {
+  if ((at ?? atMs) !== undefined) context.tell(`this is the state at index ${answer.index}; ages count up to now`);
   return context.show(answer, {
     names: answer.items.map(name),
     text: () => table(answer.items, context.paint, Date.now(), context.options.output === 'wide'),
@@ -53,8 +61,10 @@ export function readingVerbs<Item extends { readonly name: string }, Detail exte
 }: Kind<Item, Detail>): { readonly list: Handler<object>; readonly show: Handler<object> } {
   const read = (context: Context): Read => ({ deadline: context.requestDeadline(), query: context.consistency });
   return {
-    list: async (context) => {
-      await showList(context, await all(context.client, read(context)), { name: (item) => item.name, table });
+    list: async (context, _args, options) => {
+      const moment = momentOf(options);
+      const answer = await all(context.client, { ...read(context), query: { ...context.consistency, ...moment } });
+      await showList(context, answer, { name: (item) => item.name, table }, moment);
     },
     show: async (context, [name = '']) => {
       if (context.options.stale === true) {

@@ -1,8 +1,10 @@
 /** The verbs of hosts. */
+
 import { type Command, Option } from 'commander';
 import { HOST_ROLES } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
+import { atOption } from '../moment.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
@@ -21,7 +23,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
     description: 'list the hosts',
     examples: ['n3xctl host list', 'n3xctl host list -o wide'],
     load: async () => (await import('./list.ts')).list,
-  });
+  }).addOption(atOption());
   add({
     name: 'show',
     description: 'show everything about a host',

@@ -1,17 +1,19 @@
 import type { Context } from '../../context.ts';
 import { vmTable } from '../../output/vm-text.ts';
 import { showList } from '../listing.ts';
+import { momentOf } from '../moment.ts';
 
 /** `vm list`. */
 export async function list(
   context: Context,
   _args: readonly string[] = [],
-  options: { readonly allProjects?: true } = {},
+  options: { readonly allProjects?: true; readonly at?: string } = {},
 ): Promise<void> {
   const { project } = context;
+  const moment = momentOf(options);
   const answer = await context.client.call('listVms', {
     deadline: context.requestDeadline(),
-    query: { ...context.consistency, ...(options.allProjects === true ? {} : { project }) },
+    query: { ...context.consistency, ...moment, ...(options.allProjects === true ? {} : { project }) },
   });
-  await showList(context, answer, { name: (vm) => vm.name, table: vmTable });
+  await showList(context, answer, { name: (vm) => vm.name, table: vmTable }, moment);
 }

@@ -5,6 +5,7 @@ import { EXPLAINED_AS_OF } from '../../arguments/choices.ts';
 import { shapeArgument } from '../../arguments/shape.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
+import { atOption } from '../moment.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
 import { withRemovingChoices, withSetFlags, withSpecFlags } from './spec-flags.ts';
 
@@ -60,7 +61,9 @@ A path given as a flake must exist at the same place on the host that builds the
     description: 'list the VMs of the project',
     examples: ['n3xctl vm list', 'n3xctl vm list --all-projects -o wide'],
     load: async () => (await import('./list.ts')).list,
-  }).option('--all-projects', 'list the VMs of all projects');
+  })
+    .option('--all-projects', 'list the VMs of all projects')
+    .addOption(atOption());
   add({
     name: 'show',
     description: 'show everything about a VM or set',
