@@ -19,6 +19,7 @@ import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../access/access-host.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
+import type { HostMetrics } from '../metrics/scope.ts';
 import type { Keyring } from '../secrets/keyring.ts';
 import type { HostMeter } from '../usage/usage-meter.ts';
 import type { Sight } from './sight.ts';
@@ -131,6 +132,7 @@ export interface ApiBackend extends AccessHost {
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
   readonly audit: AuditLog;
+  readonly metrics: HostMetrics;
   readonly usage: HostMeter;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;

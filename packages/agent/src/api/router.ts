@@ -22,6 +22,7 @@ import { HOST_HANDLERS } from './handlers/hosts.ts';
 import { KEY_HANDLERS } from './handlers/keys.ts';
 import { LOCK_HANDLERS } from './handlers/locks.ts';
 import { MEMBERSHIP_HANDLERS } from './handlers/membership.ts';
+import { getMetrics } from './handlers/metrics.ts';
 import { MOVE_HANDLERS } from './handlers/moves.ts';
 import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
@@ -57,6 +58,7 @@ type StreamId =
   | 'getAudit'
   | 'getLocalAuditProof'
   | 'getBackup'
+  | 'getMetrics'
   | 'getRolloutLog'
   | 'getVmLogs'
   | 'openVmConsole'
@@ -108,6 +110,7 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
   registerStream(app, context, 'getAudit', (call) => ending(call, context, getAudit));
   registerStream(app, context, 'getLocalAuditProof', (call) => ending(call, context, getLocalAuditProof));
   registerStream(app, context, 'getBackup', (call) => ending(call, context, getBackup));
+  registerStream(app, context, 'getMetrics', (call) => ending(call, context, getMetrics));
   registerStream(app, context, 'getRolloutLog', (call) => ending(call, context, getRolloutLog));
   registerStream(app, context, 'getVmLogs', (call) => ending(call, context, getVmLogs));
   registerStream(app, context, 'watch', (call) => watch(call, context));

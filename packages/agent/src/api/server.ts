@@ -142,6 +142,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   });
   app.addHook('onRequest', async ({ raw, method, routeOptions }, reply) => {
     const route = routeAt(method, routeOptions.url);
+    if (!isStream(route)) timeAnswer(backend, route, reply.raw);
     const caller = await enter(raw, route, reply.raw);
     // A stranger gets one answer.
     if (caller.arrival.identity === 'nobody') reply.header('connection', 'close');
@@ -224,6 +225,13 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     throw error;
   }
   return api;
+}
+
+function timeAnswer({ metrics }: ApiBackend, route: Route | undefined, answer: ServerResponse): void {
+  const beganMs = performance.now();
+  answer.once('finish', () =>
+    metrics.answered(route?.tag ?? 'unknown', answer.statusCode, performance.now() - beganMs),
+  );
 }
 
 function isStream(route: Route | undefined): boolean {

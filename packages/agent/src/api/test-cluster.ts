@@ -118,6 +118,7 @@ export class TestHost implements ApiBackend {
   readonly cluster: TestCluster;
   readonly hostId: number;
   server: ApiServer | null = null;
+  metrics: ApiBackend['metrics'] = { text: async () => Buffer.from(''), answered: () => undefined };
   socket = '';
   /** Received commands, with their ids and deadlines. */
   readonly commands: { command: Command; options: RequestOptions }[] = [];

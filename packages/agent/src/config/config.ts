@@ -15,6 +15,14 @@ export interface FleetlockConfig {
   readonly lifetimeSeconds: number;
 }
 
+/** The metrics. Each outlet is null when it is off. */
+export interface MetricsConfig {
+  readonly listen: FleetlockConfig['listen'] | null;
+  readonly tokenFile: string | null;
+  readonly textfile: string | null;
+  readonly vmUsage: boolean;
+}
+
 /** A further Unix socket of the API. Its callers act as `user`, a user of the cluster. */
 export interface UserSocket {
   readonly path: string;
@@ -79,6 +87,7 @@ export interface AgentConfig {
   readonly remote: RemoteConfig;
   /** The server for machines that ask before they reboot. Null when it is off. */
   readonly fleetlock: FleetlockConfig | null;
+  readonly metrics: MetricsConfig;
   readonly microvm: {
     readonly stateDir: string;
     readonly gcrootsDir: string;
@@ -170,6 +179,7 @@ export function toAgentConfig(
     },
     remote: remoteOf(read.api, place),
     fleetlock: fleetlockOf(read.fleetlock),
+    metrics: metricsOf(read.metrics, place),
     microvm: {
       stateDir: place(read.microvm.state_dir),
       gcrootsDir: place(read.microvm.gcroots_dir),
@@ -213,6 +223,16 @@ function remoteOf(api: ConfigFile['api'], place: (path: string) => string): Remo
   const files =
     certificate === undefined || key === undefined ? null : { certificate: place(certificate), key: place(key) };
   return { listen, names, urls, pinned, files, trustedProxies: api.trusted_proxies };
+}
+
+function metricsOf(read: ConfigFile['metrics'], place: (path: string) => string): MetricsConfig {
+  const placed = (path: string | undefined): string | null => (path === undefined ? null : place(path));
+  return {
+    listen: read.listen ?? null,
+    tokenFile: placed(read.token_file),
+    textfile: placed(read.textfile),
+    vmUsage: read.vm_usage,
+  };
 }
 
 function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): FleetlockConfig | null {

@@ -154,6 +154,7 @@ export function takeOver(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
     reserve,
     overcommit,
     cost,
+    metrics: next.values.metrics,
     volumes,
     nix,
     log: { ...old.values.log, level: log.level },

@@ -169,6 +169,16 @@ export const fileSchema = z.strictObject({
       lifetime: durationUpTo(CLAIM_HOURS_MAX).default(CLAIM_HOURS_MAX * 3600),
     })
     .prefault({}),
+  metrics: z
+    .strictObject({
+      listen: socketAddress(9420).optional(),
+      token_file: path.optional(),
+      textfile: path
+        .refine((text) => text.endsWith('.prom'), 'must end in .prom, because node_exporter reads no other files')
+        .optional(),
+      vm_usage: z.boolean().default(true),
+    })
+    .prefault({}),
   capacity: z.strictObject({ vcpu: z.int().min(0).max(65_536).optional(), memory: size.optional() }).prefault({}),
   reserve: z.strictObject({ vcpu: z.int().min(0).max(65_536).default(0), memory: size.default(512) }).prefault({}),
   overcommit: z.strictObject({ vcpu: overcommitSchema.default(1), memory: overcommitSchema.default(1) }).prefault({}),
@@ -290,6 +300,10 @@ export const RELOADABLE_KEYS: readonly string[] = [
   'api.certificate_file',
   'api.key_file',
   'api.trusted_proxies',
+  'metrics.listen',
+  'metrics.token_file',
+  'metrics.textfile',
+  'metrics.vm_usage',
   'volumes.copy_mib_per_second',
   'nix.binary',
   'nix.user',

@@ -42,6 +42,7 @@ export interface BackendDaemon {
   readonly member: Member | null;
   readonly journal: Journal;
   readonly audit: AuditLog;
+  readonly metrics: { readonly exporter: ApiBackend['metrics'] };
   readonly driver: MicrovmDriver;
   readonly system: SystemDriver;
   readonly peerId: string;
@@ -101,6 +102,10 @@ export class DaemonBackend implements ApiBackend {
 
   withoutQuorumMs(): number {
     return this.#daemon.member?.shell.withoutQuorumMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  get metrics(): ApiBackend['metrics'] {
+    return this.#daemon.metrics.exporter;
   }
 
   get audit(): AuditLog {

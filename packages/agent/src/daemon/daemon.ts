@@ -33,6 +33,7 @@ import { addressFinder, clusterExits } from './host-links.ts';
 import type { Journal } from './journal.ts';
 import { askToLeave, waitUntilOut, wasTakenOut } from './leaving.ts';
 import { type HostInfo, Member } from './member.ts';
+import { type DaemonMetrics, metricsOf } from './metrics.ts';
 import { N3X_VERSION } from './version.ts';
 
 /** Time limit in ms for another host's answer when this host joins or creates a cluster as configured. */
@@ -52,6 +53,7 @@ export class Daemon {
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
   readonly remote: RemoteApi;
+  readonly metrics: DaemonMetrics;
   readonly #startedAtMs = performance.now();
   #loaded: LoadedConfig;
   #facts: HostFacts;
@@ -85,6 +87,7 @@ export class Daemon {
       },
       () => this.#member?.tell(this.#info()),
     );
+    this.metrics = metricsOf(this, this.#data, this.#pace, () => this.#facts);
     this.#addresses = new AddressWatch(addressFinder(this.config, this.#node, this.#journal), (addresses) => {
       this.#journal.log('info', 'daemon.addressesChanged', { addresses });
       this.#member?.tell(this.#info());
@@ -117,6 +120,7 @@ export class Daemon {
       await fencing.endFormer();
       await daemon.remote.refresh();
       if (known !== undefined) await daemon.#startMember(known, data.stored);
+      await daemon.metrics.outlets.configure(config.metrics);
       driver.start();
       volumes.start();
       void system.start();
@@ -133,6 +137,7 @@ export class Daemon {
       await daemon.#becomeConfiguredMember();
       return daemon;
     } catch (error) {
+      await daemon?.metrics.outlets.close();
       await daemon?.remote.close();
       await daemon?.member?.stop();
       await node?.stop();
@@ -289,7 +294,7 @@ export class Daemon {
     this.#driver.reconfigure(buildOptions(config));
     this.#pace.set(config.volumes.copyMibPerSecond);
     this.#member?.tell(this.#info());
-    await this.remote.refresh();
+    await Promise.all([this.remote.refresh(), this.metrics.outlets.configure(config.metrics)]);
   }
 
   /**
@@ -314,6 +319,7 @@ export class Daemon {
     await member?.handOver();
     this.#addresses.stop();
     await this.#fleetlock?.close();
+    await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
     await this.#driver.close();

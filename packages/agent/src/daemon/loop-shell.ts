@@ -18,6 +18,7 @@ import type { Ports } from '@n3x/core/ports/ports';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { ChangeListener, RequestOptions, Timeline } from '../api/backend.ts';
 import { bootMs } from '../drivers/fence/boot-clock.ts';
+import { LoopMeter, type MeteredLoop } from '../metrics/loop-meter.ts';
 import { ChangeHistory } from './change-history.ts';
 
 /** Number of changes kept for watches that resume. */
@@ -44,6 +45,7 @@ export class LoopShell implements ClientPort {
   readonly #reads = new Map<number, Waiter<number>>();
   readonly #listeners = new Set<ChangeListener>();
   readonly #history: ChangeHistory;
+  readonly #meter = new LoopMeter(() => performance.now());
   #nextId = 1;
   #flushScheduled = false;
   #timer: NodeJS.Timeout | null = null;
@@ -56,7 +58,7 @@ export class LoopShell implements ClientPort {
     this.#tickMs = options.tickMs;
     this.#leased = options.reads === 'lease';
     this.#history = new ChangeHistory(HISTORY_LIMIT, stored.applied.index);
-    this.#loop = new HostLoop(options, { ...ports, client: this }, stored);
+    this.#loop = new HostLoop(options, { ...this.#meter.around(ports), client: this }, stored);
   }
 
   get state(): ClusterState {
@@ -66,6 +68,11 @@ export class LoopShell implements ClientPort {
   /** Whether another host may read a volume of this one, according to this host's current state. */
   mayServe(readerId: number, request: VolumeRequest): ServedVolume {
     return this.#loop.mayServe(readerId, request);
+  }
+
+  /** The sources of the metrics. */
+  get metered(): { readonly loop: MeteredLoop; readonly meter: LoopMeter } {
+    return { loop: this.#loop, meter: this.#meter };
   }
 
   get status(): LoopStatus {
@@ -108,6 +115,7 @@ export class LoopShell implements ClientPort {
   handle(input: LoopInput): void {
     if (this.#stopped) return;
     if (restsOnClock(input, this.#leased)) this.#loop.clock(bootMs());
+    this.#meter.input(input, this.#loop);
     this.#loop.handle(input);
     this.#flushSoon();
   }
@@ -121,7 +129,9 @@ export class LoopShell implements ClientPort {
       // Read the clock after all inputs have arrived, because a local read needs a time later than its own.
       if (this.#leased) this.#loop.clock(bootMs());
       const { index } = this.#loop.state;
+      const beganMs = performance.now();
       this.#loop.flush();
+      this.#meter.turns.add(performance.now() - beganMs);
       this.#armWake();
       // A flush decides and acts before it applies entries. Consequences of the new state must not wait for the next
       // input.
@@ -197,6 +207,7 @@ export class LoopShell implements ClientPort {
 
   changed(changes: readonly ObjectChange[]): void {
     this.#history.add(changes);
+    this.#meter.changed(changes, this.#loop);
     for (const listener of this.#listeners) listener.changed(changes);
   }
 

@@ -128,6 +128,11 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   }
 }
 
+/** The directory of the current database. */
+export function databasePathOf({ path, identity }: DataDirectory): string {
+  return join(path, identity.database ?? DATABASE);
+}
+
 class OpenDataDirectory implements DataDirectory {
   readonly path: string;
   readonly #options: StoreOptions;

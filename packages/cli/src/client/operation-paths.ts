@@ -3,6 +3,7 @@ export const OPERATIONS = {
   getVersion: { method: 'GET', path: '/v1/version' },
   getHealth: { method: 'GET', path: '/v1/health' },
   getLocal: { method: 'GET', path: '/v1/local' },
+  getMetrics: { method: 'GET', path: '/v1/metrics' },
   listEvents: { method: 'GET', path: '/v1/events' },
   getHistory: { method: 'GET', path: '/v1/history' },
   watch: { method: 'GET', path: '/v1/watch' },

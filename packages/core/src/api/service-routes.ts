@@ -1,5 +1,6 @@
 /** Routes of the daemon itself, events and watches; `routes.ts` joins them with all others. */
 import { z } from 'zod';
+import { nameSchema } from '../model/names.ts';
 import { READ } from './route-errors.ts';
 import { eventListSchema, eventsQuerySchema, localStatusSchema, watchLineSchema, watchQuerySchema } from './schemas.ts';
 
@@ -19,6 +20,9 @@ export const healthResponseSchema = z.object({
 });
 
 const momentSchema = z.object({ index: z.int(), atMs: z.number() });
+
+/** The text format of Prometheus. */
+export const METRICS_MEDIA_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 /** The routes by operation id. */
 export const SERVICE_ROUTES = {
@@ -52,6 +56,19 @@ export const SERVICE_ROUTES = {
     access: { action: 'read', resource: 'cluster', verb: 'version', anywhere: true },
     answer: { type: 'json', schema: localStatusSchema },
     errors: [],
+  },
+  getMetrics: {
+    method: 'GET',
+    path: '/v1/metrics',
+    tag: 'service',
+    summary: 'Show the metrics of one host, in the text format of Prometheus',
+    description:
+      'Without `host`, they are those of the host that answers. A role in a project shows only the VMs of that project.',
+    changes: false,
+    access: { action: 'read', resource: 'cluster', verb: 'metrics', anywhere: true },
+    query: z.strictObject({ host: nameSchema.optional() }),
+    answer: { type: 'text' },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_CONFLICT'],
   },
   listEvents: {
     method: 'GET',

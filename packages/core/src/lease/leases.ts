@@ -75,6 +75,11 @@ export class Leases {
     return { nowMs: this.#nowMs, untilMs: this.#own.untilMs, problem: this.#own.problem };
   }
 
+  /** Whether this host had fenced VMs at the last run. */
+  get isNeeded(): boolean {
+    return this.#isNeeded;
+  }
+
   /** State of the lease for a planned restart. */
   get restart(): RestartLeaseState {
     return this.#restart.state;

@@ -7,6 +7,7 @@
 import { assert } from '../base/assert.ts';
 import { CONTROL_OPTIONS } from '../control/plan.ts';
 import { type ServedVolume, servedVolume, type VolumeRequest } from '../host/volume-serving.ts';
+import type { LeaseState } from '../lease/host-lease.ts';
 import { LeaderAddress } from '../lease/leader-address.ts';
 import { Leases } from '../lease/leases.ts';
 import type { RestartLeaseState } from '../lease/restart-lease.ts';
@@ -16,6 +17,7 @@ import { STATE_CODEC, type StateCodec } from '../machine/state-codec.ts';
 import type { ReadOutcome } from '../ports/client.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
+import type { RaftStatus } from '../raft/status.ts';
 import { type ConfState, NONE, type NodeId, type SnapshotMeta } from '../raft/types.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
@@ -160,6 +162,16 @@ export class HostLoop {
   clock(nowMs: number): void {
     this.#consensus.clock(nowMs);
     this.#leases.clock(nowMs);
+  }
+
+  /** The lease of this host, for display. Undefined while no VM needs it. */
+  get lease(): LeaseState | undefined {
+    return this.#leases.isNeeded ? this.#leases.view : undefined;
+  }
+
+  /** The state of the Raft node, for display. It copies the progress of all peers. */
+  get raft(): RaftStatus {
+    return this.#consensus.node.status();
   }
 
   /** State of the restart lease that the input `restarting` asks for. */

@@ -4,6 +4,8 @@
 export class Pace {
   #bytesPerSecond: number;
   #freeAtMs = 0;
+  /** All bytes that were let through, or wait for that. */
+  passedBytes = 0;
 
   /** 0 means no limit. */
   constructor(mibPerSecond: number) {
@@ -19,6 +21,7 @@ export class Pace {
   /** Resolves once `bytes` may pass, or with `false` as soon as the signal aborts. */
   async take(bytes: number, signal?: AbortSignal): Promise<boolean> {
     if (signal?.aborted === true) return false;
+    this.passedBytes += bytes;
     if (this.#bytesPerSecond === 0) return true;
     const now = performance.now();
     const at = Math.max(now, this.#freeAtMs);

@@ -1,0 +1,26 @@
+/** The metrics of a host, as far as the caller may see them. */
+import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
+import type { Call } from '../call.ts';
+import { forwardRequest } from '../forward.ts';
+import { mayPass } from '../on-host.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { openTunnel } from './vm-streams.ts';
+
+/** `GET /v1/metrics` */
+export async function getMetrics(call: Call<'getMetrics'>): Promise<void> {
+  const { backend, caller, query, request, reply, timeoutMs } = call;
+  if (query.host !== undefined && query.host !== backend.local().name) {
+    const state = call.stateNow();
+    const host = state.hostByName(query.host);
+    if (host === undefined) throw unknownObject(state, 'host', query.host);
+    mayPass(call, host.name);
+    const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, timeoutMs, '');
+    return await forwardRequest(tunnel, request, reply, timeoutMs, host.name, '');
+  }
+  const text = await backend.metrics.text({
+    host: caller.seesIn('host', undefined) && caller.seesIn('cluster', undefined),
+    process: true,
+    vm: (name) => caller.sees('vm', name),
+  });
+  void reply.header('content-type', METRICS_MEDIA_TYPE).header('cache-control', 'no-store').send(text);
+}

@@ -1,0 +1,51 @@
+/** Connects the metrics with the parts of a daemon. */
+import type { HostFacts } from '@n3x/core/model/host';
+import type { AgentConfig } from '../config/config.ts';
+import type { Pace } from '../drivers/volumes/pace.ts';
+import { Exporter, type Scraped } from '../metrics/exporter.ts';
+import { MetricsOutlets } from '../metrics/outlets.ts';
+import type { RemoteApi } from '../remote/remote-api.ts';
+import { type DataDirectory, databasePathOf } from '../store/data-directory.ts';
+import type { BackendDaemon } from './backend.ts';
+import { N3X_VERSION } from './version.ts';
+
+interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver'> {
+  readonly config: AgentConfig;
+  readonly remote: RemoteApi;
+}
+
+/** The metrics of a daemon. */
+export interface DaemonMetrics {
+  readonly exporter: Exporter;
+  readonly outlets: MetricsOutlets;
+}
+
+/** Creates the metrics of a daemon. They do nothing until somebody asks, or an outlet is configured. */
+export function metricsOf(
+  daemon: MeasuredDaemon,
+  data: DataDirectory,
+  pace: Pace,
+  facts: () => HostFacts,
+): DaemonMetrics {
+  const scraped = (): Scraped => {
+    const { config, member, driver } = daemon;
+    return {
+      name: config.name,
+      version: N3X_VERSION,
+      wallMs: Date.now(),
+      member: member === null ? undefined : { hostId: member.membership.hostId, ...member.shell.metered },
+      fenceWorks: facts().fence?.works === true,
+      copiedBytes: pace.passedBytes,
+      pools: config.settings.pools ?? [],
+      databasePath: databasePathOf(data),
+      usage: config.metrics.vmUsage ? driver.usage : undefined,
+    };
+  };
+  const exporter = new Exporter(scraped, daemon.journal);
+  const outlets = new MetricsOutlets(exporter, {
+    journal: daemon.journal,
+    hasName: (name) => daemon.remote.hasName(name),
+    hasUsers: () => (['user', 'key'] as const).some((kind) => (daemon.member?.shell.state.table(kind).size ?? 0) > 0),
+  });
+  return { exporter, outlets };
+}

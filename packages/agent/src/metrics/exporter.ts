@@ -1,0 +1,138 @@
+/** Collects all metrics of a host when somebody asks. */
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { withDeadline } from '../api/request-options.ts';
+import type { Pool } from '../drivers/volumes/pool.ts';
+import { readCoverage } from '../forecast/reader.ts';
+import type { VmSample } from '../usage/counters.ts';
+import { expose, type Families, type Series } from './exposition.ts';
+import { clusterFigures, hostFigures, leads, type MeteredMember, vmFigures } from './figures.ts';
+import { Histogram } from './histogram.ts';
+import type { HostMetrics, Scope } from './scope.ts';
+import { directoryBytes, openFiles, processFigures, spaceOf } from './system-figures.ts';
+
+/** Time limit in ms for each measurement. Prometheus waits 10 s by default. */
+const MEASURE_MS = 3_000;
+
+/** A host at the time of a scrape. */
+export interface Scraped {
+  readonly name: string;
+  readonly version: string;
+  readonly wallMs: number;
+  /** Undefined while it belongs to no cluster. */
+  readonly member: MeteredMember | undefined;
+  readonly fenceWorks: boolean;
+  readonly copiedBytes: number;
+  readonly pools: readonly Pool[];
+  readonly databasePath: string;
+  /** Undefined when the usage of VMs is turned off. */
+  readonly usage: { sample(): Promise<{ readonly vms: ReadonlyMap<string, VmSample> }> } | undefined;
+}
+
+type Log = Pick<JournalPort, 'log'>;
+
+/**
+ * A measurement that may fail or hang, such as one of a pool on a dead disk. Its series are then left out. It never runs
+ * twice at once, so that it cannot take all the threads that the store needs.
+ */
+class Measurement<T> {
+  readonly #journal: Log;
+  readonly #running = new Map<string, Promise<T | undefined>>();
+  readonly #failing = new Set<string>();
+
+  constructor(journal: Log) {
+    this.#journal = journal;
+  }
+
+  of(what: string, measure: () => Promise<T>): Promise<T | undefined> {
+    const result = this.#running.get(what) ?? this.#run(what, measure);
+    this.#running.set(what, result);
+    return result;
+  }
+
+  async #run(what: string, measure: () => Promise<T>): Promise<T | undefined> {
+    try {
+      const work = measure().finally(() => this.#running.delete(what));
+      const value = await withDeadline(work, MEASURE_MS, `measuring ${what}`, () => undefined);
+      this.#failing.delete(what);
+      return value;
+    } catch (error) {
+      if (!this.#failing.has(what))
+        this.#journal.log('warn', 'metrics.notMeasured', { what, error: describeError(error) });
+      this.#failing.add(what);
+      return undefined;
+    }
+  }
+}
+
+/** The metrics of one host. */
+export class Exporter implements HostMetrics {
+  readonly #host: () => Scraped;
+  readonly #requests = new Map<string, readonly [Histogram, tag: string, code: string]>();
+  readonly #number: Measurement<number>;
+  readonly #space: Measurement<Awaited<ReturnType<typeof spaceOf>>>;
+  readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
+  /** The last result stands in while the forecast of a large cluster takes longer than a scrape. */
+  #uncovered: number | undefined;
+
+  constructor(host: () => Scraped, journal: Log) {
+    this.#host = host;
+    this.#number = new Measurement(journal);
+    this.#space = new Measurement(journal);
+    this.#usage = new Measurement(journal);
+  }
+
+  answered(tag: string, status: number, ms: number): void {
+    const key = `${tag} ${status}`;
+    const series = this.#requests.get(key) ?? [new Histogram(), tag, String(status)];
+    this.#requests.set(key, series);
+    series[0].add(ms);
+  }
+
+  async text(scope: Scope): Promise<Buffer> {
+    const host = this.#host();
+    const parts = await Promise.all([
+      scope.host ? this.#ofHost(host) : [],
+      scope.host ? this.#ofCluster(host) : [],
+      this.#ofVms(host, scope),
+      scope.host && scope.process ? this.#number.of('open files', openFiles).then(processFigures) : [],
+    ]);
+    return expose(host.name, chain(...parts));
+  }
+
+  async #ofHost({ version, member, fenceWorks, copiedBytes, pools, databasePath }: Scraped): Promise<Families> {
+    const [storeBytes, ...spaces] = await Promise.all([
+      this.#number.of('the store', () => directoryBytes(databasePath)),
+      ...pools.map(({ name, path }) => this.#space.of(`pool ${name}`, () => spaceOf(path))),
+    ]);
+    const ofPools = (part: 'size' | 'free'): Series[] => pools.map(({ name }, at) => [spaces[at]?.[part], name]);
+    const own: Families = [
+      ['n3x_build_info', [[1, version]]],
+      ['n3x_api_request_duration_seconds', [...this.#requests.values()]],
+      ['n3x_store_size_bytes', storeBytes],
+      ['n3x_pool_size_bytes', ofPools('size')],
+      ['n3x_pool_free_bytes', ofPools('free')],
+      ['n3x_volume_copy_bytes_total', copiedBytes],
+    ];
+    return member === undefined ? own : chain(own, hostFigures(member, fenceWorks));
+  }
+
+  async #ofCluster({ member, wallMs }: Scraped): Promise<Families> {
+    if (member === undefined || !leads(member)) return [];
+    await this.#number.of('uncovered hosts', async () => {
+      this.#uncovered = (await readCoverage(member.loop.state)).uncovered.length;
+      return this.#uncovered;
+    });
+    return chain([['n3x_hosts_uncovered', this.#uncovered]], clusterFigures(member, wallMs));
+  }
+
+  async #ofVms({ member, usage }: Scraped, scope: Scope): Promise<Families> {
+    if (member === undefined || member.loop.state.indexes.onHost(member.hostId).size === 0) return [];
+    const samples = usage && (await this.#usage.of('the usage of VMs', async () => (await usage.sample()).vms));
+    return vmFigures(member, scope.vm, samples);
+  }
+}
+
+function* chain(...parts: Families[]): Families {
+  for (const part of parts) yield* part;
+}

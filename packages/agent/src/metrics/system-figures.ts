@@ -1,0 +1,34 @@
+/** Figures from the operating system. The functions reject with its errors. */
+import { readdir, stat, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Families } from './exposition.ts';
+
+/** Bytes of a file system. The blocks that are reserved for root are not free. */
+export async function spaceOf(path: string): Promise<{ size: number; free: number }> {
+  const { blocks, bavail, bsize } = await statfs(path);
+  return { size: blocks * bsize, free: bavail * bsize };
+}
+
+/** Bytes of the files in a directory. */
+export async function directoryBytes(path: string): Promise<number> {
+  let bytes = 0;
+  // A compaction may delete a file meanwhile.
+  for (const name of await readdir(path)) bytes += (await stat(join(path, name)).catch(() => undefined))?.size ?? 0;
+  return bytes;
+}
+
+/** Open file descriptors of this process, without the one that lists them. */
+export async function openFiles(): Promise<number> {
+  return (await readdir('/proc/self/fd')).length - 1;
+}
+
+/** The figures of this process. */
+export function processFigures(files: number | undefined): Families {
+  const { user, system } = process.cpuUsage();
+  return [
+    ['process_cpu_seconds_total', (user + system) / 1e6],
+    ['process_resident_memory_bytes', process.memoryUsage.rss()],
+    ['process_open_fds', files],
+    ['process_start_time_seconds', Math.round(performance.timeOrigin / 1000)],
+  ];
+}

@@ -1,0 +1,75 @@
+/** All metrics. The text of a scrape follows this table, and a test checks dashboards, alerts and the manual against it. */
+
+/** One metric. Each series also has the label `host`. */
+export interface Metric {
+  readonly type: 'counter' | 'gauge' | 'histogram';
+  readonly help: string;
+  readonly labels: readonly string[];
+}
+
+const of =
+  (type: Metric['type']) =>
+  (help: string, ...labels: string[]): Metric => ({ type, help, labels });
+const [counter, gauge, histogram] = [of('counter'), of('gauge'), of('histogram')];
+const VM = ['project', 'vm'];
+
+/** The metrics by name. Names and labels are stable, because users' dashboards depend on them. */
+export const METRICS = {
+  n3x_build_info: gauge('Always 1. The label has the version of n3xd.', 'version'),
+  n3x_api_request_duration_seconds: histogram('Time to answer an API request. Streams do not count.', 'tag', 'code'),
+
+  n3x_raft_has_leader: gauge('1 if this host knows a leader with a quorum.'),
+  n3x_raft_is_leader: gauge('1 if this host is the leader and has a quorum.'),
+  n3x_raft_leader_changes_total: counter('New leaders that this host has seen after its first.'),
+  n3x_raft_commit_index: gauge('Index of the last log entry that this host knows to be committed.'),
+  n3x_raft_applied_index: gauge('Index of the last log entry that this host has applied.'),
+  n3x_raft_pending_requests: gauge('Changes and reads that wait on this host.'),
+  n3x_raft_commit_duration_seconds: histogram('Time from appending a batch of entries on this host to applying it.'),
+  n3x_raft_peer_lag_entries: gauge('Log entries that another host has not confirmed. Leader only.', 'peer'),
+  n3x_raft_peer_reachable: gauge('1 if another host is reachable. Leader only.', 'peer'),
+  n3x_raft_peer_round_trip_seconds: histogram('Time until another host answers a heartbeat. Leader only.', 'peer'),
+  n3x_store_sync_duration_seconds: histogram('Time until a write of the log is durable.'),
+  n3x_store_size_bytes: gauge('Size of the database with the log and the state.'),
+  n3x_loop_turn_duration_seconds: histogram('Time that the loop needs to act on the inputs of one turn.'),
+
+  n3x_lease_remaining_seconds: gauge('Time until the lease of this host ends. Absent while no VM needs a lease.'),
+  n3x_lease_losses_total: counter('Leases that ended while a VM needed them.'),
+  n3x_fence_ready: gauge("1 if this host can arm its dead-man's switch."),
+  n3x_fenced_vm_stops_total: counter("VMs that the dead-man's switch has killed."),
+
+  n3x_vms: gauge('VMs of the cluster. Leader only.', 'phase'),
+  n3x_vm_oldest_pending_seconds: gauge('Longest current wait of a VM for a host, or 0. Leader only.'),
+  n3x_voters: gauge('Hosts that vote. Leader only.'),
+  n3x_spare_voters: gauge('Further voters that may fail without a loss of the quorum. Leader only.'),
+  n3x_hosts: gauge('Hosts that are ready, joining, cordoned, draining, leaving or unreachable. Leader only.', 'state'),
+  n3x_hosts_uncovered: gauge('Hosts whose VMs would not all find room on other hosts. Leader only.'),
+  n3x_moves: gauge('VMs that are moving to another host. Leader only.', 'cause'),
+  n3x_placements_total: counter('Decisions of this host as leader: placed or unplaceable.', 'result'),
+  n3x_failovers_total: counter('VMs that this host, as leader, has taken off a lost host.'),
+
+  n3x_host_vcpus_allocatable: gauge('Virtual CPUs that VMs may have on this host.'),
+  n3x_host_vcpus_allocated: gauge('Virtual CPUs that VMs have on this host.'),
+  n3x_host_memory_allocatable_bytes: gauge('Memory that VMs may have on this host.'),
+  n3x_host_memory_allocated_bytes: gauge('Memory that VMs have on this host.'),
+  n3x_pool_size_bytes: gauge('Size of the file system of a pool.', 'pool'),
+  n3x_pool_free_bytes: gauge('Space that VMs can still use in the file system of a pool.', 'pool'),
+  n3x_volume_copy_bytes_total: counter('Data of volumes that this host has sent to other hosts.'),
+  n3x_builds_total: counter('Builds of VMs that were ok, failed or cancelled.', 'result'),
+  n3x_build_duration_seconds: histogram('Time of a successful build, with its wait in the queue.'),
+
+  n3x_vm_up: gauge('1 if the VM is ready and healthy. Absent while it should not run.', ...VM),
+  n3x_vm_restarts_total: counter('Restarts after the VM had exited or was unhealthy.', ...VM),
+  n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM, 'hypervisor'),
+  n3x_vm_cpu_seconds_total: counter('CPU time of the VM and its hypervisor.', ...VM),
+  n3x_vm_memory_bytes: gauge('Memory of the host that the VM and its hypervisor occupy.', ...VM),
+  n3x_vm_disk_bytes_total: counter('Disk traffic of the VM: read or write.', ...VM, 'direction'),
+  n3x_vm_network_bytes_total: counter('Network traffic of the guest: receive or transmit.', ...VM, 'direction'),
+
+  process_cpu_seconds_total: counter('CPU time of n3xd.'),
+  process_resident_memory_bytes: gauge('Resident memory of n3xd.'),
+  process_open_fds: gauge('Open file descriptors of n3xd.'),
+  process_start_time_seconds: gauge('Start of n3xd, in seconds since 1970.'),
+} as const;
+
+/** The name of a metric. */
+export type MetricName = keyof typeof METRICS;
