@@ -179,6 +179,9 @@ importers:
 
   packages/web:
     dependencies:
+      '@n3x/cli':
+        specifier: '*'
+        version: link:../cli
       '@n3x/core':
         specifier: '*'
         version: link:../core

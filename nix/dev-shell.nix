@@ -9,6 +9,7 @@
   linuxPackages_latest,
   stdenv,
   git,
+  chromium,
   dropbear,
   openssh,
   socat,
@@ -22,6 +23,7 @@ mkShell {
     nix
     qemu_kvm
     git
+    chromium
     dropbear
     openssh
     socat

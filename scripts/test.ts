@@ -176,6 +176,7 @@ if (named.length === 0) {
     ]),
     check('tsc: types', 'tsc', ['--noEmit', '-p', 'tsconfig.json']),
     check('tsc: types of the page', 'tsc', ['--noEmit', '-p', 'packages/sim/src/viewer/page/tsconfig.json']),
+    check('tsc: types of the web page', 'tsc', ['--noEmit', '-p', 'packages/web/tsconfig.json']),
   ]);
 }
 // Every process loads tap and much of the core, which Node need not compile each time.

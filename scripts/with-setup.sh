@@ -78,6 +78,10 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have arping || need 'arping' iputils-arping
   have ping || need 'ping' iputils-ping
 fi
+# Only the tests of the web page need a browser.
+if [ "${N3X_SETUP:-}" = hosts ]; then
+  have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
+fi
 if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
 
 apt_install() {

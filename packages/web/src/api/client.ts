@@ -1,0 +1,36 @@
+/** Calls the API. The types come from the route table, whose schemas stay out of the bundle. */
+import { OPERATIONS } from '@n3x/cli/client/operation-paths';
+import { operationPath, type QueryValues, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/cli/client/operations';
+import type { OperationId, RouteBodyInput, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { request } from './request.ts';
+import { session } from './session.ts';
+
+/** The parts of a request. */
+export interface Input<Id extends OperationId> {
+  readonly params?: RouteParams<Id> & Record<string, string>;
+  readonly query?: Partial<RouteQuery<Id>> & QueryValues;
+  readonly body?: RouteBodyInput<Id>;
+  readonly timeoutMs?: number;
+}
+
+/** Reads the state of the answering host, as the watch does. So the page also works without a quorum. */
+export const LOCAL = { consistency: 'stale' } as const;
+
+/** Sends a request, and returns the unread answer. */
+export function send<Id extends OperationId>(id: Id, input: Input<Id>, signal?: AbortSignal): Promise<Response> {
+  const { method } = OPERATIONS[id];
+  const headers: Record<string, string> = method === 'GET' ? {} : { [REQUEST_ID_HEADER]: crypto.randomUUID() };
+  if (input.timeoutMs !== undefined) headers[TIMEOUT_HEADER] = String(input.timeoutMs);
+  const body = input.body === undefined ? {} : { body: JSON.stringify(input.body) };
+  const path = operationPath(id, input.params, input.query);
+  return request(session.token, path, { method, headers, signal: signal ?? null, ...body });
+}
+
+/** Sends a request, and returns its JSON answer. */
+export async function call<Id extends OperationId>(
+  id: Id,
+  input: Input<Id>,
+  signal?: AbortSignal,
+): Promise<RouteResult<Id>> {
+  return (await send(id, input, signal)).json();
+}

@@ -1,0 +1,82 @@
+/** The frame around every page. It chooses the page for the address. */
+import { h } from 'preact';
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { address } from '../live/address.ts';
+import { useCell } from '../live/cell.ts';
+import { outage } from '../live/connection.ts';
+import { useRead } from '../live/reading.ts';
+import { command, ctl } from '../parts/command.ts';
+import { closeDialog, Overlays } from '../parts/dialog.ts';
+import { box, notice, type View } from '../parts/elements.ts';
+import { empty, failure, page } from '../parts/page.ts';
+import { Menu } from './menu.ts';
+import { isOpen, SECTIONS, type Section } from './sections.ts';
+import { Strip } from './strip.ts';
+
+/** Says when the page cannot be trusted to be current. */
+function Alarm(): View {
+  const problem = useCell(outage);
+  const { data } = useRead('getHealth', {}, ['clock']);
+  if (problem?.code === 'N3X_NOT_INITIALISED')
+    return notice('warn', 'Create a cluster, or join one', command(ctl('cluster init')));
+  if (problem?.code === 'N3X_UNAUTHENTICATED') return notice('bad', 'Your session has ended', problem.message);
+  if (problem !== undefined)
+    return notice('bad', 'Offline: the page shows the last known state, and tries to connect again', problem.message);
+  const advice =
+    'This host knows no leader. Nothing can change, and the page may be out of date. Bring the missing voters back.';
+  return data?.status === 'noLeader' && notice('bad', 'No quorum', advice);
+}
+
+function Content({ section, name }: { section: Section | undefined; name: string }): View {
+  const [error]: [unknown, unknown] = useErrorBoundary(reportError);
+  const dead = (title: string, verb: string, why: View) => page({ title, command: ctl(verb) }, box('card', why));
+  if (error !== undefined)
+    return dead(
+      'Error',
+      'version',
+      empty('The page cannot show this', `Check that n3xctl and n3xd have the same version. ${error}`),
+    );
+  if (section !== undefined && !isOpen(section))
+    return dead(
+      section.title,
+      'whoami',
+      failure({
+        code: 'N3X_FORBIDDEN',
+        message: 'This page needs a role in the whole cluster. Your roles apply to projects.',
+      }),
+    );
+  if (section !== undefined && name === '') return h(section.page, null);
+  if (section?.detail !== undefined) return h(section.detail, { name });
+  return dead('Not found', 'ui --help', empty('There is no such page', 'Choose one from the menu.'));
+}
+
+/** The whole page. */
+export function App(): View {
+  const { pathname } = useCell(address);
+  const [, first = '', name = ''] = pathname.split('/');
+  const section = SECTIONS.find(({ path }) => path === `/${first}`);
+  const main = useRef<HTMLElement>(null);
+  // After a change of the page, a screen reader continues at the new content.
+  useLayoutEffect(
+    () => () => {
+      closeDialog();
+      main.current?.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    },
+    [pathname],
+  );
+  return [
+    box(
+      'frame',
+      h(Menu, { current: section }),
+      h(
+        'main',
+        { ref: main, tabIndex: -1 },
+        h('div', { class: 'alarm', role: 'alert' }, h(Alarm, null)),
+        h(Content, { key: pathname, section, name }),
+      ),
+      h(Strip, null),
+    ),
+    h(Overlays, null),
+  ];
+}

@@ -1,0 +1,91 @@
+/** One search over pages, hosts, VMs and rollouts. */
+import { h } from 'preact';
+import { useState } from 'preact/hooks';
+import { go } from '../live/address.ts';
+import { useCell } from '../live/cell.ts';
+import { cluster, rollouts } from '../live/cluster.ts';
+import { vms } from '../live/vms.ts';
+import { closeDialog, openDialog } from '../parts/dialog.ts';
+import { dim, type View } from '../parts/elements.ts';
+import { matcher } from '../parts/words.ts';
+import { isOpen, SECTIONS } from './sections.ts';
+
+const RESULTS_MAX = 10;
+/** Words that lead to a tab, as in `logs web`. */
+const TABS: Readonly<Record<string, readonly string[]>> = {
+  vm: ['console', 'logs', 'placement', 'builds'],
+  host: ['doctor', 'leftovers'],
+};
+
+function Finder(): View {
+  const [text, setText] = useState('');
+  const [position, setPosition] = useState(0);
+  const words = text.toLowerCase().trim().split(/\s+/);
+  const objects = (kind: string, all: readonly { name: string }[] = []) => {
+    const tab = words.length > 1 ? TABS[kind]?.find((one) => words.includes(one)) : undefined;
+    return all.map(({ name }) => ({
+      title: name,
+      kind: `${kind} ${tab ?? ''}`,
+      path: `/${kind}s/${name}${tab ? `?tab=${tab}` : ''}`,
+    }));
+  };
+  const matches = matcher(text);
+  const exact = ({ title }: { title: string }) => Number(words.includes(title.toLowerCase()));
+  const results = [
+    ...SECTIONS.filter(isOpen).map(({ title, path }) => ({ title, kind: 'page', path })),
+    ...objects('host', useCell(cluster).data?.hosts),
+    ...objects('vm', useCell(vms).data),
+    ...objects('rollout', useCell(rollouts).data?.items),
+  ]
+    .filter(({ title, path }) => matches(`${title} ${path}`))
+    .sort((a, b) => exact(b) - exact(a))
+    .slice(0, RESULTS_MAX);
+  const open = (path: string) => {
+    closeDialog();
+    go(path);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const chosen = results[position];
+    if (event.key === 'Enter' && chosen) open(chosen.path);
+    else if (event.key === 'Escape') closeDialog();
+    else if (event.key === 'ArrowDown') setPosition(Math.min(results.length - 1, position + 1));
+    else if (event.key === 'ArrowUp') setPosition(Math.max(0, position - 1));
+    else return;
+    event.preventDefault();
+  };
+  const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }) => {
+    setText(currentTarget.value);
+    setPosition(0);
+  };
+  const found = results.length > 0;
+  return [
+    h('input', {
+      type: 'search',
+      role: 'combobox',
+      'aria-label': 'Go to',
+      'aria-expanded': found,
+      'aria-controls': 'results',
+      'aria-activedescendant': found ? `result-${position}` : undefined,
+      placeholder: 'A page, a host, a VM, or "logs web"',
+      onInput,
+      onKeyDown,
+    }),
+    found
+      ? h(
+          'ul',
+          { id: 'results', role: 'listbox', 'aria-label': 'Results' },
+          results.map(({ title, kind, path }, at) =>
+            h(
+              'li',
+              { id: `result-${at}`, role: 'option', 'aria-selected': at === position, onClick: () => open(path) },
+              title,
+              dim(kind),
+            ),
+          ),
+        )
+      : h('p', { role: 'status', class: 'dim' }, 'Nothing has this name.'),
+  ];
+}
+
+/** Opens the search. */
+export const openFinder = (): void => openDialog('Go to', h(Finder, null));

@@ -1,0 +1,83 @@
+/** The keyboard. */
+import { h } from 'preact';
+import { closeDialog, openDialog } from '../parts/dialog.ts';
+import { box, button } from '../parts/elements.ts';
+import { openFinder } from './finder.ts';
+
+/** Speech input can trigger single keys by accident, so a user can turn them off. */
+const OFF = 'n3x-keys-off';
+
+const HELP = [
+  ['/', 'Filter the list on this page'],
+  [':', 'Go to a page, a host or a VM. Ctrl-K does the same'],
+  ['j', 'Next row'],
+  ['k', 'Previous row'],
+  ['Enter', 'Open the row'],
+  ['x', 'Select the row'],
+  ['Esc', 'Close a dialog, or leave a filter'],
+  ['Ctrl-]', 'Leave the console'],
+  ['?', 'Show this help'],
+];
+
+/** Lists the keys. */
+export function openHelp(): void {
+  const onChange = () => localStorage.setItem(OFF, localStorage.getItem(OFF) ? '' : 'yes');
+  openDialog(
+    'Keys',
+    h(
+      'dl',
+      null,
+      HELP.map(([key, text]) => [h('dt', null, h('kbd', null, key)), h('dd', null, text)]),
+    ),
+    box(
+      'between',
+      h(
+        'label',
+        null,
+        h('input', { type: 'checkbox', defaultChecked: !localStorage.getItem(OFF), onChange }),
+        'Use single keys',
+      ),
+      button('Close', closeDialog),
+    ),
+  );
+}
+
+/** Moves the focus to the link of another row. A long table scrolls, and so draws the next rows. */
+function step(by: number): void {
+  const rows = [...document.querySelectorAll('main tbody tr:has(a)')];
+  const at = rows.findIndex((row) => row.contains(document.activeElement));
+  const row = rows[at < 0 ? 0 : at + by];
+  row?.querySelector('a')?.focus({ preventScroll: true });
+  row?.scrollIntoView({ block: 'nearest' });
+}
+
+const KEYS: Readonly<Record<string, () => void>> = {
+  '/': () => {
+    const field = document.querySelector<HTMLElement>('main [type=search]');
+    if (field === null) openFinder();
+    else field.focus();
+  },
+  ':': openFinder,
+  '?': openHelp,
+  j: () => step(1),
+  k: () => step(-1),
+  x: () => document.activeElement?.closest('tr')?.querySelector('input')?.click(),
+};
+
+function commandFor({ key, target, ctrlKey, metaKey, altKey }: KeyboardEvent): (() => void) | undefined {
+  if (!(target instanceof HTMLElement) || target.closest('dialog, .console') || altKey) return undefined;
+  if (ctrlKey || metaKey) return key === 'k' ? openFinder : undefined;
+  if (!target.matches('[type=search]')) return localStorage.getItem(OFF) ? undefined : KEYS[key];
+  if (key === 'Escape') return () => target.blur();
+  return key === 'Enter' || key === 'ArrowDown' ? KEYS['j'] : undefined;
+}
+
+/** Listens to the keyboard. Call it once. */
+export function handleKeys(): void {
+  addEventListener('keydown', (event) => {
+    const run = commandFor(event);
+    if (run === undefined) return;
+    event.preventDefault();
+    run();
+  });
+}

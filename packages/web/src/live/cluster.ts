@@ -1,0 +1,28 @@
+/** The parts of the cluster that every page shows. */
+import type { RolloutView } from '@n3x/core/api/rollout-routes';
+import type { ClusterStatus } from '@n3x/core/api/schemas';
+import { call, LOCAL } from '../api/client.ts';
+import { seesCluster } from './caller.ts';
+import { Cell } from './cell.ts';
+import { follow, type Reading } from './reading.ts';
+
+/** The cluster with its hosts. */
+export const cluster = new Cell<Reading<ClusterStatus>>({});
+/** The rollouts, oldest first. */
+export const rollouts = new Cell<Reading<{ readonly items: readonly RolloutView[] }>>({});
+
+/** Keeps both current. Call it once. */
+export function followCluster(): void {
+  if (!seesCluster()) return;
+  // The loss of the quorum changes no object, so the clock is a trigger too.
+  follow(
+    (signal) => call('getCluster', { query: LOCAL }, signal),
+    ['cluster', 'host', 'vm', 'clock'],
+    (reading) => cluster.set(reading),
+  );
+  follow(
+    (signal) => call('listRollouts', { query: LOCAL }, signal),
+    ['rollout', 'rollouthost', 'host', 'lock'],
+    (reading) => rollouts.set(reading),
+  );
+}

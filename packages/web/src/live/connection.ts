@@ -1,0 +1,48 @@
+/** This tab's end of the shared watch, and its clock. Both rest while the tab is hidden. */
+import type { ErrorBody } from '@n3x/core/base/errors';
+import { session } from '../api/session.ts';
+import { Cell } from './cell.ts';
+import { type Change, type News, PRESENCE_MS, type Presence, SharedWatch } from './shared-watch.ts';
+
+/** Whether somebody can see this tab. */
+export const visible = new Cell(!document.hidden);
+/** Grows whenever this tab may have missed changes. It is 0 until the first watch opens. */
+export const epoch = new Cell(0);
+/** The latest batch of changes. */
+export const changes = new Cell<readonly Change[]>([]);
+/** Why the watch is down. */
+export const outage = new Cell<ErrorBody | undefined>(undefined);
+/** The time in ms since 1970. It advances every few seconds. */
+export const clock = new Cell(Date.now());
+
+function openPort(): MessagePort {
+  if (typeof SharedWorker === 'function') return new SharedWorker('/assets/watch-worker.js', { type: 'module' }).port;
+  // Some mobile browsers have no shared workers. They show one tab at a time anyway.
+  const { port1, port2 } = new MessageChannel();
+  new SharedWatch().connect(port1);
+  return port2;
+}
+
+/** Joins the shared watch. Call it once, when the session is open. Resolves when the watch has opened or failed. */
+export function connect(): Promise<unknown> {
+  const port = openPort();
+  port.onmessage = ({ data }: MessageEvent<News>) => {
+    if (data.type === 'changes') return changes.set(data.changes);
+    outage.set(data.type === 'down' ? data.problem : undefined);
+    if (data.type === 'open') epoch.set(epoch.value + 1);
+  };
+  const report = (shown: boolean) => {
+    visible.set(shown);
+    port.postMessage({ token: session.token, visible: shown } satisfies Presence);
+    if (shown) clock.set(Date.now());
+  };
+  document.addEventListener('visibilitychange', () => report(!document.hidden));
+  addEventListener('pagehide', () => report(false));
+  setInterval(() => report(!document.hidden), PRESENCE_MS);
+  report(!document.hidden);
+  // A read before the watch would have to be repeated.
+  return new Promise((resolve) => {
+    port.addEventListener('message', resolve, { once: true });
+    setTimeout(resolve, PRESENCE_MS);
+  });
+}

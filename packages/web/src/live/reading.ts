@@ -1,0 +1,99 @@
+/** Reads that stay current. */
+import type { OperationId, RouteResult } from '@n3x/core/api/routes';
+import type { ErrorBody } from '@n3x/core/base/errors';
+import type { ObjectKind } from '@n3x/core/model/object';
+import { useEffect, useState } from 'preact/hooks';
+import { call, type Input } from '../api/client.ts';
+import { problemOf } from '../api/request.ts';
+import { changes, clock, epoch, visible } from './connection.ts';
+
+/** The last answer, and the failure of the last request. Both are absent during the first request. */
+export interface Reading<T> {
+  readonly data?: T | undefined;
+  readonly problem?: ErrorBody | undefined;
+}
+
+/** A reason to read again: a change of a kind or of one object, or a step of the clock. */
+export type Trigger = ObjectKind | `${ObjectKind}/${string}` | 'clock';
+
+/** Shortest pause between two requests in ms. A slow request gets a longer one, to spare n3xd. */
+const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [500, 5000];
+/** After these errors, the last answer must not be shown any more. */
+const FINAL: readonly ErrorBody['code'][] = ['N3X_NOT_FOUND', 'N3X_FORBIDDEN'];
+
+/** A read that repeats. */
+export interface Follower {
+  refresh(): void;
+  stop(): void;
+}
+
+/** Loads now, after each trigger, and after missed changes. Without triggers it loads once. One request runs at a time. */
+export function follow<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  triggers: readonly Trigger[],
+  show: (reading: Reading<T>) => void,
+): Follower {
+  const stopped = new AbortController();
+  let last: Reading<T> = {};
+  let [wanted, busy] = [false, false];
+  const run = async () => {
+    if (busy) return;
+    busy = true;
+    while (wanted && visible.value && !stopped.signal.aborted) {
+      wanted = false;
+      const began = performance.now();
+      try {
+        last = { data: await load(stopped.signal) };
+      } catch (error) {
+        const problem = problemOf(error);
+        last = { problem, data: FINAL.includes(problem.code) ? undefined : last.data };
+      }
+      if (!stopped.signal.aborted) show(last);
+      const pauseMs = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, 4 * (performance.now() - began)));
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    }
+    busy = false;
+  };
+  const refresh = () => {
+    // Each refusal would add a line to the audit log.
+    wanted = last.problem?.code !== 'N3X_FORBIDDEN';
+    void run();
+  };
+  const ends = [() => stopped.abort(), visible.listen(run)];
+  if (triggers.length > 0) {
+    const failed = () => last.problem !== undefined && !FINAL.includes(last.problem.code);
+    ends.push(
+      epoch.listen(refresh),
+      clock.listen(() => (triggers.includes('clock') || failed()) && refresh()),
+      changes.listen((batch) => {
+        if (batch.some(({ kind, name }) => triggers.includes(kind) || triggers.includes(`${kind}/${name}`))) refresh();
+      }),
+    );
+  }
+  refresh();
+  return {
+    refresh,
+    stop: () => {
+      for (const end of ends) end();
+    },
+  };
+}
+
+/** Follows a route while the component is shown. With `null` as input it reads nothing. */
+export function useRead<Id extends OperationId>(
+  id: Id,
+  input: Input<Id> | null,
+  triggers: readonly Trigger[],
+): Reading<RouteResult<Id>> {
+  const key = JSON.stringify([id, input]);
+  const [state, setState] = useState<{ key: string; reading: Reading<RouteResult<Id>> }>();
+  useEffect(() => {
+    if (input === null) return undefined;
+    return follow(
+      (signal) => call(id, input, signal),
+      triggers,
+      (reading) => setState({ key, reading }),
+    ).stop;
+  }, [key]);
+  return state?.key === key ? state.reading : {};
+}

@@ -1,0 +1,117 @@
+/** One watch for many tabs. A browser has only six connections to an origin, so a watch per tab would block the seventh. */
+import type { WatchLine } from '@n3x/core/api/schemas';
+import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
+import { chunksOf, problemOf, request } from '../api/request.ts';
+
+/** A visible tab repeats its message at this interval in ms, because a crashed tab cannot say goodbye. */
+export const PRESENCE_MS = 5000;
+/** n3xd sends a line every 10 s. A watch counts as broken after this time in ms without one. */
+const SILENCE_MS = 25_000;
+/** Changes within this time in ms reach the tabs together. */
+const BATCH_MS = 100;
+const [RETRY_MIN_MS, RETRY_MAX_MS] = [250, 5000];
+
+/** The message of a tab. */
+export interface Presence {
+  readonly token: string;
+  readonly visible: boolean;
+}
+
+/** A change of one object. */
+export type Change = Extract<WatchLine, { kind: string }>;
+
+/** A message to the tabs. After `open`, a tab gets every change, and must read the earlier state again. */
+export type News =
+  | { readonly type: 'open' }
+  | { readonly type: 'changes'; readonly changes: readonly Change[] }
+  | { readonly type: 'down'; readonly problem: ErrorBody };
+
+/** Watches while at least one tab is visible. */
+export class SharedWatch {
+  /** The visible tabs, each with the timer that forgets it. */
+  readonly #tabs = new Map<MessagePort, ReturnType<typeof setTimeout>>();
+  #token = '';
+  #running: AbortController | undefined;
+  #state: News | undefined;
+  #batch: Change[] = [];
+
+  /** Serves a tab. */
+  connect(tab: MessagePort): void {
+    tab.onmessage = ({ data }: MessageEvent<Presence>) =>
+      data.visible ? this.#show(tab, data.token) : this.#hide(tab);
+  }
+
+  #show(tab: MessagePort, token: string): void {
+    if (!this.#tabs.has(tab)) {
+      this.#token = token;
+      if (this.#state !== undefined) tab.postMessage(this.#state);
+    }
+    clearTimeout(this.#tabs.get(tab));
+    this.#tabs.set(
+      tab,
+      setTimeout(() => this.#hide(tab), 4 * PRESENCE_MS),
+    );
+    if (this.#running !== undefined) return;
+    this.#running = new AbortController();
+    void this.#run(this.#running.signal);
+  }
+
+  #hide(tab: MessagePort): void {
+    clearTimeout(this.#tabs.get(tab));
+    this.#tabs.delete(tab);
+    if (this.#tabs.size > 0) return;
+    this.#running?.abort();
+    this.#running = undefined;
+    this.#state = undefined;
+  }
+
+  #tell(news: News): void {
+    if (news.type !== 'changes') this.#state = news;
+    for (const tab of this.#tabs.keys()) tab.postMessage(news);
+  }
+
+  async #run(stopped: AbortSignal): Promise<void> {
+    let pauseMs = RETRY_MIN_MS;
+    while (!stopped.aborted) {
+      const problem = await this.#watch(stopped).catch(problemOf);
+      if (stopped.aborted) return;
+      pauseMs = this.#state?.type === 'open' ? RETRY_MIN_MS : Math.min(2 * pauseMs, RETRY_MAX_MS);
+      this.#tell({ type: 'down', problem });
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    }
+  }
+
+  /** Reads one watch. Returns the reason for its end. */
+  async #watch(stopped: AbortSignal): Promise<ErrorBody> {
+    const silent = new AbortController();
+    const arm = () => setTimeout(() => silent.abort(new N3xError('N3X_TIMEOUT', 'n3xd does not answer')), SILENCE_MS);
+    let timer = arm();
+    try {
+      const signal = AbortSignal.any([stopped, silent.signal]);
+      const response = await request(this.#token, '/v1/watch?view=brief', { signal });
+      this.#tell({ type: 'open' });
+      const decoder = new TextDecoder();
+      let rest = '';
+      for await (const chunk of chunksOf(response)) {
+        clearTimeout(timer);
+        timer = arm();
+        const texts = (rest + decoder.decode(chunk, { stream: true })).split('\n');
+        rest = texts.pop() ?? '';
+        for (const text of texts) {
+          const line: WatchLine = JSON.parse(text);
+          if (line.type === 'error') return { code: line.error.code, message: line.error.message };
+          if (line.type !== 'bookmark') this.#collect(line);
+        }
+      }
+      return { code: 'N3X_UNREACHABLE', message: 'n3xd has closed the connection' };
+    } finally {
+      clearTimeout(timer);
+      silent.abort();
+    }
+  }
+
+  #collect(change: Change): void {
+    if (this.#batch.push(change) > 1) return;
+    setTimeout(() => this.#tell({ type: 'changes', changes: this.#batch.splice(0) }), BATCH_MS);
+  }
+}

@@ -1,0 +1,68 @@
+/** All VMs that the user sees, in their brief form: listed once, then changed by the watch. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { HostView } from '@n3x/core/api/schemas';
+import { LOCAL, send } from '../api/client.ts';
+import { seesCluster } from './caller.ts';
+import { Cell } from './cell.ts';
+import { changes } from './connection.ts';
+import { follow, type Reading } from './reading.ts';
+import type { Change } from './shared-watch.ts';
+
+/** Compares names so that `web-2` comes before `web-10`. */
+export const byName = new Intl.Collator('en', { numeric: true }).compare;
+
+/** The VMs, sorted by name. */
+export const vms = new Cell<Reading<readonly VmBrief[]>>({});
+
+/** Lists the VMs as they are now, or as they were at an index. */
+export async function listBriefly(signal: AbortSignal, at?: number): Promise<{ items: VmBrief[]; index: number }> {
+  return (await send('listVms', { query: { ...LOCAL, view: 'brief', at } }, signal)).json();
+}
+
+const byKey = (items: VmBrief[]) => new Map(items.sort((a, b) => byName(a.name, b.name)).map((vm) => [vm.name, vm]));
+
+/** Keeps {@link vms} current. Call it once. */
+export function followVms(): void {
+  let known = new Map<string, VmBrief>();
+  let listedAt = Number.POSITIVE_INFINITY;
+  /** Changes that arrive during a list. They may be newer than its answer. */
+  let overtaking: (readonly Change[])[] | undefined;
+  const hostStates = new Map<string, string>();
+
+  const apply = (batch: readonly Change[]): boolean => {
+    const news = batch.filter(({ kind, index }) => kind === 'vm' && index > listedAt);
+    let added = false;
+    for (const change of news) {
+      added ||= !known.has(change.name);
+      if (change.type === 'removed') known.delete(change.name);
+      else known.set(change.name, change.object as VmBrief);
+    }
+    if (added) known = byKey([...known.values()]);
+    return news.length > 0;
+  };
+  const list = async (signal: AbortSignal) => {
+    overtaking = [];
+    try {
+      const { items, index } = await listBriefly(signal);
+      [known, listedAt] = [byKey(items), index];
+      apply(overtaking.flat());
+      return true;
+    } finally {
+      overtaking = undefined;
+    }
+  };
+  // A VM is lost when its host is, without a change of its own. A user who sees no hosts has to ask again.
+  const { refresh } = follow(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
+    vms.set({ data: data ? [...known.values()] : undefined, problem }),
+  );
+  changes.listen((batch) => {
+    overtaking?.push(batch);
+    if (apply(batch)) vms.set({ data: [...known.values()] });
+    for (const change of batch.filter(({ kind }) => kind === 'host')) {
+      const host = change.type === 'changed' ? (change.object as HostView) : undefined;
+      const state = [host?.reachable, host?.membership, host?.restarting !== undefined].join();
+      if (hostStates.get(change.name) !== state) refresh();
+      hostStates.set(change.name, state);
+    }
+  });
+}

@@ -1,0 +1,141 @@
+/** The first page: whether all is well, and what needs attention. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { Coverage } from '@n3x/core/api/forecast-routes';
+import type { RolloutView } from '@n3x/core/api/rollout-routes';
+import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { LOCAL } from '../api/client.ts';
+import { seesCluster } from '../live/caller.ts';
+import { useCell } from '../live/cell.ts';
+import { cluster, rollouts } from '../live/cluster.ts';
+import { outage } from '../live/connection.ts';
+import { useRead } from '../live/reading.ts';
+import { vms } from '../live/vms.ts';
+import { ctl } from '../parts/command.ts';
+import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
+import { hostState, isTroubled, objectLink, vmBadge } from '../parts/objects.ts';
+import { loaded, page } from '../parts/page.ts';
+import { table } from '../parts/table.ts';
+import { count, figure } from '../parts/words.ts';
+import { LastEvents } from './events/table.ts';
+import { rooms } from './host/rooms.ts';
+import { noVms } from './vm/list.ts';
+
+/** Most VMs that are named for each phase, and most hosts that are drawn. */
+const [VMS_SHOWN, HOSTS_SHOWN] = [4, 20];
+
+interface Concern {
+  readonly kind: string;
+  readonly name: string;
+  readonly state: View;
+  readonly why: View;
+}
+
+function hostConcerns(host: HostView): Concern[] {
+  const [tone, word] = hostState(host);
+  const about = { kind: 'host', name: host.name, state: badge(tone, word) };
+  if (tone === 'bad') return [{ ...about, why: ['the leader lost it ', age(host.reachableSinceMs, ' ago')] }];
+  if (tone === 'warn') return [{ ...about, why: host.drain?.message }];
+  const fence = host.facts?.fence;
+  const why = fence?.works === false ? `its dead-man's switch fails: ${fence.message}` : host.facts?.firewall;
+  return why === undefined ? [] : [{ ...about, state: badge('warn', 'limited'), why }];
+}
+
+function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes: readonly RolloutView[]): View {
+  const groups = [...Map.groupBy(all.filter(isTroubled), (vm) => vm.phase)];
+  const rows: Concern[] = [
+    ...hosts.flatMap(hostConcerns),
+    ...groups
+      .flatMap(([, group]) => group.slice(0, VMS_SHOWN))
+      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: vm.message })),
+    ...changes
+      .filter(({ state }) => state === 'paused')
+      .map(({ name, message }) => ({ kind: 'rollout', name, state: badge('warn', 'paused'), why: message })),
+  ];
+  const more = groups
+    .filter(([, group]) => group.length > VMS_SHOWN)
+    .map(([phase, group]) => link(`/vms?state=${phase}`, `All ${figure(group.length)} ${phase} VMs`));
+  return card(
+    'Needs attention',
+    box('actions', more),
+    table({
+      label: 'Needs attention',
+      rows,
+      id: ({ kind, name }) => `${kind} ${name}`,
+      empty: h('p', null, dim('Nothing needs your attention.')),
+      columns: [
+        { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), objectLink(kind, name)] },
+        { head: 'State', cell: ({ state }) => state },
+        { head: 'Why', look: 'prose', cell: ({ why }) => box('clamped', why) },
+      ],
+    }),
+  );
+}
+
+function verdict({ quorum: { voters, needed, reachable, note } }: ClusterStatus, coverage: Coverage | undefined): View {
+  const spare = reachable - needed;
+  const tolerates = spare > 0 ? `and tolerates ${count(spare, 'more failure')}` : 'but tolerates no more failure';
+  const title =
+    voters === 1
+      ? 'The cluster works, and depends on its only voter'
+      : `The cluster has a quorum with ${reachable} of ${voters} voters, ${tolerates}`;
+  const isWell = (spare > 0 || voters === 1) && !coverage?.uncovered.length;
+  return notice(
+    isWell ? 'good' : 'warn',
+    title,
+    note,
+    coverage && box('actions', coverage.summary, link('/whatif', 'See the forecast')),
+  );
+}
+
+function figures(all: readonly VmBrief[], hosts: readonly HostView[] | undefined): View {
+  const tile = (title: string, value: string, total?: string) =>
+    box('card', dim(title), box('', h('b', null, value), total && dim(` of ${total}`)));
+  const up = hosts?.filter((host) => host.reachable);
+  const resource = (title: string, key: 'vcpu' | 'memoryMib', format: (amount: number) => string) => {
+    const sum = (amounts: readonly HostView['used'][]) => format(amounts.reduce((total, one) => total + one[key], 0));
+    return tile(
+      title,
+      sum(up?.map(({ used }) => used) ?? all.filter((vm) => vm.hostName !== null)),
+      up && sum(up.map(({ capacity }) => capacity)),
+    );
+  };
+  return box(
+    'figures',
+    hosts && tile('Hosts up', figure(up?.length ?? 0), figure(hosts.length)),
+    tile('VMs running', figure(all.filter((vm) => vm.phase === 'running').length), figure(all.length)),
+    resource('vCPUs assigned', 'vcpu', figure),
+    resource('Memory assigned', 'memoryMib', roughSizeMib),
+  );
+}
+
+/** The page. A user with roles in projects only sees their VMs and events. */
+export function ClusterPage(): View {
+  const reading = useCell(cluster);
+  const changes = useCell(rollouts).data?.items ?? [];
+  const isLive = useCell(outage) === undefined;
+  const coverage = useRead('getCoverage', seesCluster() ? { query: LOCAL } : null, ['host', 'clock']);
+  const content = (all: readonly VmBrief[], status?: ClusterStatus) => [
+    // The frame reports a lost quorum or connection.
+    isLive && status?.leader && status.quorum.reachable >= status.quorum.needed && verdict(status, coverage.data),
+    figures(all, status?.hosts),
+    all.length === 0 && box('card', noVms()),
+    attention(status?.hosts ?? [], all, changes),
+    status &&
+      card(
+        'Hosts',
+        link('/hosts', status.hosts.length > HOSTS_SHOWN ? `All ${status.hosts.length} hosts` : 'All hosts'),
+        rooms(status.hosts.slice(0, HOSTS_SHOWN), all),
+      ),
+    h(LastEvents, { about: undefined }),
+  ];
+  return page(
+    { title: 'Cluster', command: ctl(seesCluster() ? 'cluster status' : 'vm list --all-projects') },
+    loaded(useCell(vms), (all) =>
+      seesCluster() && reading.problem?.code !== 'N3X_FORBIDDEN'
+        ? loaded(reading, (status) => content(all, status))
+        : content(all),
+    ),
+  );
+}

@@ -1,0 +1,68 @@
+/** The hosts and VMs as they were at an index, and how they differ from now. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { HostView } from '@n3x/core/api/schemas';
+import { h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { call, LOCAL } from '../../api/client.ts';
+import { seesCluster } from '../../live/caller.ts';
+import { useCell } from '../../live/cell.ts';
+import { follow, type Reading } from '../../live/reading.ts';
+import { listBriefly, vms } from '../../live/vms.ts';
+import { card, dim, type View } from '../../parts/elements.ts';
+import { objectLink, vmBadge } from '../../parts/objects.ts';
+import { loaded } from '../../parts/page.ts';
+import { table } from '../../parts/table.ts';
+import { rooms } from '../host/rooms.ts';
+
+/** The slider must rest for this time in ms before n3xd is asked. */
+const REST_MS = 120;
+
+interface Moment {
+  readonly at: number;
+  readonly vms: readonly VmBrief[];
+  readonly hosts: readonly HostView[];
+}
+
+async function momentAt(at: number, signal: AbortSignal): Promise<Moment> {
+  await new Promise((resolve) => setTimeout(resolve, REST_MS));
+  const [listed, hosts] = await Promise.all([
+    listBriefly(signal, at),
+    seesCluster() ? call('listHosts', { query: { ...LOCAL, at } }, signal) : { items: [] },
+  ]);
+  return { at, vms: listed.items, hosts: hosts.items };
+}
+
+function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View {
+  const byName = (all: readonly VmBrief[]) => new Map(all.map((vm) => [vm.name, vm]));
+  const [before, now] = [byName(past), byName(present)];
+  const differs = (a?: VmBrief, b?: VmBrief) =>
+    a?.uid !== b?.uid || a?.phase !== b?.phase || a?.hostName !== b?.hostName;
+  const state = (vm?: VmBrief) => vm && [vmBadge(vm), vm.hostName && ` on ${vm.hostName}`];
+  return table({
+    label: 'VMs that have changed',
+    id: (name) => name,
+    rows: [...new Set([...before.keys(), ...now.keys()])].filter((name) => differs(before.get(name), now.get(name))),
+    empty: h('p', null, 'Every VM had the same state and the same host as now.'),
+    columns: [
+      { head: 'VM', cell: (name) => (now.has(name) ? objectLink('vm', name) : name) },
+      { head: 'Then', look: 'named', cell: (name) => state(before.get(name)) ?? dim('did not exist') },
+      { head: 'Now', look: 'named', cell: (name) => state(now.get(name)) ?? dim('deleted') },
+      { head: 'Reason then', look: 'prose', cell: (name) => before.get(name)?.message },
+    ],
+  });
+}
+
+/** The previous moment stays until the next one has arrived, so that the page does not jump. */
+export function Past({ at }: { at: number }): View {
+  const [reading, setReading] = useState<Reading<Moment>>({});
+  const { data: present = [] } = useCell(vms);
+  useEffect(() => follow((signal) => momentAt(at, signal), [], setReading).stop, [at]);
+  return loaded(reading, (moment) =>
+    h(
+      'div',
+      { class: 'stack', 'aria-busy': moment.at !== at },
+      moment.hosts.length > 0 && card('Hosts then', dim(`at index ${moment.at}`), rooms(moment.hosts, moment.vms)),
+      card('VMs that have changed since', null, comparison(moment.vms, present)),
+    ),
+  );
+}

@@ -1,0 +1,176 @@
+/** The page of one host. */
+import type { HostView } from '@n3x/core/api/schemas';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { call, LOCAL } from '../../api/client.ts';
+import { useCell } from '../../live/cell.ts';
+import { useRead } from '../../live/reading.ts';
+import { vms } from '../../live/vms.ts';
+import { action } from '../../parts/action.ts';
+import { ctl } from '../../parts/command.ts';
+import {
+  age,
+  badge,
+  box,
+  card,
+  code,
+  dim,
+  fields,
+  link,
+  meter,
+  notice,
+  tags,
+  type View,
+} from '../../parts/elements.ts';
+import { hostState, objectLink } from '../../parts/objects.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { table } from '../../parts/table.ts';
+import { useTabs } from '../../parts/tabs.ts';
+import { count } from '../../parts/words.ts';
+import { LastEvents } from '../events/table.ts';
+import { Usage } from '../usage.ts';
+import { VM_COLUMNS } from '../vm/list.ts';
+import { Doctor, Leftovers } from './findings.ts';
+
+const MOVES = { moving: 'busy', waiting: 'quiet', stuck: 'warn' } as const;
+
+function DrainForecast({ name }: { name: string }): View {
+  const { data } = useRead('getHostForecast', { params: { name }, query: { ...LOCAL, event: 'drains' } }, []);
+  return data && notice(data.verdict === 'covered' ? 'good' : 'warn', 'Forecast', data.summary);
+}
+
+function actions({ name, drain, cordonedSinceMs, reachable }: HostView): View {
+  const [names, params, cordoned] = [[name], { name }, cordonedSinceMs === undefined];
+  const effect = [
+    h(
+      'p',
+      null,
+      'Its VMs shut down and boot on other hosts, a few at a time. It gets no new VMs until you undrain it.',
+    ),
+    h(DrainForecast, { name }),
+  ];
+  return [
+    reachable && h('a', { class: 'button', href: `/whatif?host=${name}` }, 'What if it died now?'),
+    drain === undefined
+      ? [
+          action({
+            label: cordoned ? 'Cordon' : 'Uncordon',
+            needs: 'host.set',
+            names,
+            run: () => call('setHost', { params, body: { cordoned } }),
+          }),
+          action({
+            label: 'Drain',
+            needs: 'host.drain',
+            names,
+            confirm: { verb: 'host drain', effect },
+            run: () => call('drainHost', { params, body: {} }),
+          }),
+        ]
+      : action({ label: 'Undrain', needs: 'host.drain', names, run: () => call('undrainHost', { params }) }),
+  ];
+}
+
+function Drain({ name }: { name: string }): View {
+  return loaded(
+    useRead('getDrain', { params: { name }, query: LOCAL }, ['vm', 'host']),
+    ({ drain, moved, vms: rows, volumes }) =>
+      card(
+        'Drain',
+        box('', meter(moved, drain?.total ?? 0, String, 'good'), dim(' VMs have moved')),
+        table({
+          label: 'Drain',
+          rows,
+          id: (one) => one.name,
+          empty: h('p', null, 'No VM is left on this host.'),
+          columns: [
+            { head: 'VM', cell: (one) => objectLink('vm', one.name) },
+            { head: 'State', cell: (one) => badge(MOVES[one.state], one.state) },
+            { head: 'To', cell: (one) => objectLink('host', one.to) },
+            { head: 'Why', look: 'prose', cell: (one) => one.text },
+          ],
+        }),
+        volumes.length > 0 && box('remark', `The drain leaves ${count(volumes.length, 'volume')} without a VM here.`),
+      ),
+  );
+}
+
+function Guests({ name }: { name: string }): View {
+  return card(
+    'VMs',
+    link(`/vms?q=host=${name}`, 'Open in the list'),
+    loaded(useCell(vms), (all) =>
+      table({
+        label: 'VMs',
+        rows: all.filter((vm) => vm.hostName === name),
+        id: (vm) => vm.name,
+        columns: VM_COLUMNS.filter(({ head }) => head !== 'Host'),
+        empty: empty('No VMs on this host'),
+      }),
+    ),
+  );
+}
+
+function overview(host: HostView): View {
+  const { name, facts, used, capacity, reserved } = host;
+  const pools = host.pools.map((pool) => [
+    `Pool ${pool.name}`,
+    pool.capacityMib === null ? 'not measured' : meter(pool.usedMib, pool.capacityMib, roughSizeMib),
+  ]);
+  return [
+    host.reachable
+      ? h(Usage, { kind: 'host', name })
+      : notice(
+          'bad',
+          `The leader does not reach ${name}`,
+          'VMs that may fail over restart on other hosts. The others wait for this host.',
+        ),
+    host.drain && h(Drain, { name }),
+    box(
+      'columns',
+      card(
+        'Room',
+        dim('assigned to VMs'),
+        fields({
+          vCPU: meter(used.vcpu, capacity.vcpu),
+          Memory: meter(used.memoryMib, capacity.memoryMib, roughSizeMib),
+          ...Object.fromEntries(pools),
+          Reserved: `${count(reserved.vcpu, 'vCPU')} and ${roughSizeMib(reserved.memoryMib)} for the host itself`,
+        }),
+      ),
+      card(
+        'Details',
+        null,
+        fields({
+          Role: `${host.settings.role}, ${host.leader ? 'leader' : host.membership}`,
+          System: facts && `${facts.system}, Linux ${facts.kernel}, n3xd ${facts.n3xVersion}`,
+          Features: facts?.features.join(', '),
+          Addresses: host.addresses.map((address) => box('', code(address))),
+          Labels: tags({ ...host.settings.labels, ...host.ownLabels }),
+          Annotations: tags(host.annotations),
+        }),
+      ),
+    ),
+    h(Guests, { name }),
+    h(LastEvents, { about: { kind: 'host', name } }),
+  ];
+}
+
+/** The page. */
+export function HostPage({ name }: { name: string }): View {
+  const reading = useRead('getHost', { params: { name }, query: LOCAL }, ['host', 'vm', 'volume']);
+  const [tab, tabs] = useTabs<HostView>([
+    { title: 'Overview', command: ctl('host show', name), draw: overview },
+    { title: 'Doctor', command: ctl('doctor', name), draw: () => h(Doctor, { name }) },
+    { title: 'Leftovers', command: ctl('host orphans', name), draw: () => h(Leftovers, { name }) },
+  ]);
+  const { data } = reading;
+  const state = data && [
+    badge(...hostState(data)),
+    dim(data.reachable ? 'reachable for ' : 'for ', age(data.reachableSinceMs)),
+  ];
+  return page(
+    { title: name, parent: ['/hosts', 'Hosts'], command: tab.command, state },
+    loaded(reading, (host) => [box('bar', tabs, box('actions', actions(host))), tab.draw(host)]),
+  );
+}

@@ -1,0 +1,51 @@
+/** Hosts as bars that are filled with their VMs. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { HostView } from '@n3x/core/api/schemas';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { badge, box, dim, type View } from '../../parts/elements.ts';
+import { hostState, objectLink, PHASES } from '../../parts/objects.ts';
+import { table } from '../../parts/table.ts';
+import { figure } from '../../parts/words.ts';
+
+/** A host with more VMs gets one block per phase. */
+const BLOCKS_MAX = 24;
+/** A block with a smaller share has no room for text, and is too small for a link. */
+const LABEL_SHARE = 0.09;
+
+function room({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View {
+  const single = vms.length <= BLOCKS_MAX;
+  const blocks = [...Map.groupBy(vms, (vm) => (single ? vm.name : vm.phase))].map(([key, group]) => {
+    const phase = group[0]?.phase ?? 'stopped';
+    const mib = group.reduce((sum, vm) => sum + vm.memoryMib, 0);
+    const share = mib / Math.max(1, capacity.memoryMib, used.memoryMib);
+    const text = single ? key : `${group.length} ${phase}`;
+    const title = `${text}${single ? `, ${phase}` : ''}, ${roughSizeMib(mib)}`;
+    const look = { key, title, 'aria-label': title, class: PHASES[phase], style: { width: `${100 * share}%` } };
+    const href = single ? `/vms/${key}` : `/vms?q=host=${name}&state=${phase}`;
+    return share < LABEL_SHARE ? h('span', { ...look, role: 'img' }) : h('a', { ...look, href }, text);
+  });
+  return box('room', blocks);
+}
+
+/** A row for each host. The width of a VM is its share of the host's memory. */
+export function rooms(hosts: readonly HostView[], vms: readonly VmBrief[]): View {
+  const byHost = Map.groupBy(vms, (vm) => vm.hostName);
+  return table({
+    label: 'Hosts with their VMs',
+    rows: hosts,
+    id: (host) => host.id,
+    columns: [
+      { head: 'Host', cell: (host) => objectLink('host', host.name) },
+      { head: 'State', cell: (host) => badge(...hostState(host)) },
+      { head: 'VMs by memory', look: 'prose', cell: (host) => room(host, byHost.get(host.name) ?? []) },
+      { head: 'VMs', look: 'number', cell: (host) => figure(host.vms) },
+      {
+        head: 'Memory',
+        look: 'number',
+        cell: ({ used, capacity }) => [roughSizeMib(used.memoryMib), dim(` of ${roughSizeMib(capacity.memoryMib)}`)],
+      },
+      { head: 'vCPU', look: 'number', cell: ({ used, capacity }) => [used.vcpu, dim(` of ${capacity.vcpu}`)] },
+    ],
+  });
+}

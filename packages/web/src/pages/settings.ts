@@ -1,0 +1,73 @@
+/** The settings of the cluster, and the user's own access. */
+import type { ClusterStatus } from '@n3x/core/api/schemas';
+import { leaseTimingOf } from '@n3x/core/model/lease-timing';
+import { session } from '../api/session.ts';
+import { caller, seesCluster } from '../live/caller.ts';
+import { useCell } from '../live/cell.ts';
+import { cluster } from '../live/cluster.ts';
+import { command, ctl } from '../parts/command.ts';
+import { age, box, card, code, fields, type View } from '../parts/elements.ts';
+import { loaded, page } from '../parts/page.ts';
+
+function clusterCards({
+  cluster: { settings, name, id, createdAtMs, commandFormat },
+  local,
+  leader,
+  index,
+}: ClusterStatus): View {
+  const { ttlMs, clockError, fenceMarginMs } = leaseTimingOf(settings);
+  return box(
+    'columns',
+    card(
+      'Cluster settings',
+      command(ctl('cluster set --help')),
+      fields({
+        Voters: settings.voters,
+        'Replace a voter after': `${settings.replaceAfterSeconds}s`,
+        'Placement strategy': settings.strategy ?? 'default',
+        Lease: `${ttlMs / 1000}s`,
+        'Lease for a restart':
+          settings.restartLeaseSeconds === undefined ? 'default' : `${settings.restartLeaseSeconds}s`,
+        'Clock error': `${Number((100 * clockError).toFixed(1))}%`,
+        'Fence margin': `${fenceMarginMs}ms`,
+        Address: code(settings.address),
+      }),
+    ),
+    card(
+      'Cluster',
+      null,
+      fields({
+        Name: name,
+        Id: code(id),
+        Created: age(createdAtMs, ' ago'),
+        Leader: leader?.name ?? 'none',
+        Log: `index ${index}, term ${local.term}`,
+        'Command format': commandFormat,
+        'Answered by': `${local.name}, n3xd ${local.version}`,
+      }),
+    ),
+  );
+}
+
+/** The page. */
+export function SettingsPage(): View {
+  const reading = useCell(cluster);
+  return page(
+    { title: 'Settings', command: ctl(seesCluster() ? 'cluster status' : 'whoami') },
+    seesCluster() && loaded(reading, clusterCards),
+    card(
+      'Your access',
+      null,
+      fields({
+        User: caller?.principal,
+        Roles: caller?.grants
+          .map(
+            ({ role, project }) => `${role} in ${project === undefined ? 'the whole cluster' : `project ${project}`}`,
+          )
+          .join(', '),
+        Context: session.context,
+        'This page': session.readOnly ? 'is read-only' : 'has the rights of the n3xctl that opened it',
+      }),
+    ),
+  );
+}

@@ -1,0 +1,167 @@
+/** The page of one VM. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { allocatedTexts } from '@n3x/core/model/allocated-texts';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { LOCAL, send } from '../../api/client.ts';
+import { go, useParameter } from '../../live/address.ts';
+import { useRead } from '../../live/reading.ts';
+import { ctl } from '../../parts/command.ts';
+import { age, box, card, choice, code, dim, fields, link, notice, tags, type View } from '../../parts/elements.ts';
+import { Log, TAIL } from '../../parts/log.ts';
+import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
+import { onDemand } from '../../parts/on-demand.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { table } from '../../parts/table.ts';
+import { useTabs } from '../../parts/tabs.ts';
+import { count } from '../../parts/words.ts';
+import { LastEvents } from '../events/table.ts';
+import { Usage } from '../usage.ts';
+import { volumeSize } from '../volumes.ts';
+import { vmActions } from './actions.ts';
+import { Builds } from './builds.ts';
+import { Placement } from './placement.ts';
+
+const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
+
+const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
+const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
+
+/** The reason for the state, and the way to its details. */
+function reasons({ name, phase, status, movingTo, moveFailure, overQuota }: VmView): View {
+  const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
+  const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
+  return [
+    status.message &&
+      notice(
+        PHASES[phase],
+        `${name} ${phase === 'failed' ? 'has' : 'is'} ${phase}`,
+        status.message,
+        hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
+      ),
+    movingTo && notice('busy', `It moves to ${movingTo}`),
+    moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
+    overQuota && notice('warn', 'It exceeds a quota', overQuota),
+  ];
+}
+
+function overview(vm: VmView): View {
+  const { spec, status, memberOf } = vm;
+  const { vcpu, memoryMib } = status.evaluated ?? spec;
+  return [
+    reasons(vm),
+    vm.phase === 'pending' && h(Placement, { vm }),
+    usage(vm),
+    box(
+      'columns',
+      card(
+        'Details',
+        null,
+        fields({
+          Host: objectLink('host', vm.hostName) ?? 'none',
+          Project: vm.project,
+          Set: memberOf && link(`/vms?q=set=${memberOf.set}`, memberOf.set),
+          Addresses: code(allocatedTexts(vm.allocation.addresses).join(', ')),
+          Ports: vm.ports.map((port) => `${port.hostPort} → ${port.guestPort}/${port.protocol}`).join(', '),
+          'Recent restarts': status.startedAgain,
+          Created: age(vm.createdAtMs, ' ago'),
+          Annotations: tags(vm.annotations),
+        }),
+      ),
+      card(
+        'Spec',
+        null,
+        fields({
+          Size: `${count(vcpu, 'vCPU')}, ${roughSizeMib(memoryMib)} of memory`,
+          Source:
+            spec.source.kind === 'flake'
+              ? code(`${spec.source.ref}#${spec.source.attribute}`)
+              : `inline, ${spec.source.hypervisor}`,
+          'If its host dies': vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host',
+          Labels: tags(spec.labels),
+        }),
+        h(
+          'details',
+          null,
+          h('summary', null, 'The whole spec'),
+          h('pre', { class: 'json' }, JSON.stringify(spec, null, 2)),
+        ),
+      ),
+    ),
+    vm.volumes &&
+      card(
+        'Volumes',
+        null,
+        table({
+          label: 'Volumes',
+          rows: vm.volumes,
+          id: (one) => one.uid,
+          columns: [
+            { head: 'Name', cell: (one) => one.name },
+            { head: 'Host', cell: (one) => objectLink('host', one.place?.host) },
+            { head: 'Pool', cell: (one) => one.pool },
+            { head: 'File system', cell: (one) => one.fsType },
+            { head: 'Space', cell: volumeSize },
+          ],
+        }),
+      ),
+    h(LastEvents, { about: { kind: 'vm', name: vm.name } }),
+  ];
+}
+
+function consoleTab(vm: VmView): View {
+  const none = empty('The guest does not run', `${vm.name} is ${vm.phase}. The console opens when it starts.`);
+  return [box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : none), usage(vm)];
+}
+
+/** The page. */
+export function VmPage({ name }: { name: string }): View {
+  const reading = useRead('getVm', { params: { name }, query: LOCAL }, [`vm/${name}`, 'host', 'clock']);
+  const [log, setLog] = useParameter('log');
+  const kind = log === 'build' ? log : 'console';
+  const logs = ({ hostName, phase }: VmView) => {
+    if (hostName === null) return empty('No logs yet', 'A VM has logs once it has a host.');
+    const controls = choice(
+      'Kind of log',
+      [
+        ['console', 'Console'],
+        ['build', 'Build'],
+      ],
+      kind,
+      setLog,
+    );
+    const open = (signal: AbortSignal) => send('getVmLogs', { params: { name }, query: { ...TAIL, kind } }, signal);
+    return h(Log, { source: `${kind} ${hostName} ${phase}`, controls, open });
+  };
+  const [tab, tabs] = useTabs<VmView>([
+    { title: 'Overview', command: ctl('vm show', name), draw: overview },
+    { title: 'Console', command: ctl('vm console', name), draw: consoleTab },
+    {
+      title: 'Logs',
+      command: ctl(kind === 'build' ? 'vm logs --build' : 'vm logs -f', name),
+      draw: (vm) => box('card', logs(vm)),
+    },
+    { title: 'Placement', command: ctl('vm explain', name), draw: (vm) => h(Placement, { vm }) },
+    { title: 'Builds', command: ctl('vm history', name), draw: (vm) => h(Builds, { vm }) },
+  ]);
+  const { data } = reading;
+  return page(
+    {
+      title: name,
+      parent: ['/vms', 'VMs'],
+      command: tab.command,
+      state: data && [vmBadge(data), dim('for ', age(data.status.sinceMs))],
+    },
+    loaded(reading, (vm) => [
+      box(
+        'bar',
+        tabs,
+        box(
+          'actions',
+          vmActions([vm], () => go('/vms')),
+        ),
+      ),
+      tab.draw(vm),
+    ]),
+  );
+}

@@ -1,0 +1,119 @@
+/** The list of VMs. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { session } from '../../api/session.ts';
+import { useParameter } from '../../live/address.ts';
+import { useCell } from '../../live/cell.ts';
+import { vms } from '../../live/vms.ts';
+import { ctl } from '../../parts/command.ts';
+import { age, box, button, choice, dim, search, type View } from '../../parts/elements.ts';
+import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { type Column, table } from '../../parts/table.ts';
+import { count, figure } from '../../parts/words.ts';
+import { vmActions } from './actions.ts';
+
+/** The columns of every table of VMs. */
+export const VM_COLUMNS: readonly Column<VmBrief>[] = [
+  { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
+  { head: 'State', look: 'word', cell: vmBadge, sort: (vm) => vm.phase },
+  { head: 'Host', look: 'host', cell: (vm) => objectLink('host', vm.hostName), sort: (vm) => vm.hostName ?? '' },
+  { head: 'vCPU', look: 'number minor', cell: (vm) => vm.vcpu, sort: (vm) => vm.vcpu },
+  { head: 'Memory', look: 'number minor', cell: (vm) => roughSizeMib(vm.memoryMib), sort: (vm) => vm.memoryMib },
+  { head: 'Since', look: 'number minor', cell: (vm) => age(vm.sinceMs), sort: (vm) => -vm.sinceMs },
+  { head: 'Why', look: 'prose', cell: (vm) => (vm.movingTo ? `moves to ${vm.movingTo}` : vm.message) },
+];
+
+/** Says how to get a first VM. */
+export const noVms = (): View =>
+  empty('No VMs yet', 'This command creates one. It appears here right away.', ctl('vm create web --wait'));
+
+/** A word with `=` must equal a label, or the host, project or set. Any other word may be part of a text. */
+function testOf(word: string): (vm: VmBrief) => boolean {
+  const [key = '', value] = word.split(/=(.*)/);
+  const part = word.toLowerCase();
+  if (value === undefined)
+    return (vm) => `${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.message}`.toLowerCase().includes(part);
+  const field = key === 'host' ? 'hostName' : key === 'project' || key === 'set' ? key : undefined;
+  return (vm) => (field === undefined ? vm.labels[key] : vm[field]) === value;
+}
+
+function Browser({ all }: { all: readonly VmBrief[] }): View {
+  const [words, setWords] = useParameter('q');
+  const [phase, setPhase] = useParameter('state');
+  // A new VM with an old name has another uid, so it is not selected.
+  const [uids, setUids] = useState<ReadonlySet<string>>(new Set());
+  const found = useMemo(() => {
+    const tests = words.split(/\s+/).filter(Boolean).map(testOf);
+    return all.filter((vm) => tests.every((test) => test(vm)));
+  }, [all, words]);
+  const groups = useMemo(() => Map.groupBy(found, (vm): string => vm.phase), [found]);
+  const rows = phase === '' ? found : (groups.get(phase) ?? []);
+  // An action never reaches a VM that the filter hides.
+  const selected = rows.filter(({ uid }) => uids.has(uid));
+  const clear = () => setUids(new Set());
+  const toggle = (uid: string) => {
+    const next = new Set(uids);
+    if (!next.delete(uid)) next.add(uid);
+    setUids(next);
+  };
+  const whole = selected.length === rows.length;
+  const check: Column<VmBrief> = {
+    look: 'check',
+    head: h('input', {
+      type: 'checkbox',
+      'aria-label': 'Select all',
+      checked: whole,
+      indeterminate: !whole && selected.length > 0,
+      onChange: () => setUids(new Set(whole ? [] : rows.map(({ uid }) => uid))),
+    }),
+    cell: ({ name, uid }) =>
+      h('input', {
+        type: 'checkbox',
+        'aria-label': `Select ${name}`,
+        checked: uids.has(uid),
+        onChange: () => toggle(uid),
+      }),
+  };
+  const options = ['', ...Object.keys(PHASES).filter((one) => groups.has(one) || one === phase)].map(
+    (one) => [one, [one || 'all', ' ', dim(figure((one === '' ? found : groups.get(one))?.length ?? 0))]] as const,
+  );
+  return [
+    box(
+      'toolbar',
+      search('Filter by name, host=n1 or a label', words, setWords),
+      choice('State', options, phase, setPhase),
+    ),
+    table({
+      label: 'VMs',
+      long: true,
+      columns: session.readOnly ? VM_COLUMNS : [check, ...VM_COLUMNS],
+      rows,
+      id: (vm) => vm.name,
+      empty: empty('No VM matches', 'Change the filter or the state.'),
+    }),
+    box(
+      'toolbar foot',
+      h(
+        'span',
+        { role: 'status', class: 'dim' },
+        selected.length > 0 ? `${figure(selected.length)} selected` : count(rows.length, 'VM'),
+      ),
+      vmActions(selected, clear),
+      selected.length > 0 && button('Clear', clear),
+    ),
+  ];
+}
+
+/** The page. */
+export function VmsPage(): View {
+  return page(
+    { title: 'VMs', command: ctl('vm list --all-projects') },
+    box(
+      'card',
+      loaded(useCell(vms), (all) => (all.length === 0 ? noVms() : h(Browser, { all }))),
+    ),
+  );
+}

@@ -1,0 +1,103 @@
+/** The console of a VM. This module brings xterm.js, so load it on demand. */
+import { CONSOLE_UPGRADE, operationPath } from '@n3x/cli/client/operations';
+import type { ErrorBody } from '@n3x/core/base/errors';
+import { FitAddon } from '@xterm/addon-fit';
+import { Terminal } from '@xterm/xterm';
+import { h } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { session } from '../../api/session.ts';
+import { badge, box, button, dim, type Tone, type View } from '../../parts/elements.ts';
+
+/** Most bytes in one frame. A paste may be longer. */
+const FRAME_MAX = 16_384;
+
+// xterm.js creates style elements, and has no option for the nonce that the content security policy demands.
+const nonce = document.querySelector<HTMLElement>('[nonce]')?.nonce ?? '';
+document.createElement = new Proxy(document.createElement, {
+  apply(create, self, parameters) {
+    const element: unknown = Reflect.apply(create, self, parameters);
+    if (element instanceof HTMLStyleElement) element.nonce = nonce;
+    return element;
+  },
+});
+
+type State = readonly [Tone, string, string];
+
+function attach(terminal: Terminal, name: string, show: (state: State) => void): () => void {
+  const url = `ws://${location.host}${operationPath('openVmConsole', { name })}`;
+  const socket = new WebSocket(url, [CONSOLE_UPGRADE, session.token]);
+  let reason = 'The connection has ended.';
+  socket.binaryType = 'arraybuffer';
+  socket.onclose = () => show(['bad', 'closed', reason]);
+  socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
+    if (typeof data !== 'string') return terminal.write(new Uint8Array(data));
+    const { input, error }: { input?: boolean; error?: ErrorBody } = JSON.parse(data);
+    terminal.options.disableStdin = input !== true;
+    if (error !== undefined) reason = error.message;
+    else if (input) show(['good', 'connected', 'Press Enter for a prompt. Ctrl-] leaves the console.']);
+    else
+      show([
+        'quiet',
+        'read-only',
+        'This console takes no input. Log in with n3xctl vm ssh. Ctrl-] leaves the console.',
+      ]);
+  };
+  const typing = terminal.onData((text) => {
+    if (socket.readyState !== WebSocket.OPEN) return;
+    const typed = new TextEncoder().encode(text);
+    for (let at = 0; at < typed.length; at += FRAME_MAX) socket.send(typed.subarray(at, at + FRAME_MAX));
+  });
+  return () => {
+    typing.dispose();
+    socket.onclose = null;
+    socket.close();
+  };
+}
+
+/** A terminal that is attached to the console. */
+export function Console({ name }: { name: string }): View {
+  const ref = useRef<HTMLDivElement>(null);
+  const [[tone, word, hint], setState] = useState<State>(['busy', 'connecting', '']);
+  const [attempt, setAttempt] = useState(0);
+  useEffect(() => {
+    if (ref.current === null) return undefined;
+    const terminal = new Terminal({
+      fontFamily: getComputedStyle(ref.current).fontFamily,
+      fontSize: 13,
+      scrollback: 5000,
+      screenReaderMode: true,
+      convertEol: true,
+      theme: { background: '#101216', foreground: '#d9dde5' },
+      // A guest's output must not become a link.
+      linkHandler: { activate: () => undefined },
+    });
+    const fit = new FitAddon();
+    terminal.loadAddon(fit);
+    terminal.open(ref.current);
+    // The guest gets Tab and Escape, so the keyboard needs another way out.
+    terminal.attachCustomKeyEventHandler(({ ctrlKey, key }) => {
+      const leaves = ctrlKey && key === ']';
+      if (leaves) document.querySelector<HTMLElement>('.tabs [aria-current=page]')?.focus();
+      return !leaves;
+    });
+    const sizes = new ResizeObserver(() => fit.fit());
+    sizes.observe(ref.current);
+    terminal.focus();
+    const detach = attach(terminal, name, setState);
+    return () => {
+      detach();
+      sizes.disconnect();
+      terminal.dispose();
+    };
+  }, [name, attempt]);
+  return [
+    h(
+      'div',
+      { class: 'toolbar', role: 'status' },
+      badge(tone, word),
+      dim(hint),
+      tone === 'bad' && button('Connect again', () => setAttempt(attempt + 1)),
+    ),
+    box('screen console', h('div', { ref })),
+  ];
+}

@@ -1,0 +1,63 @@
+/** The volumes: where the data is. */
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { LOCAL } from '../api/client.ts';
+import { useRead } from '../live/reading.ts';
+import { ctl } from '../parts/command.ts';
+import { badge, code, meter, type View } from '../parts/elements.ts';
+import { useListing } from '../parts/listing.ts';
+import { objectLink } from '../parts/objects.ts';
+import { empty, page } from '../parts/page.ts';
+import { bytes } from '../parts/words.ts';
+
+const STATES = {
+  planned: 'quiet',
+  attached: 'good',
+  kept: 'quiet',
+  moving: 'busy',
+  deleting: 'busy',
+  lost: 'bad',
+} as const;
+
+/** The size of a volume, and the space that it takes on its host. */
+export function volumeSize({ sizeMib, usedBytes }: { sizeMib: number; usedBytes?: number | null | undefined }): View {
+  return typeof usedBytes === 'number' ? meter(usedBytes, sizeMib * 2 ** 20, bytes) : roughSizeMib(sizeMib);
+}
+
+function note({ move, moveFailure, formerVm, copiedFrom }: VolumeView): View {
+  if (move !== null) return `moves to ${move.to}: ${move.problem ?? `${bytes(move.copiedBytes)} copied`}`;
+  return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : formerVm && `belonged to ${formerVm}`);
+}
+
+/** The page. */
+export function VolumesPage(): View {
+  return page(
+    { title: 'Volumes', command: ctl('volume list') },
+    useListing(useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host']), {
+      label: 'Volumes',
+      id: (one) => one.uid,
+      text: (one) => [one.name, one.vm, one.formerVm, one.host, one.pool, one.state].join(' '),
+      empty: empty(
+        'No volumes yet',
+        'A volume is a disk that keeps the data of a VM.',
+        ctl('vm create db --volume data:20G:/var/lib/db'),
+      ),
+      columns: [
+        { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
+        {
+          head: 'State',
+          look: 'word',
+          cell: ({ state, host, reachable }) =>
+            host && !reachable && state !== 'lost' ? badge('bad', 'unreachable') : badge(STATES[state], state),
+          sort: (one) => one.state,
+        },
+        { head: 'VM', cell: (one) => objectLink('vm', one.vm), sort: (one) => one.vm ?? '' },
+        { head: 'Host', cell: (one) => objectLink('host', one.host), sort: (one) => one.host ?? '' },
+        { head: 'Pool', look: 'minor', cell: (one) => one.pool },
+        { head: 'Space', cell: volumeSize, sort: (one) => one.usedBytes ?? 0 },
+        { head: 'Uid', look: 'minor', cell: (one) => code(one.uid) },
+        { head: 'Note', look: 'prose', cell: note },
+      ],
+    }),
+  );
+}

@@ -1,0 +1,130 @@
+/** What would happen if a host died or were drained now. */
+import type { HostForecast } from '@n3x/core/api/forecast-routes';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
+import { LOCAL } from '../api/client.ts';
+import { useParameter } from '../live/address.ts';
+import { useRead } from '../live/reading.ts';
+import { ctl } from '../parts/command.ts';
+import { age, badge, box, card, choice, dim, link, meter, notice, type View } from '../parts/elements.ts';
+import { objectLink } from '../parts/objects.ts';
+import { empty, loaded, page } from '../parts/page.ts';
+import { table } from '../parts/table.ts';
+import { figure } from '../parts/words.ts';
+
+const VERDICTS = { quorum: 'bad', uncovered: 'bad', bound: 'warn', covered: 'good' } as const;
+const WORDS = { quorum: 'no quorum', uncovered: 'no room', bound: 'VMs wait', covered: 'covered' };
+const OUTCOMES = { moves: 'good', down: 'bad', stays: 'warn' } as const;
+
+const basis = ({ index, atMs }: { index: number; atMs: number }) =>
+  box(
+    'remark',
+    `This forecast changes nothing. It is about the state at index ${index}, read `,
+    age(atMs, ' ago'),
+    '.',
+  );
+const sentences = (all: readonly string[]) =>
+  all.length > 0 &&
+  h(
+    'ul',
+    { class: 'sentences' },
+    all.map((one) => h('li', null, one)),
+  );
+
+function answer(forecast: HostForecast): View {
+  const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
+  return [
+    notice(VERDICTS[verdict], summary),
+    card(
+      'VMs',
+      counts.total > vms.length && dim(`the first ${figure(vms.length)} of ${figure(counts.total)}`),
+      table({
+        label: 'Affected VMs',
+        rows: vms,
+        id: (vm) => vm.name,
+        empty: empty('No VM is affected'),
+        columns: [
+          { head: 'VM', cell: (vm) => objectLink('vm', vm.name) },
+          { head: 'Outcome', cell: (vm) => badge(OUTCOMES[vm.outcome], vm.outcome) },
+          { head: 'To', cell: (vm) => objectLink('host', vm.to) },
+          {
+            head: 'Why',
+            look: 'prose',
+            cell: (vm) => [vm.message, vm.remedy && h('span', { class: 'dim next' }, ` What helps: ${vm.remedy}`)],
+          },
+        ],
+      }),
+    ),
+    hosts.length + tight.length > 0 &&
+      card(
+        'Afterwards',
+        null,
+        sentences(tight),
+        table({
+          label: 'Hosts afterwards',
+          rows: hosts,
+          id: (host) => host.name,
+          columns: [
+            { head: 'Host', cell: (host) => objectLink('host', host.name) },
+            { head: 'vCPU', cell: (host) => meter(host.used.vcpu, host.capacity.vcpu) },
+            { head: 'Memory', cell: (host) => meter(host.used.memoryMib, host.capacity.memoryMib, roughSizeMib) },
+          ],
+        }),
+      ),
+    card('Assumptions', null, sentences(assumed), basis(forecast)),
+  ];
+}
+
+function OneHost({ name }: { name: string }): View {
+  const [written, setEvent] = useParameter('event');
+  const event = written === 'drains' ? written : 'dies';
+  const reading = useRead('getHostForecast', { params: { name }, query: { ...LOCAL, event } }, ['host', 'vm']);
+  const state = choice(
+    'Event',
+    [
+      ['dies', 'dies now'],
+      ['drains', 'is drained'],
+    ],
+    event,
+    setEvent,
+  );
+  return page(
+    { title: name, parent: ['/whatif', 'What if'], state, command: ctl('whatif host', name, event) },
+    loaded(reading, answer),
+  );
+}
+
+function AllHosts(): View {
+  return page(
+    { title: 'What if', command: ctl('whatif') },
+    loaded(useRead('getCoverage', { query: LOCAL }, ['host', 'clock']), (coverage) => [
+      notice(coverage.hosts.every(({ verdict }) => verdict === 'covered') ? 'good' : 'warn', coverage.summary),
+      card(
+        'If one host died now',
+        dim('Choose a host to see each VM'),
+        table({
+          label: 'Forecasts',
+          rows: coverage.hosts,
+          id: (one) => one.host,
+          columns: [
+            { head: 'Host', cell: ({ host }) => link(`/whatif?host=${host}`, host), sort: (one) => one.host },
+            {
+              head: 'Verdict',
+              cell: ({ verdict }) => badge(VERDICTS[verdict], WORDS[verdict]),
+              sort: (one) => Object.keys(VERDICTS).indexOf(one.verdict),
+            },
+            { head: 'VMs that run again', cell: ({ counts }) => meter(counts.moves, counts.total, figure, 'good') },
+            { head: 'Forecast', look: 'prose', cell: (one) => one.summary },
+          ],
+        }),
+        basis(coverage),
+      ),
+    ]),
+  );
+}
+
+/** The page. */
+export function WhatIfPage(): View {
+  const [name] = useParameter('host');
+  return name === '' ? h(AllHosts, null) : h(OneHost, { name });
+}

@@ -1,0 +1,112 @@
+/** Buttons that change the cluster. */
+import { h } from 'preact';
+import { useState } from 'preact/hooks';
+import { problemOf } from '../api/request.ts';
+import { type Target, useMay } from '../live/caller.ts';
+import { command, ctl } from './command.ts';
+import { announce, closeDialog, openDialog } from './dialog.ts';
+import { box, button, type View } from './elements.ts';
+import { count, figure, some } from './words.ts';
+
+/** Requests at the same time. The other connections of the browser stay free for reads. */
+const PARALLEL = 3;
+/** Most names in a command, and most failures in a message. */
+const [NAMES_MAX, FAILURES_MAX] = [20, 5];
+/** After one of these errors, the other requests would fail too. */
+const GENERAL = ['N3X_NO_QUORUM', 'N3X_UNREACHABLE', 'N3X_UNAUTHENTICATED', 'N3X_TIMEOUT'];
+
+/** A change of one or more objects. */
+export interface Action {
+  readonly label: string;
+  /** The text of the button, if it is not the label. */
+  readonly caption?: string;
+  /** The permission, such as `vm.stop`. */
+  readonly needs: string;
+  readonly target?: Target;
+  readonly names: readonly string[];
+  /** The word for one of several objects. */
+  readonly noun?: string;
+  /** Asks first. `verb` is the verb of n3xctl, and `option` is the text and the flag of a checkbox. */
+  readonly confirm?: {
+    readonly effect: View;
+    readonly verb: string;
+    readonly option?: readonly [string, string];
+    readonly danger?: boolean;
+  };
+  run(name: string, option: boolean): Promise<unknown>;
+  /** Called when all requests have succeeded. */
+  readonly done?: () => void;
+}
+
+function titleOf({ label, names, noun = 'object' }: Action): string {
+  return `${label} ${names.length === 1 ? names[0] : count(names.length, noun)}`;
+}
+
+async function carryOut(action: Action, option: boolean, progress: (left: number) => void): Promise<void> {
+  const waiting = action.names.toReversed();
+  const failures: string[] = [];
+  let accepted = 0;
+  const work = async () => {
+    for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
+      progress(waiting.length + 1);
+      try {
+        await action.run(name, option);
+        accepted += 1;
+      } catch (error) {
+        const { code, message } = problemOf(error);
+        failures.push(action.names.length === 1 ? message : `${name}: ${message}`);
+        if (GENERAL.includes(code)) waiting.length = 0;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL }, work));
+  progress(0);
+  if (failures.length > 0) {
+    const outcome = accepted === 0 ? 'failed' : `only ${figure(accepted)} accepted`;
+    return announce('bad', `${titleOf(action)}: ${outcome}`, failures.slice(0, FAILURES_MAX));
+  }
+  announce('good', `${titleOf(action)}: accepted`);
+  action.done?.();
+}
+
+function Confirmation({ label, names, confirm, start }: Action & { start(option: boolean): void }): View {
+  const [checked, setChecked] = useState(false);
+  if (confirm === undefined) return null;
+  const { effect, verb, option, danger } = confirm;
+  const agree = () => {
+    closeDialog();
+    start(checked);
+  };
+  return [
+    box('stack', effect),
+    names.length > 1 && h('p', { class: 'dim' }, some(names)),
+    option &&
+      h('label', null, h('input', { type: 'checkbox', checked, onChange: () => setChecked(!checked) }), option[0]),
+    names.length <= NAMES_MAX && command(ctl(checked ? `${verb} ${option?.[1]}` : verb, ...names)),
+    box(
+      'actions end',
+      h('button', { type: 'button', autofocus: true, onClick: closeDialog }, 'Cancel'),
+      button(label, agree, danger ? 'primary bad' : 'primary'),
+    ),
+  ];
+}
+
+function ActionButton(action: Action): View {
+  const [left, setLeft] = useState(0);
+  if (!useMay(action.needs, action.target)) return null;
+  const start = (option: boolean) => void carryOut(action, option, setLeft);
+  const onClick = () => {
+    if (left > 0) return;
+    if (action.confirm === undefined) start(false);
+    else openDialog(`${titleOf(action)}?`, h(Confirmation, { ...action, start }));
+  };
+  return h(
+    'button',
+    { type: 'button', class: action.confirm?.danger ? 'danger' : '', 'aria-disabled': left > 0, onClick },
+    action.caption ?? action.label,
+    left > 1 && ` (${figure(left)} left)`,
+  );
+}
+
+/** The button of an action, if it has objects and the user may use it. */
+export const action = (what: Action): View => what.names.length > 0 && h(ActionButton, { ...what, key: what.label });

@@ -1,0 +1,36 @@
+/** Commands for a terminal, ready to copy. */
+import { h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { session } from '../api/session.ts';
+import { box, type View } from './elements.ts';
+
+/** A word for a shell. Names from the address can contain anything. */
+function quoted(word: string): string {
+  return /^[\w.,:/=@%+-]+$/.test(word) ? word : `'${word.replaceAll(/\p{Cc}/gu, '').replaceAll("'", `'\\''`)}'`;
+}
+
+/** The line of n3xctl for this cluster. `verb` is taken as it is, and `names` are quoted. */
+export function ctl(verb: string, ...names: readonly string[]): string {
+  const context = session.context ? ['--context', quoted(session.context)] : [];
+  // n3xctl would look for a VM without a project in the user's own project.
+  const bare = verb.startsWith('vm ') && names.some((name) => !name.includes('.'));
+  const project = bare && (session.project ?? 'default') !== 'default' ? ['--project default'] : [];
+  return ['n3xctl', ...context, ...project, verb, ...names.map(quoted)].join(' ');
+}
+
+function Command({ line }: { line: string }): View {
+  const [label, setLabel] = useState('Copy');
+  useEffect(() => {
+    const timer = setTimeout(() => setLabel('Copy'), 2000);
+    return () => clearTimeout(timer);
+  }, [label]);
+  const onClick = () =>
+    navigator.clipboard.writeText(line).then(
+      () => setLabel('Copied'),
+      () => setLabel('Cannot copy'),
+    );
+  return box('command', h('code', null, line), h('button', { type: 'button', 'aria-live': 'polite', onClick }, label));
+}
+
+/** A command line with a button that copies it. */
+export const command = (line: string): View => h(Command, { line });

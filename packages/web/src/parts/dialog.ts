@@ -1,0 +1,61 @@
+/** Dialogs and short messages above the page. */
+import { h } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { Cell, useCell } from '../live/cell.ts';
+import { box, button, notice, type Tone, type View } from './elements.ts';
+
+const TOAST_MS = 5000;
+const TOASTS_MAX = 4;
+
+interface Toast {
+  readonly tone: Tone;
+  readonly title: string;
+  readonly lines: readonly string[];
+}
+
+const dialog = new Cell<{ readonly title: string; readonly body: View } | undefined>(undefined);
+const toasts = new Cell<readonly Toast[]>([]);
+
+/** Opens a modal dialog. Escape closes it. */
+export const openDialog = (title: string, ...body: View[]): void => dialog.set({ title, body });
+/** Closes the dialog, and returns the focus. */
+export function closeDialog(): void {
+  document.querySelector('dialog')?.close();
+  dialog.set(undefined);
+}
+
+const dismiss = (toast: Toast) => toasts.set(toasts.value.filter((other) => other !== toast));
+
+/** Shows a message. Good news goes away after a while, and a failure stays. */
+export function announce(tone: Tone, title: string, lines: readonly string[] = []): void {
+  const toast = { tone, title, lines };
+  toasts.set([...toasts.value, toast].slice(-TOASTS_MAX));
+  if (tone !== 'bad') setTimeout(() => dismiss(toast), TOAST_MS);
+}
+
+/** Draws the dialog and the messages. */
+export function Overlays(): View {
+  const open = useCell(dialog);
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => ref.current?.showModal(), [open]);
+  const onClick = ({ target }: Event) => target === ref.current && closeDialog();
+  return [
+    open &&
+      h(
+        'dialog',
+        { ref, 'aria-label': open.title, onCancel: closeDialog, onClick },
+        box('stack', h('h2', null, open.title), open.body),
+      ),
+    h(
+      'div',
+      { class: 'toasts', role: 'status' },
+      useCell(toasts).map((toast) =>
+        box(
+          'toast',
+          notice(toast.tone, toast.title, ...toast.lines),
+          button('Close', () => dismiss(toast)),
+        ),
+      ),
+    ),
+  ];
+}

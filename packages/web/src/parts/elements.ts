@@ -1,0 +1,87 @@
+/** The small building blocks of all pages. Preact writes every string as text, never as HTML. */
+import { formatAge, formatTime } from '@n3x/cli/output/age';
+import { type ComponentChild, h } from 'preact';
+import { useCell } from '../live/cell.ts';
+import { clock } from '../live/connection.ts';
+
+/** Anything that can be drawn. */
+export type View = ComponentChild;
+/** How good a state is. Each tone has its own colour and its own shape. */
+export type Tone = 'good' | 'busy' | 'warn' | 'bad' | 'quiet';
+
+/** A block with CSS classes. */
+export const box = (classes: string, ...children: View[]): View => h('div', { class: classes }, ...children);
+/** Text of lesser importance. */
+export const dim = (...children: View[]): View => h('span', { class: 'dim' }, ...children);
+/** Text for machines: paths, ids, addresses. */
+export const code = (text: string | null | undefined): View => text && h('code', null, text);
+/** A link within the page. */
+export const link = (href: string, ...children: View[]): View => h('a', { href }, ...children);
+/** A state in one word. */
+export const badge = (tone: Tone, text: string): View => h('span', { class: `badge ${tone}` }, text);
+/** A button. */
+export const button = (label: View, onClick: () => void, classes = ''): View =>
+  h('button', { type: 'button', class: classes, onClick }, label);
+
+/** A section with a heading, and with controls or a remark beside it. */
+export function card(title: string, aside: View, ...children: View[]): View {
+  return h('section', { class: 'card' }, h('header', null, h('h2', null, title), aside), ...children);
+}
+
+/** A message that stands out. */
+export function notice(tone: Tone, title: View, ...children: View[]): View {
+  return box(`notice ${tone}`, h('strong', null, title), ...children.map((child) => child && box('', child)));
+}
+
+/** Names with values. Leaves out those without a value. */
+export function fields(values: Readonly<Record<string, View>>): View {
+  const shown = Object.entries(values).filter(([, value]) => value || value === 0);
+  return h(
+    'dl',
+    null,
+    shown.map(([name, value]) => [h('dt', null, name), h('dd', null, value)]),
+  );
+}
+
+/** Labels or annotations. */
+export function tags(values: Readonly<Record<string, string>> = {}): View {
+  const all = Object.entries(values).map(([key, value]) => h('code', { class: 'tag' }, `${key}=${value}`));
+  return all.length > 0 && box('tags', all);
+}
+
+/** A bar with its figures in words. Without a tone, it warns when it is almost full. */
+export function meter(used: number, total: number, format: (amount: number) => string = String, tone?: Tone): View {
+  const share = total > 0 ? Math.min(1, used / total) : 0;
+  const fill = h('i', { class: tone ?? (share >= 0.9 ? 'warn' : 'busy'), style: { width: `${100 * share}%` } });
+  return box('meter', box('track', fill), h('span', null, format(used), dim(` of ${format(total)}`)));
+}
+
+/** Buttons of which one is chosen. Each option is a value and its label. */
+export function choice<T extends string>(
+  label: string,
+  options: readonly (readonly [T, View])[],
+  chosen: string,
+  choose: (value: T) => void,
+): View {
+  return h(
+    'div',
+    { class: 'choice', role: 'group', 'aria-label': label },
+    options.map(([value, text]) =>
+      h('button', { key: value, type: 'button', 'aria-pressed': value === chosen, onClick: () => choose(value) }, text),
+    ),
+  );
+}
+
+/** A search field. The key `/` leads to the first one of a page. */
+export function search(label: string, value: string, change: (value: string) => void): View {
+  const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }) => change(currentTarget.value);
+  return h('input', { type: 'search', 'aria-label': label, placeholder: label, spellcheck: false, value, onInput });
+}
+
+function Age({ atMs, suffix }: { atMs: number; suffix: string }): View {
+  useCell(clock);
+  return h('time', { title: formatTime(atMs), dateTime: formatTime(atMs) }, formatAge(atMs, Date.now()), suffix);
+}
+
+/** The time since a moment, such as `5m`. It keeps counting. */
+export const age = (atMs: number, suffix = ''): View => h(Age, { atMs, suffix });

@@ -1,0 +1,72 @@
+/** Shows a log as it grows. */
+import { ControlFilter } from '@n3x/cli/output/control-filter';
+import { h } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { chunksOf, problemOf } from '../api/request.ts';
+import { useCell } from '../live/cell.ts';
+import { epoch, visible } from '../live/connection.ts';
+import type { Reading } from '../live/reading.ts';
+import { box, search, type View } from './elements.ts';
+import { loaded } from './page.ts';
+import { matcher } from './words.ts';
+
+/** The query for a log. */
+export const TAIL = { lines: 1000, follow: true } as const;
+const CHARACTERS_MAX = 200_000;
+/** Pause in ms after each part, so that a guest cannot keep the browser busy. */
+const PAUSE_MS = 50;
+/** The filter leaves colours and carriage returns in the text. */
+const COLOURS = /(?![\n\t])\p{Cc}(\[[0-?]*m)?/gu;
+
+/** Reads the log while the tab is visible. It begins again when `source` changes. */
+export function Log({
+  source,
+  open,
+  controls,
+}: {
+  source: string;
+  open(signal: AbortSignal): Promise<Response>;
+  controls?: View;
+}): View {
+  const [reading, setReading] = useState<Reading<string>>({});
+  const [filter, setFilter] = useState('');
+  const shown = useCell(visible);
+  const ref = useRef<HTMLPreElement>(null);
+  const atEnd = useRef(true);
+  useEffect(() => setReading({}), [source]);
+  useEffect(() => {
+    if (!shown) return undefined;
+    const left = new AbortController();
+    const read = async () => {
+      const response = await open(left.signal);
+      const [controls, decoder] = [new ControlFilter(), new TextDecoder()];
+      let data = '';
+      setReading((last) => ({ data: last.data ?? '' }));
+      for await (const chunk of chunksOf(response)) {
+        const text = decoder.decode(controls.push(chunk), { stream: true }).replaceAll(COLOURS, '');
+        data = (data + text).slice(-CHARACTERS_MAX);
+        setReading({ data });
+        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      }
+    };
+    read().catch((error) => left.signal.aborted || setReading(({ data }) => ({ data, problem: problemOf(error) })));
+    return () => left.abort();
+  }, [source, shown, useCell(epoch)]);
+  useLayoutEffect(() => {
+    if (atEnd.current) ref.current?.scrollTo(0, ref.current.scrollHeight);
+  });
+  const onScroll = () => {
+    const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = ref.current ?? {};
+    atEnd.current = scrollHeight - scrollTop - clientHeight < 24;
+  };
+  return [
+    box('toolbar', controls, search('Filter lines', filter, setFilter)),
+    loaded(reading, (text) =>
+      h(
+        'pre',
+        { class: 'screen', ref, onScroll, tabIndex: 0, role: 'log', 'aria-live': 'off', 'aria-label': 'Log' },
+        text === '' ? 'The log is empty.' : text.split('\n').filter(matcher(filter)).join('\n') || 'No line matches.',
+      ),
+    ),
+  ];
+}

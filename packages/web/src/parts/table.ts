@@ -1,0 +1,97 @@
+/** Tables. A long one draws only the rows in view. */
+import { h } from 'preact';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { byName } from '../live/vms.ts';
+import { button, dim, type View } from './elements.ts';
+
+/** Height of a row of a long table in pixels, as in `styles/tables.css`. */
+const ROW_PX = 36;
+/** Rows that are drawn above and below the view. */
+const SPARE_ROWS = 10;
+/** A table with more rows is long. */
+const SHORT_MAX = 150;
+
+/** A column. */
+export interface Column<Row> {
+  readonly head: View;
+  cell(row: Row): View;
+  /** The value to sort by. */
+  readonly sort?: (row: Row) => string | number;
+  /** CSS classes. `minor` is left out on narrow screens, and `prose` takes the spare width. */
+  readonly look?: string;
+}
+
+/** A table. */
+export interface TableProps<Row> {
+  readonly label: string;
+  readonly columns: readonly Column<NoInfer<Row>>[];
+  readonly rows: readonly Row[];
+  id(row: Row): string | number;
+  /** Treats the table as long, so that it keeps its look while a filter shortens it. */
+  readonly long?: boolean;
+  /** Shown instead of a table without rows. */
+  readonly empty?: View;
+}
+
+function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number): readonly Row[] {
+  if (by === undefined) return rows;
+  return rows.toSorted((one, other) => {
+    const [a, b] = [by(one), by(other)];
+    return sign * (typeof a === 'number' && typeof b === 'number' ? a - b : byName(String(a), String(b)));
+  });
+}
+
+function Table<Row>({ label, columns, rows, id, long = rows.length > SHORT_MAX }: TableProps<Row>): View {
+  const [order, setOrder] = useState({ column: -1, sign: 1 });
+  const [top, setTop] = useState(0);
+  const frame = useRef<HTMLDivElement>(null);
+  const onScroll = () => setTop(Math.floor((frame.current?.scrollTop ?? 0) / ROW_PX));
+  useLayoutEffect(onScroll, [rows.length]);
+  const all = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
+  const size = long ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS : all.length;
+  const first = Math.max(0, Math.min(top - SPARE_ROWS, all.length - size));
+  const gap = (key: string, left: number) =>
+    left > 0 && h('tr', { key, 'aria-hidden': true, style: { height: `${left * ROW_PX}px` } });
+
+  const heads = columns.map(({ head, sort, look }, column) => {
+    const sign = order.column === column ? order.sign : 0;
+    const direction = sign === 0 ? undefined : sign > 0 ? 'ascending' : 'descending';
+    return h(
+      'th',
+      { scope: 'col', class: look, 'aria-sort': direction },
+      sort ? button(head, () => setOrder({ column, sign: -sign || 1 })) : head,
+    );
+  });
+  const cellsOf = (row: Row) =>
+    columns.map(({ head, cell, look = '' }) => {
+      const value = cell(row);
+      if (!value && value !== 0) return h('td', { class: `${look} blank` }, look.includes('prose') || dim('–'));
+      const title = long && typeof value === 'string' ? value : undefined;
+      return h('td', { class: look, title, 'data-head': typeof head === 'string' ? head : undefined }, value);
+    });
+  const drawn = all
+    .slice(first, first + size)
+    .map((row, at) => h('tr', { key: id(row), 'aria-rowindex': first + at + 2 }, cellsOf(row)));
+  return h(
+    'div',
+    {
+      class: long ? 'table long' : 'table short',
+      ref: frame,
+      onScroll,
+      tabIndex: 0,
+      role: 'group',
+      'aria-label': label,
+    },
+    h(
+      'table',
+      { 'aria-label': label, 'aria-rowcount': all.length + 1 },
+      h('thead', null, h('tr', { 'aria-rowindex': 1 }, heads)),
+      h('tbody', null, gap('above', first), drawn, gap('below', all.length - first - size)),
+    ),
+  );
+}
+
+/** A table. */
+export function table<Row>(props: TableProps<Row>): View {
+  return props.rows.length === 0 ? props.empty : h(Table<Row>, props);
+}

@@ -1,0 +1,25 @@
+/** The tabs of a page. Each one has its own address. */
+import { h } from 'preact';
+import { useParameter } from '../live/address.ts';
+import type { View } from './elements.ts';
+
+/** A tab, with the command that shows the same. */
+export interface Tab<T> {
+  readonly title: string;
+  readonly command: string;
+  draw(object: T): View;
+}
+
+/** The chosen tab, and the links to all of them. */
+export function useTabs<T>(tabs: readonly [Tab<T>, ...Tab<T>[]]): [Tab<T>, View] {
+  const [name] = useParameter('tab');
+  const chosen = tabs.find(({ title }) => title.toLowerCase() === name) ?? tabs[0];
+  const links = tabs.map((tab) =>
+    h(
+      'a',
+      { href: `${location.pathname}?tab=${tab.title.toLowerCase()}`, 'aria-current': tab === chosen && 'page' },
+      tab.title,
+    ),
+  );
+  return [chosen, h('nav', { class: 'tabs', 'aria-label': 'Tabs' }, links)];
+}
