@@ -27,7 +27,7 @@ let
     "packages/cli"
     "packages/sim"
   ] lock;
-  bundler = install [ "scripts" ] (import ./bundler.nix lock);
+  bundler = install [ "scripts" "packages/web" ] (import ./bundler.nix lock);
   tests = file: file.hasExt "test.ts" || lib.hasPrefix "test-" file.name;
 in
 stdenvNoCC.mkDerivation {
@@ -40,12 +40,14 @@ stdenvNoCC.mkDerivation {
       ../package.json
       ../scripts/build.ts
       ../scripts/lean-modules.ts
+      ../scripts/page.ts
       (lib.fileset.fileFilter (file: !(tests file)) ../packages)
     ]) (lib.fileset.unions (map lib.fileset.maybeMissing [
       ../packages/core/node_modules
       ../packages/agent/node_modules
       ../packages/cli/node_modules
       ../packages/sim/node_modules
+      ../packages/web/node_modules
       ../packages/agent/dist
       ../packages/cli/dist
     ]));
@@ -61,7 +63,7 @@ stdenvNoCC.mkDerivation {
     cd "$out/lib/n3x"
     ${nodeModules.script}
     (
-      # Remove esbuild again, with the packages that only it needs.
+      # Remove esbuild again, with the packages that only it and the web page need.
       cp -r . "$NIX_BUILD_TOP/bundling"
       cd "$NIX_BUILD_TOP/bundling"
       ${bundler.script}
@@ -69,7 +71,7 @@ stdenvNoCC.mkDerivation {
       cp -r packages/agent/dist "$out/lib/n3x/packages/agent/"
       cp -r packages/cli/dist "$out/lib/n3x/packages/cli/"
     )
-    rm -r scripts
+    rm -r scripts packages/web
     for program in agent/bin/n3xd cli/bin/n3xctl sim/bin/n3x-sim; do
       makeWrapper ${lib.getExe nodejs} "$out/bin/$(basename "$program")" --add-flags "$out/lib/n3x/packages/$program.mjs"
     done
@@ -81,6 +83,7 @@ stdenvNoCC.mkDerivation {
     runHook preInstallCheck
     "$out/bin/n3xctl" --help >/dev/null
     "$out/bin/n3xd" --help >/dev/null
+    test -s "$out/lib/n3x/packages/cli/dist/page.json"
     # The bundle loads Cedar from node_modules, and only once a policy exists.
     (cd "$out/lib/n3x/packages/agent/dist" && ${lib.getExe nodejs} -e 'require("@cedar-policy/cedar-wasm/nodejs").getCedarVersion()')
     runHook postInstallCheck

@@ -97,7 +97,10 @@ Logs of the daemons: ${join('.n3x', 'n1', 'n3xd.log')} and so on. Ctrl-C ends ev
 and deletes the cluster, with its VMs and their data.
 
 Log into the guest:
-  npx n3xctl ${login}`);
+  npx n3xctl ${login}
+
+Open the cluster's web page:
+  npx n3xctl ui`);
 }
 
 function untilEnded(): Promise<void> {

@@ -5,8 +5,7 @@ import { Lab } from './lab.ts';
 import { remoteTrial } from './remote-trial.ts';
 
 t.test('a user logs in, works with a VM, and is cut off', async (t) => {
-  // The console of a VM with its own unit takes no input.
-  const configuration = 'api.listen = ["0.0.0.0:7443"]\nmicrovm.supervisor = "direct"';
+  const configuration = 'api.listen = ["0.0.0.0:7443"]';
   const lab = await Lab.start({ hosts: 2, configuration });
   t.teardown(() => lab.destroy());
   const [n1, laptop] = [lab.host('n1'), lab.host('n2')];
@@ -17,5 +16,6 @@ t.test('a user logs in, works with a VM, and is cut off', async (t) => {
   t.equal(facts.api.urls[0], `https://${place}`);
   await laptop.write({ 'etc/ca.pem': facts.api.certificates });
   const seen = await remoteTrial(n1, { laptop, place, ca: '/etc/ca.pem' }, 'web');
+  t.match(await n1.unit('microvm@web.service', ['ActiveState']), { ActiveState: 'active' }, 'the VM has its own unit');
   t.match(seen, { watched: /N3X_FORBIDDEN/, refusal: /N3X_FORBIDDEN.*vm\.get/ });
 });

@@ -1,4 +1,5 @@
 /** What npm packs is all that n3xctl, n3xd and n3x-sim need beside the packages that it names. */
+
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, realpath, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { promisify } from 'node:util';
 import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
 import { Cluster, until } from '../e2e/cluster.ts';
+import { Session } from '../e2e/session.ts';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
 const run = promisify(execFile);
@@ -49,6 +51,19 @@ t.test('n3xd finds what it loads late: Cedar, and the remote API after a reload'
   const host = cluster.host(0);
   host.program = join(installed, bin['n3xd'] ?? '');
   await cluster.form();
+  const ui = new Session(process.execPath, [
+    join(installed, bin['n3xctl'] ?? ''),
+    '--socket',
+    host.socket,
+    'ui',
+    '--no-open',
+  ]);
+  t.teardown(() => ui.kill());
+  await ui.prints(/#code=/);
+  for (const path of ['', 'assets/main.js', 'assets/watch-worker.js', 'assets/style.css']) {
+    const { status } = await fetch(`${/http:[^#]+/.exec(ui.printed)?.[0]}${path}`, { method: 'HEAD' });
+    t.equal(status, 200, `n3xctl finds /${path} of its page`);
+  }
   const text = 'forbid(principal is Key, action, resource is Host);';
   t.match(await call(host.socket, 'PUT', '/v1/policies/hosts', { text }), { json: { changed: true } });
   const ports = async () => (await run('ss', ['-Hltnp'])).stdout.split(`pid=${host.pid},`).length - 1;

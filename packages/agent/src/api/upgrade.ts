@@ -39,7 +39,13 @@ export interface GuestUpgrade {
   /** Whether one direction may end before the other. */
   readonly halfOpen: boolean;
   /** Opens it on this host, which runs the VM. It ends with the signal, which also fires when the VM leaves the host. */
-  open(backend: ApiBackend, vm: Vm, query: URLSearchParams, signal: AbortSignal): Promise<GuestStreams>;
+  open(
+    backend: ApiBackend,
+    vm: Vm,
+    query: URLSearchParams,
+    signal: AbortSignal,
+    principal: string,
+  ): Promise<GuestStreams>;
 }
 
 /** Everything needed to answer an upgrade. */
@@ -131,7 +137,7 @@ async function connect(
     opened = { output: tunnel, input: tunnel, headers };
   } else {
     const query = new URLSearchParams(request.url?.split('?')[1]);
-    const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]));
+    const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]), caller.name);
     opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
       late.output.destroy();
       late.input?.destroy();

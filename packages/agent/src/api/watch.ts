@@ -1,5 +1,7 @@
 /** Sends changes to one client as they happen, no faster than it can read. */
+
 import type { ServerResponse } from 'node:http';
+import { projectOfObject } from '@n3x/core/access/needs';
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -26,6 +28,7 @@ export interface WatchQuery {
   readonly from?: number | undefined;
   readonly kinds?: string | undefined;
   readonly name?: string | undefined;
+  readonly project?: string | undefined;
   readonly view?: 'full' | 'brief' | undefined;
 }
 
@@ -64,6 +67,7 @@ class Watch {
   readonly #limits: WatchLimits;
   readonly #kinds: ReadonlySet<string> | null;
   readonly #name: string | undefined;
+  readonly #project: string | undefined;
   readonly #isBrief: boolean;
   readonly #from: number;
   readonly #caller: Caller;
@@ -97,6 +101,7 @@ class Watch {
     this.#limits = limits;
     this.#kinds = query.kinds === undefined ? null : new Set(query.kinds.split(','));
     this.#name = query.name;
+    this.#project = query.project;
     this.#isBrief = query.view === 'brief';
     this.#from = from;
     this.#backlog = backlog[Symbol.iterator]();
@@ -189,9 +194,18 @@ class Watch {
   #wanted(change: ObjectChange): boolean {
     if (this.#kinds !== null && !this.#kinds.has(change.kind)) return false;
     if (!this.#caller.isSocket && !this.#sees(change)) return false;
+    if (this.#project !== undefined && this.#projectOf(change) !== this.#project) return false;
     if (this.#name === undefined) return true;
     // Events match by their subject, since nobody knows an event's name in advance.
     return (change.object?.kind === 'event' ? change.object.about.name : change.name) === this.#name;
+  }
+
+  #projectOf({ name, object, before }: ObjectChange): string | undefined {
+    const known = object ?? before ?? undefined;
+    if (known === undefined) return undefined;
+    if (known.kind === 'volume') return projectOf(known.formerVm);
+    const about = known.kind === 'event' ? known.about : { kind: known.kind, name };
+    return projectOfObject(this.#backend.state(), about.kind, about.name);
   }
 
   #sees({ kind, name, object }: ObjectChange): boolean {

@@ -11,6 +11,8 @@ export const KEY_EXPIRES_HEADER = 'n3x-key-expires';
 export const CONSOLE_UPGRADE = 'n3x-console';
 /** Header of the answer that opens a console: `none` where it can only be read. */
 export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
+/** Header of the same answer: who else has the console open, separated by commas. */
+export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';
 /** Protocol name of the `Upgrade` that opens a tunnel to a port of a guest. */
 export const TUNNEL_UPGRADE = 'n3x-tunnel';
 /** Header of the answer that opens a tunnel: since when the guest's process runs. */

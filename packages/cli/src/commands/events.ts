@@ -35,6 +35,11 @@ function eventLine(context: Context, event: ClusterEvent): string {
   return `${formatTime(event.atMs)}  ${wide}${severity}  ${about.padEnd(20)}  ${text}\n`;
 }
 
+/** Only the flag filters. With the project of a context, an admin would miss the events of hosts. */
+function projectFilter({ options, project }: Context): { project?: string } {
+  return options.project === undefined ? {} : { project };
+}
+
 function isEvent(object: unknown): object is ClusterEvent {
   return typeof object === 'object' && object !== null && 'kind' in object && object.kind === 'event';
 }
@@ -48,6 +53,7 @@ export async function events(context: Context, _args: readonly string[], given: 
   const most = sinceMs === undefined ? LINES : LINES_MAX;
   const count = lines === undefined ? most : parseWholeNumber('--lines', lines, 0, LINES_MAX);
   const filter = {
+    ...projectFilter(context),
     ...(options.kind === undefined ? {} : { kind: options.kind }),
     ...(options.name === undefined ? {} : { name: options.name }),
   };
@@ -75,7 +81,7 @@ async function follow(context: Context, options: EventsOptions, list: RouteResul
   try {
     while (!signal.aborted) {
       const changes = watch(context.client, {
-        query: { from, kinds: 'event' },
+        query: { from, kinds: 'event', ...projectFilter(context) },
         signal,
         patienceMs: FOLLOW_PATIENCE_MS,
         onConnection: (connected) => context.note(connected ? 'n3xctl: connected again' : 'n3xctl: connection lost'),

@@ -12,6 +12,7 @@ export function addGeneral(program: Command, terminal: Terminal): void {
     name: 'events',
     description: 'show the history of the cluster',
     examples: ['n3xctl events --since 1h', 'n3xctl events -f --lines 0', 'n3xctl events --kind vm --name web'],
+    notes: 'It shows all projects unless you give --project.',
     load: async () => (await import('./events.ts')).events,
   })
     .option('-f, --follow', 'keep printing new events')

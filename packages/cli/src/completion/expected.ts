@@ -1,5 +1,7 @@
 /** Finds out what may stand at the cursor of a command line: pure, from the command tree. */
+
 import type { Command, Option } from 'commander';
+import { PAGES } from '../commands/ui/pages.ts';
 
 /** Objects whose names can be looked up. */
 export type Named =
@@ -138,7 +140,7 @@ export function expectedAt(program: Command, words: readonly string[]): Expected
   const argument = declared[position] ?? (last?.variadic === true ? last : undefined);
   const source = SOURCES[argument?.name() ?? ''];
   return {
-    candidates: [...verbs, ...plain(argument?.argChoices)],
+    candidates: [...verbs, ...plain(argument?.name() === 'page' ? PAGES : argument?.argChoices)],
     ...(source === undefined ? {} : { source }),
     ...{ prefix: '', globals },
   };

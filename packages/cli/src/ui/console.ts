@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import type { ApiClient } from '../client/api-client.ts';
-import { CONSOLE_INPUT_HEADER, CONSOLE_UPGRADE } from '../client/operations.ts';
+import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER, CONSOLE_UPGRADE } from '../client/operations.ts';
 import { throwIfRevoked } from '../client/revocation.ts';
 import { failureOf } from './failure.ts';
 
@@ -21,7 +21,7 @@ function carry(page: WebSocket, guest: Duplex, input: boolean): void {
   });
 }
 
-/** Sends `{input}` and then the console, until either side closes. A failure is sent as `{error}`. Never rejects. */
+/** Sends `{input, others}` and then the console, until either side closes. A failure is sent as `{error}`. Never rejects. */
 export async function joinConsole(page: WebSocket, client: ApiClient, name: string, readOnly: boolean): Promise<void> {
   const gone = new AbortController();
   const { signal } = gone;
@@ -36,7 +36,7 @@ export async function joinConsole(page: WebSocket, client: ApiClient, name: stri
     });
     guest = opened.stream;
     const input = !readOnly && opened.headers[CONSOLE_INPUT_HEADER] !== 'none';
-    page.send(JSON.stringify({ input }));
+    page.send(JSON.stringify({ input, others: opened.headers[CONSOLE_OTHERS_HEADER] }));
     carry(page, guest, input);
     // An error of the connection is its end too.
     await Promise.allSettled([once(guest, 'close', { signal })]);

@@ -22,6 +22,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 export const CONSOLE_UPGRADE = 'n3x-console';
 /** Header of the response that opens a console: `none` if the console is read-only. */
 export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
+/** Header of the same answer: who else has the console open, separated by commas. */
+export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';
 /** Protocol name of the `Upgrade` that opens a tunnel to a port of a guest. */
 export const TUNNEL_UPGRADE = 'n3x-tunnel';
 /** Header of the response that opens a tunnel: start time of the guest's process, ms since 1970 by its host's clock. */
@@ -286,6 +288,8 @@ export const eventsQuerySchema = readQuerySchema.extend({
   /** Filters by the kind and the name of the object. */
   kind: eventKindSchema.optional(),
   name: z.string().max(64).optional(),
+  /** Only events about this project and its objects. */
+  project: projectNameSchema.optional(),
 });
 
 /** Query of a watch. */
@@ -301,6 +305,8 @@ export const watchQuerySchema = z.strictObject({
     )
     .optional(),
   name: z.string().max(64).optional(),
+  /** Only this project, its objects and their events. */
+  project: projectNameSchema.optional(),
   view: viewSchema,
 });
 

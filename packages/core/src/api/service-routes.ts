@@ -79,7 +79,7 @@ export const SERVICE_ROUTES = {
     access: { action: 'read', resource: 'cluster', verb: 'events', anywhere: true },
     query: eventsQuerySchema,
     answer: { type: 'json', schema: eventListSchema },
-    errors: READ,
+    errors: [...READ, 'N3X_NOT_FOUND'],
   },
   getHistory: {
     method: 'GET',

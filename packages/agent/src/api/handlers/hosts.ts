@@ -1,7 +1,9 @@
 /** Hosts, and the event history of the cluster. */
 
+import { projectOfObject } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Call } from '../call.ts';
 import { isPast } from '../past-state.ts';
@@ -94,14 +96,18 @@ async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'remove
 
 /** `GET /v1/events`: the newest `limit` matching events, oldest first. */
 async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEvents'>> {
-  const { consistency, kind, name, limit } = call.query;
+  const { consistency, kind, name, limit, project } = call.query;
   const state = await call.stateFor(consistency);
   const items: ClusterEvent[] = [];
   for (const event of state.events()) {
     if (kind !== undefined && event.about.kind !== kind) continue;
     if (name !== undefined && event.about.name !== name) continue;
+    if (project !== undefined && projectOfObject(state, event.about.kind, event.about.name) !== project) continue;
     if (call.caller.sees(event.about.kind, event.about.name)) items.push(event);
   }
+  // A deleted project may still have events.
+  if (project !== undefined && items.length === 0 && findProject(state, project) === undefined)
+    throw unknownObject(state, 'project', project);
   return { items: items.slice(-limit), index: state.index, stale: consistency === 'stale' };
 }
 

@@ -19,4 +19,8 @@ if PATH=$path mkfifo -m 600 "$pipe"; then
   # A VM that writes after that process was killed loses what it writes, and no more.
   trap '' PIPE
 fi
+# The VM has its input open for writing too, so that never ends. The pipe stays between runs, for consoles that are open.
+input=${pipe%/*}/console.in
+[ -e "$input" ] || PATH=$path mkfifo -m 600 "$input"
+if [ -p "$input" ] && [ -r "$input" ] && [ -w "$input" ]; then exec <>"$input"; fi
 exec "$@"

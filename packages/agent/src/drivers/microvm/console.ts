@@ -2,14 +2,20 @@
  * The console of a VM on its way to n3xd. A process next to the VM forwards each byte as it arrives, so that a login
  * prompt appears before its line ends. It also keeps a log of limited size, whether or not n3xd runs.
  */
+import { closeSync, constants, fstatSync, open } from 'node:fs';
 import { readlink, realpath, rename } from 'node:fs/promises';
+import { Socket } from 'node:net';
 import { join } from 'node:path';
+import type { Writable } from 'node:stream';
+import { promisify } from 'node:util';
 import { inlineScript, scriptText } from '../inline-script.ts';
 import { fileSize, readRange } from './console-log.ts';
 import { isMissing } from './layout.ts';
 
 /** Log of a VM's console, in its state directory. The previous file has the suffix `.1`. */
 export const CONSOLE_LOG = 'console.log';
+/** The pipe that is the VM's standard input. */
+export const CONSOLE_INPUT = 'console.in';
 /** The pipe that is the VM's standard output. */
 const CONSOLE_OUTPUT = 'console.out';
 /** Bytes at the end of a run's console that are searched for a readiness pattern. */
@@ -34,9 +40,36 @@ export async function beginConsole(directory: string): Promise<void> {
 }
 
 /** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */
-export async function isConsoleKept(directory: string, pid: number): Promise<boolean> {
+export function isConsoleKept(directory: string, pid: number): Promise<boolean> {
+  return hasOpen(pid, 1, directory, CONSOLE_OUTPUT);
+}
+
+/** Whether a process reads the console's input. */
+export function takesInput(directory: string, pid: number): Promise<boolean> {
+  return hasOpen(pid, 0, directory, CONSOLE_INPUT);
+}
+
+/**
+ * The console's input, or null without a pipe. The VM's user owns the directory, and must not make root write elsewhere.
+ * So this rejects for a symbolic link.
+ */
+export async function openInput(directory: string): Promise<Writable | null> {
+  // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
+  const flags = constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW;
   try {
-    return (await readlink(`/proc/${pid}/fd/1`)) === join(await realpath(directory), CONSOLE_OUTPUT);
+    const fd = await promisify(open)(join(directory, CONSOLE_INPUT), flags);
+    // A socket waits while the pipe is full. A file stream would fail.
+    if (fstatSync(fd).isFIFO()) return new Socket({ fd, readable: false });
+    closeSync(fd);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
+  return null;
+}
+
+async function hasOpen(pid: number, fd: number, directory: string, file: string): Promise<boolean> {
+  try {
+    return (await readlink(`/proc/${pid}/fd/${fd}`)) === join(await realpath(directory), file);
   } catch {
     // The process has ended, or may not be inspected. Then the answer is unknown.
     return false;

@@ -4,7 +4,7 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { createWriteStream, constants as fsConstants } from 'node:fs';
+import { constants as fsConstants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable, type Writable } from 'node:stream';
@@ -20,7 +20,7 @@ import {
   signalGroup,
 } from '../exec.ts';
 import { FENCE_VARIABLE, type FenceDirectory, type ListedProcess } from '../fence/fence-directory.ts';
-import { beginConsole, CONSOLE_LOG, consoleEnd, withConsole } from './console.ts';
+import { beginConsole, CONSOLE_INPUT, CONSOLE_LOG, consoleEnd, openInput, withConsole } from './console.ts';
 import { CONSOLE_LOG_LIMIT, pause, rotateInPlace, type TailOptions, tailLogs } from './console-log.ts';
 import { DriverFailure, noLeaseText } from './failure.ts';
 import { type ForeignProcess, findForeignProcesses } from './foreign-process.ts';
@@ -41,9 +41,6 @@ import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
 import type { RunningProcess, Supervisor, UnitRules } from './supervisor.ts';
 import { startVirtiofs, stopVirtiofs } from './virtiofs.ts';
-
-/** The pipe that is the VM's standard input. */
-export const CONSOLE_INPUT = 'console.in';
 
 /** Time limit in ms for a helper script such as tap-up. */
 const HELPER_TIMEOUT_MS = 30_000;
@@ -189,12 +186,7 @@ export class DirectSupervisor implements Supervisor {
 
   async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
     const output = Readable.from(this.readConsole(name, { lines: 20, follow: true, signal }));
-    const path = this.#layout.path(name, CONSOLE_INPUT);
-    if (!(await exists(path))) return { input: null, output };
-    // Open it for reading and writing. Then opening never waits for the guest, and writing never fails without a
-    // reader.
-    const handle = await open(path, fsConstants.O_RDWR | fsConstants.O_NONBLOCK);
-    return { input: createWriteStream('', { fd: handle }), output };
+    return { input: await openInput(this.#layout.directory(name)), output };
   }
 
   async notified(): Promise<Answer> {

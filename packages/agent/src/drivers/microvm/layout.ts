@@ -9,8 +9,8 @@
  *     <gcroots>/<name>, booted-<name>, old-<name> -> the three links
  *     <state>/<name>/source  -> source of the flake that `current` was built from, rooted by <gcroots>/.source-<name>
  *
- * `toplevel` marks a VM that belongs to the host's own NixOS configuration. n3x adds `n3x.json` and `build.log`, the
- * direct supervisor `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
+ * `toplevel` marks a VM that belongs to the host's own NixOS configuration. n3x adds `n3x.json`, `build.log`,
+ * `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
  * and are replaced by rename, so that there is always one.
  */
 import { lchown, lstat, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';

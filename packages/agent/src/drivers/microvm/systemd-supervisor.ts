@@ -4,11 +4,11 @@
  */
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import { PassThrough, Readable } from 'node:stream';
+import { PassThrough, Readable, type Writable } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Exec, exec, type RunResult } from '../exec.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
-import { beginConsole, CONSOLE_LOG, consoleEnd, isConsoleKept, withConsole } from './console.ts';
+import { beginConsole, CONSOLE_LOG, consoleEnd, isConsoleKept, openInput, takesInput, withConsole } from './console.ts';
 import { pause, type TailOptions, tailLogs } from './console-log.ts';
 import { DriverFailure } from './failure.ts';
 import { exists, type Layout } from './layout.ts';
@@ -270,9 +270,12 @@ export class SystemdSupervisor implements Supervisor {
     return output;
   }
 
-  async openConsole(name: string, signal: AbortSignal): Promise<{ input: null; output: Readable }> {
-    // The units of microvm.nix attach no terminal, so the console is read-only.
-    return { input: null, output: Readable.from(this.readConsole(name, { lines: 20, follow: true, signal })) };
+  async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
+    const { mainPid } = await this.#show(name);
+    const directory = this.#layout.directory(name);
+    // A process that microvm.nix or an earlier n3xd has started reads /dev/null.
+    const input = mainPid === 0 || (await takesInput(directory, mainPid)) ? await openInput(directory) : null;
+    return { input, output: Readable.from(this.readConsole(name, { lines: 20, follow: true, signal })) };
   }
 
   async notified(name: string): Promise<Answer> {

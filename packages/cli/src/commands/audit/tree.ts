@@ -1,7 +1,9 @@
 /** The verbs of the audit log. */
+
 import type { Command } from 'commander';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Terminal } from '../../output/terminal.ts';
+import { unknownCommand } from '../unknown-command.ts';
 import { verbsOf } from '../verb.ts';
 
 /** Adds the noun, which is also a verb. */
@@ -40,5 +42,10 @@ export function addAudit(program: Command, terminal: Terminal): void {
   }).hook('preAction', () => {
     const [flag] = Object.keys(audit.opts());
     if (flag !== undefined) throw new UsageError(`audit verify always checks the whole log: leave out --${flag}`);
+  });
+  // A word after `audit` is a mistyped verb. This comes last, because `verify` would inherit the setting.
+  audit.allowExcessArguments().hook('preAction', (_, running) => {
+    const [word] = audit.args;
+    if (running === audit && word !== undefined) throw unknownCommand(audit, word);
   });
 }

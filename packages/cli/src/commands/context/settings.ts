@@ -1,11 +1,14 @@
 /** `context add` and `context set`. */
+
 import { resolve } from 'node:path';
 import type { Whoami } from '@n3x/core/api/user-schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { nearest } from '@n3x/core/base/near-miss';
 import { DEFAULT_PROJECT } from '../../arguments/project-name.ts';
 import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../arguments/remote.ts';
 import { readInput } from '../../arguments/text-input.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
 import type { Context } from '../../context.ts';
 import { readContexts } from '../../contexts/file.ts';
 import { onlyProject, pinsOf, refreshed } from '../../contexts/refresh.ts';
@@ -15,6 +18,8 @@ import { meantContext, showChange, tellShadow } from './verbs.ts';
 
 /** Time limit in ms for the first connection with ssh, which may ask about the host's key. */
 const FIRST_SSH_MS = 120_000;
+/** Time limit in ms for checking a project. */
+const CHECK_MS = 5_000;
 const NONE = 'none';
 
 /** Flags that say how to reach a cluster. */
@@ -101,11 +106,31 @@ export async function add(
   else context.tell(`the current context is still ${after.current}: n3xctl context use ${name}`);
 }
 
+/** Throws `N3X_NOT_FOUND` unless the user sees the project. It only warns if the cluster cannot tell. */
+async function checkProject(context: Context, saved: SavedContext): Promise<void> {
+  const { project } = saved;
+  if (context.options.project === undefined || project === undefined) return;
+  let names: string[];
+  try {
+    const { items } = await context.clientFor(saved).call('listProjects', { deadline: context.deadline(CHECK_MS) });
+    names = items.map(({ name }) => name);
+  } catch (error) {
+    if (!(error instanceof ConnectionError || error instanceof N3xError)) throw error;
+    return context.warn([`could not check that project ${project} exists: ${error.message}`]);
+  }
+  if (names.includes(project)) return;
+  const near = nearest(project, names);
+  const hint = near === undefined ? '"n3xctl project list" shows yours' : `did you mean ${near}?`;
+  throw new N3xError(ERROR_CODES.notFound, `project ${project} does not exist, or you may not see it: ${hint}`);
+}
+
 /** `context set [NAME]`. */
 export async function set(context: Context, [given]: readonly string[], flags: ReachFlags): Promise<void> {
   if ((flags.url ?? flags.pin ?? flags.caFile ?? context.options.project) === undefined) {
     throw new UsageError('nothing to set: give --project, --url, --pin or --ca-file');
   }
+  const before = meantContext(context, readContexts(context.terminal.env), given);
+  await checkProject(context, withFlags(context, before, flags));
   const after = await changeContexts(context.terminal.env, (file) =>
     withContext(file, withFlags(context, meantContext(context, file, given), flags)),
   );

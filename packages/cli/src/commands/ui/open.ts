@@ -1,5 +1,7 @@
 /** `ui [PAGE]`: serves the web page until the user interrupts. */
+
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { parseWholeNumber } from '../../arguments/number.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { codeOf } from '../../client/dialer.ts';
@@ -18,6 +20,15 @@ export interface UiFlags {
 }
 
 const PORT_PROBLEMS: Readonly<Record<string, string>> = { EADDRINUSE: 'is in use', EACCES: 'needs root' };
+
+/** Whether this is a background job, which the system would stop for reading its terminal. Only Linux can tell. */
+function isInBackground(): boolean {
+  if (process.platform !== 'linux') return false;
+  const [, , group, , , foreground] = readFileSync('/proc/self/stat', 'latin1')
+    .replace(/^.*\) /s, '')
+    .split(' ');
+  return group !== foreground;
+}
 
 async function listen(context: Context, flags: UiFlags, sessions: Sessions): Promise<UiServer> {
   const port = flags.port === undefined ? 0 : parseWholeNumber('--port', flags.port, 0, 65_535);
@@ -66,9 +77,11 @@ export async function open(context: Context, [page = '']: readonly string[], fla
       `The link works once, within ${CODE_MS.printed / 60_000} minutes. Enter prints a new one. Ctrl-C ends the page.`,
     );
     stdin.on('error', () => stdin.destroy());
-    stdin.on('data', (typed: Buffer | string) => {
-      if (typed.includes('\n')) void print();
-    });
+    if (stdin.isTTY !== true || !isInBackground()) {
+      stdin.on('data', (typed: Buffer | string) => {
+        if (typed.includes('\n')) void print();
+      });
+    }
     if (!interrupted.aborted) await once(interrupted, 'abort');
   } finally {
     stdin.destroy();

@@ -1,10 +1,11 @@
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { Deadline } from '../../client/deadline.ts';
-import { CONSOLE_INPUT_HEADER, CONSOLE_UPGRADE } from '../../client/operations.ts';
+import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER, CONSOLE_UPGRADE } from '../../client/operations.ts';
 import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { printable } from '../../output/table.ts';
 import { refuseSet } from './vm-or-set.ts';
 
 /** Ctrl-], which detaches. */
@@ -31,6 +32,9 @@ export async function attach(context: Context, args: readonly string[]): Promise
   if (!context.quiet) {
     const input = readOnly ? 'the console of this VM is read-only' : `attached to vm ${name}`;
     context.note(`n3xctl: ${input}; Ctrl-] detaches`);
+    if (readOnly) context.note('n3xctl: it takes input after the next start of the VM');
+    const others = opened.headers[CONSOLE_OTHERS_HEADER];
+    if (others !== undefined) context.note(`n3xctl: you share this console with: ${printable(String(others))}`);
   }
   const raw = stdin.isTTY === true && stdin.setRawMode !== undefined;
   if (raw) stdin.setRawMode?.(true);

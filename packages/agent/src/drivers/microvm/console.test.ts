@@ -1,0 +1,30 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { CONSOLE_INPUT, CONSOLE_LOG, openInput, takesInput, withConsole } from './console.ts';
+
+t.test('the input of a console', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-console-'));
+  t.teardown(() => rm(directory, { recursive: true }));
+  t.equal(await openInput(directory), null, 'there is none before the first start');
+  const [program, ...args] = withConsole(directory, '/bin/sh');
+  const vm = spawn(program, [...args, '-c', 'echo up; head -c 500000 | wc -c'], { stdio: ['ignore', 'pipe', 'pipe'] });
+  await once(vm.stdout, 'data');
+  t.same([await takesInput(directory, vm.pid ?? 0), await takesInput(directory, process.pid)], [true, false]);
+  const input = await openInput(directory);
+  input?.write(Buffer.alloc(500_000));
+  await once(vm, 'close');
+  input?.destroy();
+  t.equal(await readFile(join(directory, CONSOLE_LOG), 'utf8'), 'up\n500000\n', 'more than a pipe holds arrives');
+
+  const path = join(directory, CONSOLE_INPUT);
+  await rm(path);
+  await writeFile(path, '');
+  t.equal(await openInput(directory), null, 'a plain file gets no input');
+  await rm(path);
+  await symlink(CONSOLE_LOG, path);
+  await t.rejects(openInput(directory), { code: 'ELOOP' });
+});

@@ -1,0 +1,34 @@
+import t from 'tap';
+import { peerUid } from './peer-user.ts';
+import { CODE_MS, Sessions } from './sessions.ts';
+
+const [own, other] = [() => true, () => false];
+
+t.test('a launched code is for the same user, and expires before a printed one', async (t) => {
+  let nowMs = 0;
+  const sessions = new Sessions(() => nowMs);
+  const [launched, late] = [sessions.newCode('launched'), sessions.newCode('launched')];
+  const [printed, forgotten] = [sessions.newCode('printed'), sessions.newCode('printed')];
+  t.throws(() => sessions.redeem(launched, other), /another user/);
+  t.throws(() => sessions.require(launched), /no session/);
+  const token = sessions.redeem(launched, own);
+  nowMs = CODE_MS.launched;
+  t.throws(() => sessions.redeem(late, own), /expired/);
+  t.not(sessions.redeem(printed, other), token);
+  nowMs = CODE_MS.printed;
+  t.throws(() => sessions.redeem(forgotten, own), /expired/);
+  t.equal(sessions.require(token), token);
+  for (let count = 0; count < 64; count++) sessions.redeem(sessions.newCode('printed'), own);
+  t.throws(() => sessions.require(token), /no session/, 'the number of sessions has a limit');
+});
+
+t.test('the peer is the owner of the connecting socket', async (t) => {
+  const row = (from: string, to: string, state: string, uid: number) =>
+    ` 1: ${from} ${to} ${state} 0:0 0:0 0  ${uid} 0\n`;
+  const [server, browser, v6] = ['0100007F:0050', '0100007F:ABCD', '0000000000000000FFFF0000'];
+  const ends = { localPort: 80, remotePort: 0xabcd };
+  const rest = row(server, browser, '01', 1000) + row(browser, server, '06', 0);
+  t.equal(peerUid(rest, ends), undefined);
+  t.equal(peerUid(rest + row(browser, server, '01', 1001), ends), 1001);
+  t.equal(peerUid(rest + row(v6 + browser, v6 + server, '01', 1002), ends), 1002);
+});
