@@ -53,6 +53,9 @@ export async function undone(now: ClusterState, later: readonly ObjectChange[], 
     if (before !== null && before.kind !== 'event') objects.set(keyOf(before), before);
   });
   const past = new ClusterState(now.limits);
+  // Hosts stay in the order of their first `put`, which must be by id.
+  const hosts = [...objects.values()].filter((object) => object.kind === 'host');
+  for (const host of hosts.sort((a, b) => a.id - b.id)) past.put(host);
   await inPieces(objects.values(), (object) => past.put(object));
   if (index > 0) past.advance(index);
   return past;
