@@ -29,6 +29,11 @@ let
     "nix.extra_config"
     "nix.build_timeout"
     "nix.max_builds"
+    "trace.endpoint"
+    "trace.headers_file"
+    "trace.ca_file"
+    "trace.sample_changes"
+    "trace.sample_reads"
     "log.level"
   ];
   without =

@@ -37,6 +37,7 @@ export interface GlobalOptions {
   readonly project?: string;
   readonly color: boolean;
   readonly quiet?: true;
+  readonly trace?: true;
 }
 
 /** Something whose age is unknown because no quorum was asked. */
@@ -56,6 +57,7 @@ export class Context {
   readonly #namedProject: string | undefined;
   readonly #clients: ApiClient[] = [];
   #client: ApiClient | undefined;
+  #lastTrace: string | undefined;
   #chosen: Target | undefined;
 
   /** Throws `UsageError` for a wrong `--timeout` or `--project`. */
@@ -116,9 +118,19 @@ export class Context {
 
   #open(to: Dialer | readonly string[], key: string | undefined): ApiClient {
     const onCall = () => startPatience(this.terminal.stderr, this.hidesProgress);
-    const client = new ApiClient(to, onCall, { key, timeoutMs: this.timeoutMs });
+    const client = new ApiClient(to, onCall, {
+      key,
+      timeoutMs: this.timeoutMs,
+      traceparent: this.terminal.env['TRACEPARENT'],
+      onTrace: (id) => this.#showTrace(id),
+    });
     this.#clients.push(client);
     return client;
+  }
+
+  #showTrace(id: string): void {
+    if (this.options.trace && id !== this.#lastTrace) this.terminal.stderr.write(`trace: ${id}\n`);
+    this.#lastTrace = id;
   }
 
   /** Says which cluster the command goes to, if that is a remote one. */
@@ -144,8 +156,11 @@ export class Context {
     await refreshContext(this.terminal.env, this.saved, this.#client, always);
   }
 
-  /** Ends all clients. */
+  /** Ends all clients, and explains if `--trace` has shown nothing. */
   close(): void {
+    if (this.options.trace && this.#lastTrace === undefined && this.#client?.answeredBy !== undefined) {
+      this.note('note: n3xd recorded no trace: see the endpoint and the sampling in [trace] of its configuration');
+    }
     for (const client of this.#clients) client.close();
   }
 

@@ -45,6 +45,7 @@ export function buildProgram(terminal: Terminal): Command {
     .option('--timeout <duration>', 'time limit, for example 30s (default: 15s; 10m with --wait)')
     .option('--stale', 'read the state of one host only, without a quorum; it may be out of date')
     .option('--project <project>', 'project of the VMs (default: $N3X_PROJECT, the context\'s project, or "default")')
+    .option('--trace', 'print the ids of the traces that n3xd records')
     .option('--no-color', 'disable colors')
     .option('-q, --quiet', 'print only names, and no progress')
     .version(ownVersion(), '-V, --version', 'show the version of n3xctl')

@@ -21,6 +21,7 @@ import type { AuditLog } from '../audit/audit-log.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { HostMetrics } from '../metrics/scope.ts';
 import type { Keyring } from '../secrets/keyring.ts';
+import type { RequestSpans } from '../traces/request-spans.ts';
 import type { HostMeter } from '../usage/usage-meter.ts';
 import type { Sight } from './sight.ts';
 
@@ -102,6 +103,8 @@ export interface HostSystems {
 /** The daemon from the API server's point of view. Methods reject with `N3xError`. */
 export interface ApiBackend extends AccessHost {
   local(): LocalStatus;
+  /** Undefined while traces are off. */
+  readonly spans?: RequestSpans | undefined;
   /** This host's own view. Null while it knows a leader, whose view counts for all. */
   sight(): Sight | null;
   /** The applied state of this host. Null until it belongs to a cluster. Never change it. */

@@ -62,8 +62,10 @@ export class Call<Id extends OperationId = OperationId> {
     const requestId = requestIdOf(this.request.headers);
     this.reply.header('n3x-request-id', requestId);
     const { caller, timeoutMs, signal } = this;
+    const inLog = caller.requestId(requestId);
+    this.backend.spans?.identify(this.reply.raw, inLog);
     return {
-      requestId: caller.requestId(requestId),
+      requestId: inLog,
       principal: caller.name,
       permit: caller.permit(),
       timeoutMs,

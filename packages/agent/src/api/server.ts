@@ -143,9 +143,11 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   app.addHook('onRequest', async ({ raw, method, routeOptions }, reply) => {
     const route = routeAt(method, routeOptions.url);
     if (!isStream(route)) timeAnswer(backend, route, reply.raw);
+    const arrivedMs = performance.now();
     const caller = await enter(raw, route, reply.raw);
     // A stranger gets one answer.
     if (caller.arrival.identity === 'nobody') reply.header('connection', 'close');
+    else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, arrivedMs);
     const { identity } = caller.arrival;
     const key =
       typeof identity === 'object' && 'key' in identity ? backend.state()?.table('key').get(identity.key) : undefined;
@@ -159,6 +161,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     const caller = knownCaller(request.raw);
     const error = errorFor(caller, backend, thrown);
     const answer = errorAnswer(error, journal, `${request.method} ${request.routeOptions.url ?? request.url}`);
+    backend.spans?.failed(reply.raw, answer.body.error.code);
     if (reply.sent || reply.raw.headersSent) {
       // The stream broke off. Only cutting the connection tells the client.
       reply.raw.destroy();

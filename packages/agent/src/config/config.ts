@@ -44,6 +44,17 @@ export interface RemoteConfig {
   readonly trustedProxies: readonly AddressRange[];
 }
 
+/** The export of traces. */
+export interface TraceConfig {
+  /** The URL that gets the spans, with its path. */
+  readonly endpoint: string;
+  readonly headersFile: string | null;
+  readonly caFile: string | null;
+  /** Shares from 0 to 1. */
+  readonly sampleChanges: number;
+  readonly sampleReads: number;
+}
+
 /** The configuration of one n3xd. */
 export interface AgentConfig {
   /** The file that it was read from, or null. */
@@ -124,6 +135,8 @@ export interface AgentConfig {
     readonly maxPendingRequests: number;
     readonly reads: 'quorum' | 'lease';
   };
+  /** Null when traces are off. */
+  readonly trace: TraceConfig | null;
   readonly log: { readonly level: 'debug' | 'info' | 'warn' | 'error'; readonly format: 'json' | 'pretty' };
 }
 
@@ -214,6 +227,7 @@ export function toAgentConfig(
       maxPendingRequests: read.raft.max_pending_requests,
       reads: read.raft.reads,
     },
+    trace: traceOf(read.trace, place),
     log: read.log,
   };
 }
@@ -232,6 +246,17 @@ function metricsOf(read: ConfigFile['metrics'], place: (path: string) => string)
     tokenFile: placed(read.token_file),
     textfile: placed(read.textfile),
     vmUsage: read.vm_usage,
+  };
+}
+
+function traceOf(trace: ConfigFile['trace'], place: (path: string) => string): TraceConfig | null {
+  if (trace.endpoint === undefined) return null;
+  return {
+    endpoint: trace.endpoint,
+    headersFile: trace.headers_file === undefined ? null : place(trace.headers_file),
+    caFile: trace.ca_file === undefined ? null : place(trace.ca_file),
+    sampleChanges: trace.sample_changes,
+    sampleReads: trace.sample_reads,
   };
 }
 

@@ -157,6 +157,7 @@ export function takeOver(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
     metrics: next.values.metrics,
     volumes,
     nix,
+    trace: next.values.trace,
     log: { ...old.values.log, level: log.level },
   };
   const origin = { file: old.config.file, base: process.cwd(), hostname: hostname() };

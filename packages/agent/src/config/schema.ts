@@ -94,6 +94,22 @@ function address(use: 'listen' | 'announce') {
   });
 }
 
+/** The message does not quote the text, which may contain a password. */
+const collectorUrl = z
+  .string()
+  .max(1024)
+  .transform((text, context) => {
+    const url = /^https?:\/\//.test(text) ? URL.parse(text) : null;
+    if (url !== null && url.href === url.origin + url.pathname)
+      return url.href.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
+    const message =
+      url === null
+        ? 'this is no http or https URL: write for example "http://127.0.0.1:4318"'
+        : 'the URL cannot have a user, a query or a fragment: write credentials into trace.headers_file';
+    context.issues.push({ code: 'custom', message, input: '' });
+    return z.NEVER;
+  });
+
 /** Most groups of FleetLock clients. */
 const GROUPS_MAX = 64;
 
@@ -272,6 +288,15 @@ export const fileSchema = z.strictObject({
       journal: z.boolean().default(true),
     })
     .prefault({}),
+  trace: z
+    .strictObject({
+      endpoint: collectorUrl.optional(),
+      headers_file: path.optional(),
+      ca_file: path.optional(),
+      sample_changes: z.number().min(0).max(1).default(1),
+      sample_reads: z.number().min(0).max(1).default(0),
+    })
+    .prefault({}),
   log: z
     .strictObject({
       level: z.enum(['debug', 'info', 'warn', 'error']).default('info'),
@@ -312,6 +337,11 @@ export const RELOADABLE_KEYS: readonly string[] = [
   'nix.extra_config',
   'nix.build_timeout',
   'nix.max_builds',
+  'trace.endpoint',
+  'trace.headers_file',
+  'trace.ca_file',
+  'trace.sample_changes',
+  'trace.sample_reads',
   'log.level',
 ];
 

@@ -29,6 +29,7 @@ import { addressProblem } from '../drivers/network/cluster-address.ts';
 import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
+import type { Tracing } from '../traces/tracing.ts';
 import { hostAdoption } from './adoption.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
@@ -45,6 +46,7 @@ export interface BackendDaemon {
   readonly metrics: { readonly exporter: ApiBackend['metrics'] };
   readonly driver: MicrovmDriver;
   readonly system: SystemDriver;
+  readonly tracing: Tracing;
   readonly peerId: string;
   readonly addresses: string[];
   readonly uptimeSeconds: number;
@@ -110,6 +112,10 @@ export class DaemonBackend implements ApiBackend {
 
   get audit(): AuditLog {
     return this.#daemon.audit;
+  }
+
+  get spans(): ApiBackend['spans'] {
+    return this.#daemon.tracing.tracer?.requests;
   }
 
   note(note: AccessNote): Promise<void> {

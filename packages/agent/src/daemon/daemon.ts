@@ -20,6 +20,7 @@ import { type FleetlockServer, startFleetlock } from '../fleetlock/server.ts';
 import { RemoteApi, situationOf } from '../remote/remote-api.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
+import { Tracing } from '../traces/tracing.ts';
 import { PeerNode } from '../transport/node.ts';
 import { askStanding, serveStanding } from '../transport/standing.ts';
 import { AddressWatch } from './address-watch.ts';
@@ -53,6 +54,7 @@ export class Daemon {
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
   readonly remote: RemoteApi;
+  readonly tracing: Tracing = new Tracing(this, N3X_VERSION);
   readonly metrics: DaemonMetrics;
   readonly #startedAtMs = performance.now();
   #loaded: LoadedConfig;
@@ -118,6 +120,7 @@ export class Daemon {
       const { driver, volumes, system, fencing } = drivers;
       daemon = new Daemon({ loaded, journal, data, node, ...drivers });
       await fencing.endFormer();
+      await daemon.tracing.refresh();
       await daemon.remote.refresh();
       if (known !== undefined) await daemon.#startMember(known, data.stored);
       await daemon.metrics.outlets.configure(config.metrics);
@@ -294,6 +297,7 @@ export class Daemon {
     this.#driver.reconfigure(buildOptions(config));
     this.#pace.set(config.volumes.copyMibPerSecond);
     this.#member?.tell(this.#info());
+    await this.tracing.refresh();
     await Promise.all([this.remote.refresh(), this.metrics.outlets.configure(config.metrics)]);
   }
 
@@ -330,6 +334,7 @@ export class Daemon {
     await this.#node.stop();
     await this.audit.close();
     await this.#data.close();
+    await this.tracing.close();
   }
 
   /** Tells the cluster whether the dead-man's switch works. Until then, this host gets no VMs that need it. */
@@ -372,6 +377,7 @@ export class Daemon {
         volumes: this.#volumes,
         system: this.#system,
         pace: this.#pace,
+        tracing: this.tracing,
         audit: this.audit,
         journal: this.#journal,
         rotateTls: () => this.remote.rotate(),

@@ -38,6 +38,8 @@ interface Waiter<T> {
 
 /** A running loop. */
 export class LoopShell implements ClientPort {
+  /** Sees each input before the loop does. */
+  onInput: ((input: LoopInput) => void) | undefined;
   readonly #loop: HostLoop;
   readonly #tickMs: number;
   readonly #leased: boolean;
@@ -114,6 +116,7 @@ export class LoopShell implements ClientPort {
   /** Passes an input to the loop. It takes effect before the event loop waits for I/O again. */
   handle(input: LoopInput): void {
     if (this.#stopped) return;
+    this.onInput?.(input);
     if (restsOnClock(input, this.#leased)) this.#loop.clock(bootMs());
     this.#meter.input(input, this.#loop);
     this.#loop.handle(input);

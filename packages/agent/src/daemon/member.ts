@@ -31,6 +31,7 @@ import { MemberSecrets } from '../secrets/member-secrets.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import type { Stored } from '../store/level-store.ts';
+import type { Tracing } from '../traces/tracing.ts';
 import { JoinServer } from '../transport/join-server.ts';
 import { LanDiscovery } from '../transport/lan-discovery.ts';
 import { Libp2pTransport } from '../transport/libp2p-transport.ts';
@@ -68,6 +69,7 @@ export interface MemberComponents {
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
   readonly pace: Pace;
+  readonly tracing: Tracing;
   readonly audit: AuditLog;
   readonly journal: Journal;
   /** Puts the next TLS key into use. */
@@ -153,11 +155,9 @@ export class Member {
         ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       },
       {
-        storage: this.#recorder,
+        ...components.tracing.watch({ storage: this.#recorder, driver, volumes }),
         audit: this.#recorder,
         transport,
-        driver,
-        volumes,
         fence,
         networks: this.networks,
         system,
@@ -166,6 +166,7 @@ export class Member {
       },
       stored,
     );
+    this.shell.onInput = (input) => components.tracing.tracer?.input(input);
     const places = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
     this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
     const log = journal.log.bind(journal);

@@ -20,6 +20,7 @@ import {
   type QueryValues,
   REQUEST_ID_HEADER,
   TIMEOUT_HEADER,
+  TRACE_ID_HEADER,
 } from './operations.ts';
 import { SocketDialer } from './socket-dialer.ts';
 
@@ -73,6 +74,10 @@ export interface StreamOptions {
 export interface ClientOptions {
   /** The bearer token. */
   readonly key?: string | undefined;
+  /** The caller's span, in the form of W3C Trace Context. Other text is ignored. */
+  readonly traceparent?: string | undefined;
+  /** Gets the trace id of each answer that has one. */
+  readonly onTrace?: (id: string) => void;
   /** Replaces {@link STREAM_MS}. */
   readonly timeoutMs?: number | undefined;
 }
@@ -149,8 +154,9 @@ export class ApiClient {
 
   /** The headers of an attempt that may take `ms`. */
   #headers(ms: number, requestId?: string): Record<string, string> {
-    const { key } = this.#options;
+    const { key, traceparent = '' } = this.#options;
     return {
+      ...(/^[\w-]{55,256}$/.test(traceparent) ? { traceparent } : {}),
       [TIMEOUT_HEADER]: String(Math.min(SERVER_MS[1], Math.max(SERVER_MS[0], Math.floor(ms * SERVER_SHARE)))),
       ...(requestId === undefined ? {} : { [REQUEST_ID_HEADER]: requestId }),
       ...(key === undefined ? {} : { authorization: `Bearer ${key}` }),
@@ -161,6 +167,8 @@ export class ApiClient {
   async #exchange(connection: Connection, request: HttpRequest): Promise<HttpAnswer> {
     const answer = await exchange(connection, request);
     this.#reached = true;
+    const trace = String(answer.headers[TRACE_ID_HEADER]);
+    if (/^[\da-f]{32}$/.test(trace)) this.#options.onTrace?.(trace);
     if (answer.status >= 300) throw await answerError(answer);
     this.#lastGood = answer;
     this.#sawNewKey ||= connection.hasNewKey === true;

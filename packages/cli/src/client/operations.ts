@@ -3,6 +3,8 @@ import { OPERATIONS } from './operation-paths.ts';
 
 /** Header with the client's own id of a changing request. */
 export const REQUEST_ID_HEADER = 'n3x-request-id';
+/** Header of an answer that names the trace of its request. */
+export const TRACE_ID_HEADER = 'n3x-trace-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
 /** Header of an answer: when the machine key of the request expires. */

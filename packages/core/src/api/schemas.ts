@@ -14,6 +14,8 @@ import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 
 /** Header with the client's id of a request that changes something. Retries carry the same id and take effect once. */
 export const REQUEST_ID_HEADER = 'n3x-request-id';
+/** Header of an answer that names the trace of its request. */
+export const TRACE_ID_HEADER = 'n3x-trace-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
 /** Time, in ms, within which the server answers when the request sets none. */

@@ -92,11 +92,15 @@ export class HostLoop {
   constructor(options: LoopOptions, ports: Ports, stored: StoredState, codec: StateCodec = STATE_CODEC) {
     this.#options = options;
     this.#ports = ports;
-    const { journal, audit } = ports;
+    const { journal, audit, trace } = ports;
     const answer = (requestId: string, result: CommandResult): void => {
       if (!this.#own.applied(requestId)) this.#commands.applied(requestId, result);
     };
-    this.#replica = new Replica({ options, codec, journal, audit, answer }, stored.applied.index, stored.records);
+    this.#replica = new Replica(
+      { options, codec, journal, audit, trace, answer },
+      stored.applied.index,
+      stored.records,
+    );
     this.#quorum = new QuorumView(options, this.#heard);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
@@ -391,6 +395,7 @@ export class HostLoop {
       encode: (requestId, command, principal, permit) =>
         this.#replica.encode({ requestId, command, principal, permit, atMs: this.#wallMs }),
       unreadable: (command) => this.#replica.unreadable(command),
+      trace: this.#ports.trace,
       nowMs: this.#nowMs,
     });
   }

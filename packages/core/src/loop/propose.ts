@@ -2,6 +2,7 @@
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import type { Permit } from '../model/actor.ts';
+import type { TracePort } from '../ports/trace.ts';
 import type { Consensus } from './consensus.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { PendingCommands } from './pending.ts';
@@ -18,10 +19,11 @@ export interface Proposing {
   /** Why a command cannot be written in the format in force; undefined when it can. */
   readonly unreadable: (command: Command) => CommandResult | undefined;
   readonly nowMs: number;
+  readonly trace?: TracePort | undefined;
 }
 
 /** Proposes as many waiting commands as the log accepts now. Call this only while a leader with a quorum is known. */
-export function propose({ consensus, own, commands, encode, unreadable, nowMs }: Proposing): void {
+export function propose({ consensus, own, commands, encode, unreadable, nowMs, trace }: Proposing): void {
   if (own.hasQueued) {
     // Commands of a newer format are dropped. They are decided again until they can be written.
     const readable = own.take().filter(({ command }) => unreadable(command) === undefined);
@@ -50,7 +52,10 @@ export function propose({ consensus, own, commands, encode, unreadable, nowMs }:
       bytes += payload.length;
     }
     if (!consensus.propose(payloads)) break;
-    for (const pending of waiting.slice(done, end)) pending.proposedAtMs = nowMs;
+    for (const pending of waiting.slice(done, end)) {
+      pending.proposedAtMs = nowMs;
+      trace?.proposed(pending.requestId);
+    }
     done = end;
   }
   if (done < waiting.length) commands.putBack(waiting.slice(done));

@@ -21,6 +21,7 @@ import type { Permit } from '../model/actor.ts';
 import type { ObjectChange } from '../model/object.ts';
 import type { AuditPort } from '../ports/audit.ts';
 import type { JournalPort } from '../ports/journal.ts';
+import type { TracePort } from '../ports/trace.ts';
 import type { ConfState, Entry } from '../raft/types.ts';
 import type { LoopOptions } from './options.ts';
 
@@ -30,6 +31,7 @@ export interface ReplicaParts {
   readonly codec: StateCodec;
   readonly journal: JournalPort;
   readonly audit?: AuditPort | undefined;
+  readonly trace?: TracePort | undefined;
   /** Gives the result of a request to the clients that wait for it. */
   readonly answer: (requestId: string, result: CommandResult) => void;
 }
@@ -89,6 +91,7 @@ export class Replica {
       applyEmpty(this.#state, index);
       return [];
     }
+    this.#parts.trace?.applying();
     const { commandFormats } = this.#parts.options;
     const decoded = this.#parts.codec.proposal(entry.data, commandFormats);
     if (!decoded.ok) {
@@ -106,6 +109,7 @@ export class Replica {
     if (proposal.command.type === 'commandFormatRaise') this.#stopUnlessReadable(this.#state);
     const line = lineOf?.(outcome);
     if (line !== undefined) audit?.applied(line, proposal.atMs);
+    this.#parts.trace?.applied({ index, proposal, result: outcome.result, changes: outcome.objectChanges });
     this.#parts.answer(proposal.requestId, outcome.result);
     return this.#take(outcome);
   }

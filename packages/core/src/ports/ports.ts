@@ -8,6 +8,7 @@ import type { JournalPort } from './journal.ts';
 import type { NetworkPort } from './networks.ts';
 import type { StoragePort } from './storage.ts';
 import type { SystemPort } from './system.ts';
+import type { TracePort } from './trace.ts';
 import type { TransportPort } from './transport.ts';
 import type { VolumePort } from './volumes.ts';
 
@@ -25,4 +26,5 @@ export interface Ports {
   readonly random: Random;
   /** Without it, the loop computes no audit lines. */
   readonly audit?: AuditPort;
+  readonly trace?: TracePort;
 }

@@ -1,0 +1,122 @@
+/** The spans of the host that answers a request. */
+import { randomUUID } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import type { Route } from '@n3x/core/api/route';
+import { ROUTES } from '@n3x/core/api/routes';
+import { TRACE_ID_HEADER } from '@n3x/core/api/schemas';
+import { childOf, keyOf, newSpanId, parseTraceparent, rootOf, type SpanContext, type SpanSink } from './span.ts';
+
+const LINKS_MAX = 32;
+
+/** One HTTP request. A client's retry is another attempt in the same trace. */
+interface Attempt {
+  readonly route: Route;
+  readonly principal: string;
+  readonly startMs: number;
+  readonly links: SpanContext[];
+  root?: SpanContext | undefined;
+  key?: string;
+  askedMs?: number;
+  proposedMs?: number;
+  /** Set if the command took effect during this attempt. */
+  index?: number;
+  code?: string;
+}
+
+/** Follows requests until their answer is complete. */
+export class RequestSpans {
+  readonly #sink: SpanSink;
+  readonly #byAnswer = new WeakMap<ServerResponse, Attempt>();
+  readonly #byKey = new Map<string, Attempt>();
+
+  constructor(sink: SpanSink) {
+    this.#sink = sink;
+  }
+
+  /** A request that arrived at `startMs` has a known caller. */
+  begin(answer: ServerResponse, route: Route, principal: string, startMs: number): void {
+    if (route.answer.type !== 'json' || route === ROUTES.renewLock || answer.destroyed) return;
+    const share = route.changes ? this.#sink.config.sampleChanges : this.#sink.config.sampleReads;
+    if (share === 0) return;
+    const client = parseTraceparent(answer.req.headers['traceparent']);
+    const attempt: Attempt = { route, principal, startMs, links: client === undefined ? [] : [client] };
+    this.#byAnswer.set(answer, attempt);
+    // Reads and early refusals keep this trace.
+    this.#join(answer, attempt, rootOf(randomUUID(), share));
+    answer.once('close', () => this.#end(answer, attempt));
+  }
+
+  /** The request's command will have this id in the log. */
+  identify(answer: ServerResponse, requestId: string): void {
+    const attempt = this.#byAnswer.get(answer);
+    if (attempt === undefined || answer.headersSent) return;
+    this.#forget(attempt);
+    attempt.key = keyOf(requestId);
+    this.#byKey.set(attempt.key, attempt);
+    this.#join(answer, attempt, rootOf(attempt.key, this.#sink.config.sampleChanges));
+  }
+
+  /** The answer is an error. */
+  failed(answer: ServerResponse, code: string): void {
+    const attempt = this.#byAnswer.get(answer);
+    if (attempt !== undefined) attempt.code = code;
+  }
+
+  /** The loop has got the command, or has passed it to a leader. */
+  reached(requestId: string, step: 'askedMs' | 'proposedMs'): void {
+    const attempt = this.#byKey.get(keyOf(requestId));
+    if (attempt !== undefined) attempt[step] = performance.now();
+  }
+
+  /** The command took effect, and began the traces in `links`. */
+  applied(requestId: string, index: number, links: readonly SpanContext[]): void {
+    const attempt = this.#byKey.get(keyOf(requestId));
+    if (attempt === undefined) return;
+    attempt.index = index;
+    attempt.links.push(...links.slice(0, LINKS_MAX));
+  }
+
+  #join(answer: ServerResponse, attempt: Attempt, root: SpanContext | undefined): void {
+    attempt.root = root;
+    if (root === undefined) answer.removeHeader(TRACE_ID_HEADER);
+    else answer.setHeader(TRACE_ID_HEADER, root.traceId);
+  }
+
+  #forget(attempt: Attempt): void {
+    if (attempt.key !== undefined && this.#byKey.get(attempt.key) === attempt) this.#byKey.delete(attempt.key);
+  }
+
+  #end(answer: ServerResponse, attempt: Attempt): void {
+    this.#byAnswer.delete(answer);
+    this.#forget(attempt);
+    const { root, route, startMs, askedMs, index, code, links } = attempt;
+    if (root === undefined) return;
+    const endMs = performance.now();
+    // Only one attempt may have the id that the other hosts name as their parent.
+    const own = index === undefined ? { traceId: root.traceId, spanId: newSpanId() } : root;
+    const status = answer.headersSent ? answer.statusCode : undefined;
+    // By OpenTelemetry's conventions, a client's mistake is no error of the server's span.
+    const failure = answer.statusCode >= 500 ? code : undefined;
+    this.#sink.add({
+      traceId: own.traceId,
+      spanId: own.spanId,
+      name: `${route.method} ${route.path}`,
+      isServer: true,
+      startMs,
+      endMs,
+      links,
+      error: status === undefined ? 'ClientGone' : failure,
+      attributes: {
+        'http.request.method': answer.req.method,
+        'http.route': route.path,
+        'http.response.status_code': status,
+        'n3x.principal': attempt.principal,
+        'n3x.request_id': attempt.key,
+        'n3x.index': index,
+        'n3x.code': code,
+      },
+    });
+    if (askedMs === undefined) return;
+    this.#sink.add(childOf(own, 'wait for leader', [askedMs, Math.max(askedMs, attempt.proposedMs ?? endMs)], {}));
+  }
+}
