@@ -20,6 +20,7 @@ import { benchNetworks } from './networks.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchSimulator } from './simulator.ts';
+import { benchTraces } from './traces.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {
@@ -47,6 +48,7 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   placement: benchPlacement,
   placing: benchPlacing,
   simulator: benchSimulator,
+  traces: benchTraces,
 };
 
 const { values } = parseArgs({ options: { only: { type: 'string', multiple: true } } });

@@ -1,6 +1,6 @@
 /** One request to the collector. The files are read each time, so a token may arrive late or change. */
 import { readFile, stat } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
+import { type IncomingMessage, request as plainRequest } from 'node:http';
 import type { TraceConfig } from '../config/config.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
@@ -39,7 +39,7 @@ export async function post(
   signal: AbortSignal,
 ): Promise<Answer> {
   // `fetch` would load a second HTTP client into every daemon.
-  const { request } = endpoint.startsWith('https:') ? await import('node:https') : await import('node:http');
+  const request = endpoint.startsWith('https:') ? (await import('node:https')).request : plainRequest;
   const headers = {
     ...(headersFile === null ? {} : await readHeaders(headersFile)),
     'content-type': 'application/json',
