@@ -3,21 +3,8 @@ import { describeResult } from '@n3x/sim/commands/report';
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import { parseSchedule } from '@n3x/sim/faults/fault';
 import { simulate } from '@n3x/sim/simulator';
-import t, { type Test } from 'tap';
-
-/** Runs a workload once per profile. Together the runs must reach the counts in `least`. */
-function holds(t: Test, workload: string, profiles: readonly string[], least: Readonly<Record<string, number>>): void {
-  const results = profiles.map((profile, at) => {
-    const options = resolveRequest({ seed: at + 1, hosts: 'auto', durationMs: 15_000, profile, workload });
-    const result = simulate(options);
-    t.equal(result.verdict, 'passed', describeResult(options, result, 0));
-    return result;
-  });
-  for (const [name, wanted] of Object.entries(least)) {
-    const sum = results.reduce((total, { counts }) => total + (counts[name] ?? 0), 0);
-    t.ok(sum >= wanted, `${name}: ${sum}`);
-  }
-}
+import t from 'tap';
+import { holds } from './holds.ts';
 
 t.test('rights hold at the index of each change, and the races really happen', async (t) => {
   holds(t, 'access', ['flaky', 'clocks', 'lossy', 'default', 'constrained', 'disk', 'adversary', 'slow-disks'], {

@@ -36,6 +36,7 @@ import { Agents } from './workloads/agents.ts';
 import { attachers as makeAttachers } from './workloads/attachers.ts';
 import { Casualties } from './workloads/casualties.ts';
 import { Clients } from './workloads/clients.ts';
+import { collectionUsers } from './workloads/collections.ts';
 import { History } from './workloads/history.ts';
 import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
@@ -325,6 +326,8 @@ class Run {
       secrets.start();
       keepWraps(world, this.#random.fork('wraps'));
     }
+    const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
+    if (workload.collections === true) appliers.start();
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
@@ -342,6 +345,7 @@ class Run {
     adopters.finish();
     reinstalls.finish();
     secrets.finish();
+    appliers.finish();
     this.#agents?.finish();
     this.#access?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
@@ -462,6 +466,7 @@ class Run {
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
         ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
+        ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),
         restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.held, 0),

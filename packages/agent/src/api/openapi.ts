@@ -79,6 +79,7 @@ const TAGS: Readonly<Record<string, string>> = {
   hosts: 'Hosts',
   projects: 'Projects and their quotas',
   vms: 'Virtual machines',
+  collections: 'Objects that are declared in files',
   volumes: 'Disks of virtual machines',
   rollouts: 'New NixOS configurations for hosts',
   locks: 'Locks and semaphores',

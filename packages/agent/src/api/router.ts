@@ -14,6 +14,7 @@ import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
 import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
 import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.ts';
 import { getBackup } from './handlers/backup.ts';
+import { COLLECTION_HANDLERS } from './handlers/collections.ts';
 import { DOCTOR_HANDLERS } from './handlers/doctor.ts';
 import { FORECAST_HANDLERS } from './handlers/forecasts.ts';
 import { HOST_NETWORK_HANDLERS } from './handlers/host-networks.ts';
@@ -70,6 +71,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...ADOPTION_HANDLERS,
   ...ANNOTATION_HANDLERS,
   ...AUDIT_HANDLERS,
+  ...COLLECTION_HANDLERS,
   ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,
   ...HOST_NETWORK_HANDLERS,

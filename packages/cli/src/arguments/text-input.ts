@@ -13,8 +13,20 @@ const BYTES_MAX = 1024 * 1024;
  * Reads a file, or standard input for `-`, without a byte order mark and with `\n` as line ends. With `prompt`, a
  * terminal is asked for one line. Throws `UsageError`, also for an empty text.
  */
-export async function readInput({ stdin, stderr, cwd }: Terminal, file: string, prompt?: string): Promise<string> {
-  const where = file === '-' ? 'standard input' : file;
+export async function readInput(terminal: Terminal, file: string, prompt?: string): Promise<string> {
+  const text = await readText(terminal, file, prompt);
+  if (text.trim() !== '') return text;
+  throw new UsageError(`${inputName(file)} is empty${prompt === undefined ? '' : `: expected the ${prompt}`}`);
+}
+
+/** The name of a file in messages. */
+export function inputName(file: string): string {
+  return file === '-' ? 'standard input' : file;
+}
+
+/** Like {@link readInput}, but the text may be empty. */
+export async function readText({ stdin, stderr, cwd }: Terminal, file: string, prompt?: string): Promise<string> {
+  const where = inputName(file);
   const asks = file === '-' && stdin.isTTY === true && prompt !== undefined;
   if (asks) stderr.write(`${prompt}: `);
   const chunks: Buffer[] = [];
@@ -30,8 +42,5 @@ export async function readInput({ stdin, stderr, cwd }: Terminal, file: string, 
     throw new UsageError(`cannot read ${where}: ${describeError(error)}`);
   }
   if (length > BYTES_MAX) throw new UsageError(`${where} is larger than 1 MiB`);
-  const text = decodeText(Buffer.concat(chunks));
-  if (text.trim() === '')
-    throw new UsageError(`${where} is empty${prompt === undefined ? '' : `: expected the ${prompt}`}`);
-  return text;
+  return decodeText(Buffer.concat(chunks));
 }

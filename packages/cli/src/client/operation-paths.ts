@@ -146,4 +146,7 @@ export const OPERATIONS = {
   setNetwork: { method: 'POST', path: '/v1/networks/:name/settings' },
   deleteNetwork: { method: 'DELETE', path: '/v1/networks/:name' },
   shapeVm: { method: 'POST', path: '/v1/vms/:name/shape' },
+  planCollection: { method: 'POST', path: '/v1/collections/:name/plan' },
+  applyCollection: { method: 'POST', path: '/v1/collections/:name/apply' },
+  exportObjects: { method: 'GET', path: '/v1/export' },
 } as const;

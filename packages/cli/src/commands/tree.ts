@@ -5,6 +5,7 @@ import type { Terminal } from '../output/terminal.ts';
 import { addApi } from './api/tree.ts';
 import { addAudit } from './audit/tree.ts';
 import { addCluster } from './cluster/tree.ts';
+import { addCollections } from './collection/tree.ts';
 import { addContexts, addLogin } from './context/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
@@ -28,6 +29,7 @@ const NOUNS = [
     addNetworks,
     addSecrets,
     addProjects,
+    addCollections,
     addHosts,
     addCluster,
     addRollouts,

@@ -8,7 +8,7 @@ import { unknownCommand } from './unknown-command.ts';
 /** Verbs that delete or interrupt something. They first name a remote cluster. */
 const DESTRUCTIVE: ReadonlySet<string> = new Set([
   ...['delete', 'remove', 'clean', 'recreate-volumes', 'detach', 'release', 'leave', 'revoke', 'disable', 'break'],
-  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey'],
+  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey', 'apply'],
 ]);
 /** Verbs that show or change hosts and their pins. They always refresh the stored context. */
 const ABOUT_HOSTS: ReadonlySet<string> = new Set(['whoami', 'remove', 'leave', 'rekey']);

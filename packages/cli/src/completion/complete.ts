@@ -34,6 +34,8 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return names(await client.call('listRollouts', read));
     case 'rollout-or-host':
       return [...names(await client.call('listRollouts', read)), ...names(await client.call('listHosts', read))];
+    case 'collection':
+      return [...new Set((await client.call('exportObjects', read)).items.flatMap((one) => one.collection ?? []))];
     case 'secret':
       return names(await client.call('listSecrets', read));
     case 'own-secret':

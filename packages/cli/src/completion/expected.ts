@@ -16,6 +16,7 @@ export type Named =
   | 'secret'
   | 'own-secret'
   | 'lock'
+  | 'collection'
   | 'user'
   | 'key'
   | 'policy'
@@ -46,6 +47,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ 'token-id': 'token', file: 'file', path: 'file', key: 'file', module: 'file', command: 'file' },
   ...{ secret: 'secret', 'secret-name': 'own-secret' },
   ...{ user: 'user', 'key-id': 'key', policy: 'policy', context: 'context' },
+  collection: 'collection',
   ref: 'directory',
 };
 

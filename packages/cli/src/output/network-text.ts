@@ -133,6 +133,7 @@ export function networkDetails(network: NetworkView | NetworkDetail, nowMs: numb
     ['Hosts', network.hosts?.map((host) => each((family) => host[family]) || 'none free').join(', ')],
     ['Hold', holdText(network)],
     ['In use', `${network.uses}, ${network.held} held, ${freeText(network)} free`],
+    ['Collection', network.collection?.name],
     ['Created', `${formatTime(network.createdAtMs)} (${formatAge(network.createdAtMs, nowMs)} ago)`],
     ['Generation', String(network.generation)],
     ['Modified', `index ${network.modifiedIndex}`],

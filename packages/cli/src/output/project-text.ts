@@ -80,6 +80,7 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
     ['Networks', project.approved?.networks.join(', ')],
     ...annotationFields(project.annotations),
     ['Modified', project.modifiedIndex === 0 ? 'never' : `index ${project.modifiedIndex}`],
+    ['Collection', project.collection?.name],
     ['Created', `${formatTime(project.createdAtMs)} (${formatAge(project.createdAtMs, nowMs)} ago)`],
   ]);
 }

@@ -69,6 +69,7 @@ export function setDetails(set: SetView, paint: Paint, nowMs: number): string {
     ['Vcpu', String(set.template.vcpu)],
     ['Memory', formatMemory(set.template.memoryMib)],
     ['Generation', String(set.generation)],
+    ['Collection', set.collection?.name],
     ['Created', `${formatTime(set.createdAtMs)} (${formatAge(set.createdAtMs, nowMs)} ago)`],
     ['UID', set.uid],
   ]);

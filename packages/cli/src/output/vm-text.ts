@@ -234,6 +234,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Restarts', `${vm.restarts} asked, ${status.observedRestarts} done`],
     ['Generation', `${vm.generation}, observed ${status.observedGeneration}`],
     ['Modified', `index ${vm.modifiedIndex}`],
+    ['Collection', vm.collection?.name],
     ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
     ['UID', vm.uid],
   ]);

@@ -1,5 +1,8 @@
 /** What a request needs: one action for its route, and more for the content of its command. */
 import type { Access } from '../api/route.ts';
+import { type OperationId, ROUTES } from '../api/routes.ts';
+import { type Item, type Step, stepsOf } from '../machine/collection/commands.ts';
+import { findDeclarable } from '../machine/collection/members.ts';
 import type { Command } from '../machine/command.ts';
 import { projectOfVolume, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -11,6 +14,23 @@ import { projectOf } from '../model/vm-name.ts';
 import { actionName } from './actions.ts';
 import type { Need, Principal } from './decide.ts';
 import { whyPrivileged } from './privileged.ts';
+
+const STEP_ROUTES = {
+  networkCreate: 'createNetwork',
+  networkSet: 'setNetwork',
+  networkDelete: 'deleteNetwork',
+  projectCreate: 'createProject',
+  projectSet: 'setProject',
+  projectDelete: 'deleteProject',
+  vmCreate: 'createVm',
+  vmUpdate: 'updateVm',
+  vmDelete: 'deleteVm',
+  vmSetCreate: 'createSet',
+  vmSetUpdate: 'updateSet',
+  vmSetScale: 'scaleSet',
+  vmSetDelete: 'deleteSet',
+} as const;
+const CHANGED_BY = { network: 'setNetwork', project: 'setProject', vm: 'updateVm', vmset: 'updateSet' } as const;
 
 /** The project of an object; undefined for objects of the whole cluster. */
 export function projectOfObject(state: ClusterState | null, kind: SubjectKind, name: string): string | undefined {
@@ -54,6 +74,22 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
   ];
 }
 
+/** The route through which a user would take the step by hand. */
+function routeOf(step: Step): OperationId {
+  if (step.type === 'vmSetPower') return step.power === 'running' ? 'startVm' : 'stopVm';
+  return step.type === 'vmSetRun' ? `${step.action}Set` : STEP_ROUTES[step.type];
+}
+
+/** What a user would need to make the same changes by hand. To take an object is to change it. */
+export function itemNeeds(state: ClusterState, collection: string, item: Item): Need[] {
+  const { kind, name, steps, owns } = item;
+  const before = findDeclarable(state, item);
+  const takes = owns && before !== undefined && before.collection?.name !== collection;
+  const project = projectOfObject(state, kind, name);
+  const routes = [...steps.map(routeOf), ...(takes ? [CHANGED_BY[kind]] : [])];
+  return routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project }));
+}
+
 /** What a command needs in addition to `action`, the action of its route. */
 export function commandNeeds(state: ClusterState, action: string, command: Command): Need[] {
   switch (command.type) {
@@ -73,6 +109,11 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
       return (state.table('vmset').get(command.name)?.revisions ?? [])
         .filter(({ number }) => (command.to ?? number) === number)
         .flatMap(({ template }) => specNeeds(state, command.name, template));
+    case 'collectionApply':
+      return [
+        ...command.items.flatMap((item) => itemNeeds(state, command.name, item)),
+        ...stepsOf(command).flatMap((step) => commandNeeds(state, action, step)),
+      ];
     case 'vmMoveTogether':
       return command.moves.map(({ name }) => ({ action, name, project: projectOf(name) }));
     case 'volumeAttach':

@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import { ADOPTION_ROUTES } from './adoption-routes.ts';
 import { AUDIT_ROUTES } from './audit-routes.ts';
 import { CLUSTER_ROUTES } from './cluster-routes.ts';
+import { COLLECTION_ROUTES } from './collection-routes.ts';
 import { DOCTOR_ROUTES } from './doctor-routes.ts';
 import { FORECAST_ROUTES } from './forecast-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
@@ -53,6 +54,7 @@ export const ROUTES = {
   ...LOCK_ROUTES,
   ...AUDIT_ROUTES,
   ...NETWORK_ROUTES,
+  ...COLLECTION_ROUTES,
 } as const satisfies Readonly<Record<string, Route>>;
 
 /** Name of a route. */

@@ -58,7 +58,7 @@ export class HoldExpiry {
       }
       if (through === 0) continue;
       const command = { type: 'networkHoldEnd', name, createdIndex, generation, through } as const;
-      decisions.push({ type: 'command', key: `network/${createdIndex}`, command });
+      decisions.push({ type: 'command', key: `network/${name}/${createdIndex}`, command });
     }
     return decisions;
   }

@@ -8,7 +8,7 @@ export function planNetworkHosts(state: ClusterState): Decision[] {
   return [...state.table('network').all()]
     .filter((network) => wantsHosts(state, network))
     .map(({ name, createdIndex }) => ({
-      ...({ type: 'command', key: `networkHosts/${createdIndex}` } as const),
+      ...({ type: 'command', key: `networkHosts/${name}/${createdIndex}` } as const),
       command: { type: 'networkHosts', name, createdIndex },
     }));
 }

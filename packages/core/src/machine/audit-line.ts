@@ -5,6 +5,7 @@
 import type { AuditedChange } from '../model/audit.ts';
 import { projectOf } from '../model/vm-name.ts';
 import type { ApplyOutcome } from './apply.ts';
+import { stepsOf } from './collection/commands.ts';
 import { ACTOR_SINCE, type Command, type Proposal } from './command.ts';
 import { needsOf } from './command-needs.ts';
 import { isOutdated, volumeProjects } from './permit.ts';
@@ -31,11 +32,12 @@ function differing(prefix: string, next: object, before: object = {}): string[] 
     .map((field) => `${prefix}.${field}`);
 }
 
-/** All names come from schemas. Keys of labels and annotations are users' text, and stay out. */
+/** All names come from schemas or are checked by them. Keys of labels and annotations are users' text, and stay out. */
 function fieldsOf(state: ClusterState, command: Command): string[] {
   if (command.type === 'vmUpdate') {
     return [...differing('spec', command.spec, state.vm(command.name)?.spec), ...(command.rebuild ? ['rebuild'] : [])];
   }
+  if (command.type === 'collectionApply') return stepsOf(command).map(({ type, name }) => `${type}:${name}`);
   if (command.type === 'clusterSet') return differing('settings', command.settings);
   return Object.keys(command).filter((field) => !NAMING.has(field) && Reflect.get(command, field) !== undefined);
 }

@@ -6,6 +6,7 @@ import { recordHash } from './state/record-hash.ts';
 
 /** Equal for all retries of a command. The uid is left out, since every retry draws a new one. */
 export function digestOf(command: Command): number {
+  if (command.type === 'collectionApply') return command.request;
   // Every retry encrypts a secret again. The host that takes the request compares the values.
   if ('draft' in command) return recordHash(command.type, { ...command, draft: undefined });
   return recordHash(command.type, { ...command, uid: undefined });

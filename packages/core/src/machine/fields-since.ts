@@ -7,6 +7,7 @@
  */
 import type { z } from 'zod';
 import type { inlineSourceSchema } from '../model/vm.ts';
+import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
 
 /** One optional field of one command. */
@@ -107,6 +108,11 @@ export function newerFields(
   command: Command,
   fields: readonly FieldSince[] = FIELDS_SINCE,
 ): readonly FieldSince[] {
+  if (command.type === 'collectionApply') {
+    // A plan is carried out as it was shown, so nothing may be left out.
+    const newer = stepsOf(command).flatMap((step) => newerFields(format, step, fields));
+    return newer.map((field) => ({ ...field, before: 'refuse' }));
+  }
   return fields.filter(
     (field) => field.since > format && field.command === command.type && has(command, field.path, field.isNew),
   );

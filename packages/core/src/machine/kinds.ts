@@ -1,5 +1,6 @@
 /** Every kind that the state machine has rules for. To add one, add a line here and one in `model/object-kinds.ts`. */
 import { CLUSTER } from './cluster/kind.ts';
+import { COLLECTION } from './collection/kind.ts';
 import { HOST } from './host/kind.ts';
 import { LOCK } from './lock/kind.ts';
 import { NETWORK } from './network/kind.ts';
@@ -12,4 +13,17 @@ import { VM } from './vm/kind.ts';
 import { VOLUME } from './volume/kind.ts';
 
 /** Every kind. */
-export const KINDS = [CLUSTER, HOST, VM, VM_SET, VOLUME, NETWORK, LOCK, PROJECT, SECRET, ROLLOUT, USER] as const;
+export const KINDS = [
+  CLUSTER,
+  HOST,
+  VM,
+  VM_SET,
+  VOLUME,
+  NETWORK,
+  LOCK,
+  PROJECT,
+  SECRET,
+  ROLLOUT,
+  USER,
+  COLLECTION,
+] as const;

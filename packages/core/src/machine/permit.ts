@@ -6,6 +6,7 @@ import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
 import type { Permit } from '../model/actor.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
+import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';
 import type { ClusterState } from './state/state.ts';
@@ -25,6 +26,7 @@ export function volumesIn({ source }: VmSpec): string[] {
 
 /** The uids of the volumes that a user's command names. */
 export function volumesNamed(command: Command): string[] {
+  if (command.type === 'collectionApply') return stepsOf(command).flatMap(volumesNamed);
   if (command.type === 'vmCreate' || command.type === 'vmUpdate') return volumesIn(command.spec);
   if (command.type === 'vmSetCreate' || command.type === 'vmSetUpdate') return volumesIn(command.template);
   return command.type.startsWith('volume') && 'uid' in command ? [command.uid] : [];

@@ -1,5 +1,6 @@
 /** The user or program behind a change. */
 import { z } from 'zod';
+import { DECLARED_MAX } from './collection.ts';
 import { nameSchema } from './names.ts';
 
 /** Stands for everyone who may write to a host's API socket: root and the socket's group. */
@@ -37,7 +38,10 @@ export const stampSchema = actorSchema.extend({
   /** Index of the state by which it was allowed. Absent for the socket, which needs no permission. */
   checkedAt: z.int().min(0).optional(),
   /** The projects that the command's volumes belonged to in that state. */
-  volumesOf: z.array(word).max(16).optional(),
+  volumesOf: z
+    .array(word)
+    .max(16 * DECLARED_MAX)
+    .optional(),
 });
 /** The actor of a proposal, with the facts for the audit log and for `apply`. */
 export type Stamp = z.infer<typeof stampSchema>;

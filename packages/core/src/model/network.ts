@@ -8,6 +8,7 @@
  */
 
 import { z } from 'zod';
+import { collectionMarkSchema } from './collection.ts';
 import { contains, FAMILIES, type Family, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
 import { addressSchema, rangeSchema, subnetSchema } from './ip-schema.ts';
 import { SHAPES } from './link-profile.ts';
@@ -188,6 +189,8 @@ export const networkSchema = z.strictObject({
   nameServer: hostAddressSchema.omit({ id: true }).optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
 });
 /** A network. */
 export type Network = z.infer<typeof networkSchema>;

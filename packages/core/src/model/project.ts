@@ -1,5 +1,6 @@
 /** Projects. A project groups VMs, has its own names for them, and sets quotas for them. */
 import { z } from 'zod';
+import { collectionMarkSchema } from './collection.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { strategySchema } from './placement.ts';
 import { type Vm, type VmSpec, vmResources } from './vm.ts';
@@ -88,6 +89,8 @@ export const projectSchema = z.strictObject({
   approved: approvedSchema.optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
 });
 /** A project. */
 export type Project = z.infer<typeof projectSchema>;

@@ -44,6 +44,7 @@ export const ROLES: Readonly<Record<RoleName, Role>> = {
     summary: 'reads; creates and updates VMs from approved sources',
     groups: ['own', 'read'],
     actions: [
+      'vm.apply',
       'vm.create',
       'vm.update',
       'vm.rollback',

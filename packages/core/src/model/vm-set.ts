@@ -1,5 +1,6 @@
 /** VM sets. A set keeps a number of VMs, and brings them all to the same revision of one template. */
 import { z } from 'zod';
+import { collectionMarkSchema } from './collection.ts';
 import { LABELS_MAX } from './names.ts';
 import { REVISIONS_MAX } from './revision.ts';
 import { type Vm, type VmSpec, vmSpecSchema } from './vm.ts';
@@ -74,6 +75,8 @@ export const vmSetSchema = z.strictObject({
     .min(1)
     .max(REVISIONS_MAX + 2),
   deleting: z.boolean(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
 });
 /** A set of VMs. */
 export type VmSet = z.infer<typeof vmSetSchema>;

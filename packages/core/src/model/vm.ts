@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { knownBuildSchema } from './built.ts';
+import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
 import { SHAPES } from './link-profile.ts';
@@ -395,6 +396,8 @@ export const vmSchema = z.strictObject({
   memberOf: membershipOfSetSchema.optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
 });
 /** A virtual machine. */
 export type Vm = z.infer<typeof vmSchema>;

@@ -18,6 +18,9 @@ export const volumeSizeSchema = z
   .min(1)
   .max(64 * 1_048_576);
 
+/** Most volumes that one log entry can create, since their numbers have four digits. */
+export const NEW_VOLUMES_MAX = 10_000;
+
 /** Unique id of a volume: `v`, the Raft index that created it, and its number at that index. */
 export const volumeUidSchema = z.string().regex(/^v\d{1,16}-\d{1,4}$/, 'the uid of a volume is like v1042-0');
 

@@ -10,6 +10,7 @@ import type { ObservedHost, WorldObserver } from '../world/observer.ts';
 import { AccessRules } from './access.ts';
 import { AddressRules } from './addresses.ts';
 import { AgentRules } from './agents.ts';
+import { CollectionRules } from './collections.ts';
 import { CommittedLog } from './committed-log.ts';
 import { ConfigurationChanges } from './configuration-changes.ts';
 import { DurablePromises } from './durable-promises.ts';
@@ -44,6 +45,8 @@ export class SafetyCheckers implements WorldObserver {
   readonly agents = new AgentRules();
   /** Checks the wraps of secrets. */
   readonly secrets = new SecretRules();
+  /** Compares applies with their plans. */
+  readonly collections = new CollectionRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -82,6 +85,7 @@ export class SafetyCheckers implements WorldObserver {
           this.access.applied(proposal);
           this.agents.applied(proposal);
           if (this.#reference !== undefined) this.secrets.applied(proposal, this.#reference.state);
+          if (this.#reference !== undefined) this.collections.applied(proposal, this.#reference.state);
         }
         this.locks.applied(changes);
         this.addresses.applied(changes);

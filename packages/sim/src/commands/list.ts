@@ -4,6 +4,7 @@ import { INVITATION_ONCE, LAST_ADMIN, NO_ESCALATION, PERMITTED } from '../checke
 import { ADDRESS_HOLD, ADDRESS_ONCE } from '../checkers/addresses.ts';
 import { LEFT_ALONE } from '../checkers/adoption.ts';
 import { AGENTS_CONFINED } from '../checkers/agents.ts';
+import { APPLY_AS_SHOWN, APPLY_HARMLESS } from '../checkers/collections.ts';
 import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.ts';
 import { CAUGHT_UP, ONE_CHANGE } from '../checkers/configuration-changes.ts';
 import { CONVERGENCE } from '../checkers/convergence.ts';
@@ -64,6 +65,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [NO_ESCALATION]: 'nobody gives or takes a role that they do not have',
   [LAST_ADMIN]: 'only root on a server can remove the last admin',
   [AGENTS_CONFINED]: 'in a cluster with users, an agent gets only commands about its own host into the log',
+  [APPLY_AS_SHOWN]: 'an apply does exactly what its plan has shown, or nothing',
+  [APPLY_HARMLESS]: 'an apply keeps volumes, and takes or prunes objects only when asked',
   [SECRET_READERS]: 'an agent gets a wrap only for a VM that it has or is getting',
   [SECRET_READY]: 'a VM starts only after its host got a wrap, and each wrap opens the current version',
   [LEFT_ALONE]: 'an adopted VM keeps running, and n3x does not touch it after handing it back',

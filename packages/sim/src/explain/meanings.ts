@@ -320,6 +320,16 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A forbidden proposal is in the log. Look at the host that received it: did it lead, or did it pass the proposal on?',
     shows: ['entries', 'applies'],
   },
+  'apply as-shown': {
+    promise: 'An apply does exactly what its plan has shown, or nothing.',
+    broken: 'An object differs from the plan. Look at the entries between the plan and its apply.',
+    shows: ['applies'],
+  },
+  'apply harmless': {
+    promise: 'An apply keeps volumes. It takes or prunes objects only when the user asks for that.',
+    broken: 'An apply went too far. Look at the collection of the object before the entry.',
+    shows: ['applies'],
+  },
   'secrets readers': {
     promise: 'Servers wrap a secret for an agent only while a VM there needs it.',
     broken: 'An agent can read a secret without a reason. Look at the hosts of the VMs with that secret.',

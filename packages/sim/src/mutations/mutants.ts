@@ -3,6 +3,7 @@ import { ACCESS_MUTATIONS } from './access.ts';
 import { ADOPTION_MUTATIONS } from './adoption.ts';
 import { ATTACHING_MUTATIONS } from './attaching.ts';
 import { CLIENT_MUTATIONS } from './clients.ts';
+import { COLLECTION_MUTATIONS } from './collections.ts';
 import { CONFIGURATION_MUTATIONS } from './configurations.ts';
 import { DURABILITY_MUTATIONS } from './durability.ts';
 import { ELECTION_MUTATIONS } from './elections.ts';
@@ -61,4 +62,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROLLOUT_MUTATIONS,
   ...ACCESS_MUTATIONS,
   ...SECRET_MUTATIONS,
+  ...COLLECTION_MUTATIONS,
 ];

@@ -101,6 +101,8 @@ export interface Workload {
   readonly brokenAgents?: true;
   /** Adds VMs with secrets. */
   readonly secrets?: true;
+  /** Adds users who apply files. */
+  readonly collections?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

@@ -359,6 +359,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'agents', summary: 'agents that propose more than they may, while hosts change their roles' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, voters: 3, agents: 2, brokenAgents: true, next: vmRead },
   },
+  collections: {
+    ...{ name: 'collections', summary: 'users apply files at the same time, and change their objects by hand' },
+    ...{ clients: 1, pauseMs: 1_000, membership: false, collections: true, next: vmRead },
+  },
   secrets: {
     ...{ name: 'secrets', summary: 'VMs with secrets that rotate, on servers and agents' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, agents: 2, secrets: true, next: vmRead },

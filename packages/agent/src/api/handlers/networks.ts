@@ -56,8 +56,10 @@ async function getNetwork(call: Call<'getNetwork'>): Promise<RouteResult<'getNet
 }
 
 /** Throws if the user asks for packets that do not fit through this host's own link in a VXLAN. */
-async function refuseLargePackets(call: Call<'createNetwork'>): Promise<void> {
-  const { name, spec } = call.body;
+export async function refuseLargePackets(
+  call: Pick<Call, 'stateNow' | 'backend'>,
+  { name, spec }: Call<'createNetwork'>['body'],
+): Promise<void> {
   if (spec.link?.vxlan === undefined || spec.link.mtu === undefined) return;
   const host = call.stateNow().host(call.backend.local().hostId ?? 0);
   const address = host && underlayOf(host);
@@ -72,7 +74,7 @@ async function refuseLargePackets(call: Call<'createNetwork'>): Promise<void> {
 /** `POST /v1/networks` */
 async function createNetwork(call: Call<'createNetwork'>): Promise<RouteResult<'createNetwork'>> {
   const { name, spec } = call.body;
-  await refuseLargePackets(call);
+  await refuseLargePackets(call, call.body);
   const { changed, index } = await call.command({ type: 'networkCreate', name, spec });
   return answer(await call.stateAt(index), name, changed, index);
 }

@@ -62,7 +62,7 @@ function overlapping(state: ClusterState, spec: NetworkSpec): { other: Network; 
 }
 
 /** The spec of a new network. Hosts that connect guests are also their gateway, so without a choice it is the first address. */
-function completed(spec: NetworkSpec): NetworkSpec {
+export function completed(spec: NetworkSpec): NetworkSpec {
   if (spec.link === undefined) return spec;
   const next = { ...spec };
   for (const family of FAMILIES) {

@@ -9,6 +9,7 @@ import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { missingSecret } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { inPlaceRefusal } from '../vm/update.ts';
@@ -190,10 +191,10 @@ function goBack(tx: Transaction, set: VmSet, to: number, generation: number): Vm
 }
 
 /** The existing members of a set, sorted by number. */
-function membersOf(tx: Transaction, set: VmSet): Vm[] {
+export function membersOf(state: ClusterState, set: VmSet): Vm[] {
   const members: Vm[] = [];
   for (let ordinal = 0; ordinal < set.span; ordinal++) {
-    const vm = tx.state.vm(memberName(set.name, ordinal));
+    const vm = state.vm(memberName(set.name, ordinal));
     if (isMember(set, vm)) members.push(vm);
   }
   return members;
@@ -218,7 +219,7 @@ export function applyVmSetRun(tx: Transaction, command: VmSetCommand<'vmSetRun'>
     return done();
   }
   const starts = command.action === 'start';
-  const verdicts = membersOf(tx, set)
+  const verdicts = membersOf(tx.state, set)
     .filter((vm) => !vm.deleting && (vm.memberOf?.ordinal ?? 0) < set.replicas)
     .map((vm) => setPower(tx, vm, starts ? 'running' : 'stopped'));
   const changed = verdicts.filter((verdict) => verdict.ok && verdict.changed).length;
@@ -239,7 +240,7 @@ export function applyVmSetDelete(tx: Transaction, command: VmSetCommand<'vmSetDe
   const before = tx.state.table('vmset').get(command.name);
   // Deleting twice is fine, whatever generation the second request names. It may still ask to keep the volumes.
   if (before?.deleting === true) {
-    const late = isKept ? membersOf(tx, before).filter((vm) => !keepsVolumes(vm)) : [];
+    const late = isKept ? membersOf(tx.state, before).filter((vm) => !keepsVolumes(vm)) : [];
     for (const vm of late) tx.put(keepingVolumes(vm));
     return late.length === 0 ? unchanged() : done();
   }
@@ -247,7 +248,7 @@ export function applyVmSetDelete(tx: Transaction, command: VmSetCommand<'vmSetDe
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   tx.put({ ...set, deleting: true, generation: set.generation + 1 });
-  for (const vm of membersOf(tx, set)) {
+  for (const vm of membersOf(tx.state, set)) {
     const leaving = isKept ? keepingVolumes(vm) : vm;
     if (!removeMember(tx, leaving) && isKept) tx.put(leaving);
   }

@@ -40,6 +40,8 @@ export class Transaction {
   readonly atMs: number;
   /** The requester. Undefined when a host acts on its own. */
   readonly by: Stamp | undefined;
+  /** How many volume numbers the new VMs of this entry have used. */
+  newVolumes = 0;
   readonly #records = new Map<string, RecordObject | null>();
   readonly #objects = new Map<string, ObjectChange>();
   #events = 0;

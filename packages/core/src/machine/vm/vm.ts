@@ -117,7 +117,7 @@ export function draftVm(
   state: ClusterState,
   cluster: Cluster,
   command: Omit<VmCommand<'vmCreate'>, 'type'>,
-  at: { readonly index: number; readonly atMs: number },
+  at: { readonly index: number; readonly atMs: number; readonly newVolumes?: number },
 ): VmDraft {
   const { name, spec, power } = command;
   const existing = state.vm(name);
@@ -135,7 +135,7 @@ export function draftVm(
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
   const refusal = specRefusal(state, name, spec);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
-  const drafted = draftVolumes(state, name, spec, at.index);
+  const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);
   if (!drafted.ok) return { type: 'refused', verdict: drafted.verdict };
   const allocated = allocate(state, cluster.nextVmOrdinal, spec);
   if (!allocated.ok) {
@@ -189,6 +189,7 @@ export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'>, {
   takeAddresses(tx, draft.addresses);
   for (const volume of draft.taken) tx.delete(volume);
   tx.put(draft.vm);
+  tx.newVolumes += vmVolumes(draft.vm).length;
   tx.event(about(name), 'Created', power === 'running' ? 'created, to be started' : 'created, to stay stopped');
   return done();
 }

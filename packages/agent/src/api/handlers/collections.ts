@@ -1,0 +1,123 @@
+/** Collections: plans, applies and exports. */
+import { randomUUID } from 'node:crypto';
+import { commandNeeds, itemNeeds, projectOfObject } from '@n3x/core/access/needs';
+import type { Declaration } from '@n3x/core/api/collection-routes';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/collection/plan';
+import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
+import { stepsOf } from '@n3x/core/machine/collection/commands';
+import { declarables, declarationOf, findDeclarable, referenceText } from '@n3x/core/machine/collection/members';
+import { findProject } from '@n3x/core/machine/project/find';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { USER_NETWORKING } from '@n3x/core/model/role';
+import type { VmSpec } from '@n3x/core/model/vm';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { refuseLargePackets } from './networks.ts';
+
+type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
+
+function specOf(declared: Declaration | undefined): VmSpec | undefined {
+  if (declared?.kind === 'vm') return declared.spec;
+  return declared?.kind === 'vmset' ? declared.template : undefined;
+}
+
+/** Runs the checks that the routes of single objects make before their commands. Returns the reasons of refusals. */
+async function earlyRefusals(call: PlanCall, state: ClusterState): Promise<Map<Declaration, string>> {
+  const refusals = new Map<Declaration, string>();
+  for (const declared of call.body.objects) {
+    const before = findDeclarable(state, declared);
+    const spec = specOf(declared);
+    try {
+      if (spec !== undefined) checkVmRequest({ spec }, specOf(before && declarationOf(before)));
+      if (declared.kind !== 'network' || before !== undefined) continue;
+      if (!call.caller.allows({ action: 'network.create', name: declared.name })) continue;
+      await refuseLargePackets(call, declared);
+    } catch (error) {
+      if (!(error instanceof N3xError)) throw error;
+      refusals.set(declared, error.message);
+    }
+  }
+  return refusals;
+}
+
+/** Throws unless the caller may read every declared object. */
+function requireReading(call: PlanCall): void {
+  for (const { kind, name } of call.body.objects) {
+    call.caller.require({ action: `${kind}.get`, name, project: projectOfObject(null, kind, name) });
+  }
+}
+
+function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMap<Declaration, string>): Plan {
+  const { caller, params } = call;
+  const plan = makePlan(state, params.name, call.body, {
+    uid: randomUUID,
+    sees: ({ kind, name }) => caller.sees(kind, name),
+    refusal: (declared) => refusals.get(declared),
+  });
+  if (caller.seesAllVms) return plan;
+  // The result of a step can tell of volumes, networks and quotas outside the caller's projects.
+  const needs = [
+    ...plan.command.items.flatMap((item) => (item.kind === 'project' ? itemNeeds(state, params.name, item) : [])),
+    ...stepsOf(plan.command).flatMap((step) => commandNeeds(state, 'vm.plan', step)),
+  ];
+  for (const need of needs) if (need.action !== USER_NETWORKING) caller.require(need);
+  return plan;
+}
+
+/** `POST /v1/collections/:name/plan` */
+async function planCollection(call: Call<'planCollection'>): Promise<RouteResult<'planCollection'>> {
+  requireReading(call);
+  const refusals = await earlyRefusals(call, await call.stateFor('linearizable'));
+  const { view, after } = planFor(call, call.stateNow(), refusals);
+  for (const planned of view.objects) {
+    const object = planned.action === 'create' || planned.restarts ? findDeclarable(after, planned) : undefined;
+    const spec = specOf(object && declarationOf(object));
+    if (spec !== undefined) planned.notes.push(...(notesOn(after, spec).notes ?? []));
+  }
+  return view;
+}
+
+/** `POST /v1/collections/:name/apply` */
+async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResult<'applyCollection'>> {
+  const { name } = call.params;
+  requireReading(call);
+  const refusals = await earlyRefusals(call, await call.stateFor('linearizable'));
+  const state = call.stateNow();
+  // A retry would get another plan, because its first attempt has changed the state. The log has the first result.
+  if (state.request(call.options().requestId) !== undefined) {
+    const request = requestDigest(name, call.body);
+    const { changed, index } = await call.command({ type: 'collectionApply', name, request, base: 0, items: [] });
+    return { changed, index };
+  }
+  const { view, command, writes } = planFor(call, state, refusals);
+  if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
+  const refused = view.objects.find(({ action }) => action === 'refuse');
+  if (refused !== undefined) {
+    throw new N3xError('N3X_REFUSED', `nothing was done, because of ${referenceText(refused)}: ${refused.notes[0]}`);
+  }
+  if (!writes) {
+    await call.caller.record();
+    return { changed: false, index: view.index };
+  }
+  const { changed, index } = await call.command(command);
+  return { changed, index };
+}
+
+/** `GET /v1/export` */
+function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'exportObjects'>> {
+  const { project } = call.query;
+  return call.list(call.query, (state) => {
+    if (project !== undefined && findProject(state, project) === undefined)
+      throw unknownObject(state, 'project', project);
+    return declarables(state)
+      .filter(({ kind, name }) => project === undefined || projectOfObject(state, kind, name) === project)
+      .filter(({ kind, name }) => call.caller.sees(kind, name))
+      .map((object) => ({ collection: object.collection?.name ?? null, object: declarationOf(object) }));
+  });
+}
+
+/** Handlers for collections, by operation id. */
+export const COLLECTION_HANDLERS = { planCollection, applyCollection, exportObjects };

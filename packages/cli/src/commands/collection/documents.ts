@@ -1,0 +1,74 @@
+/** Splits YAML or JSON into its objects, and remembers the line of each field. */
+import { describeError } from '@n3x/core/base/errors';
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseAllDocuments,
+  type YAMLError,
+} from 'yaml';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { printable } from '../../output/table.ts';
+
+/** Limit for the expansion of aliases in one document. It lets each of the most objects use a few. */
+const ALIASES_MAX = 10_000;
+
+/** A document, or an item of a document that is a list. */
+export interface Found {
+  readonly value: unknown;
+  /** `FILE:LINE` of a field, or of its nearest parent that exists. */
+  place(steps?: readonly (string | number)[]): string;
+}
+
+const PROBLEMS: { readonly [Code in YAMLError['code']]?: string } = {
+  TAB_AS_INDENT: 'this line is indented with a tab, which YAML does not allow: use spaces',
+  DUPLICATE_KEY: 'this key appears twice: remove one, or put a line with --- between two objects',
+  BLOCK_AS_IMPLICIT_KEY:
+    'this is not valid YAML: check the indentation of the next line, and put text with ": " in quotes',
+};
+
+function offsetOf(document: Document.Parsed, steps: readonly (string | number)[]): number {
+  let node: unknown = document.contents;
+  let offset = document.contents?.range[0] ?? 0;
+  for (const step of steps) {
+    if (isAlias(node)) node = node.resolve(document);
+    const pair = isMap(node) ? node.items.find(({ key }) => isScalar(key) && String(key.value) === step) : undefined;
+    node = isSeq(node) ? node.items[Number(step)] : pair?.value;
+    const start = pair?.key ?? node;
+    if (isNode(start)) offset = start.range?.[0] ?? offset;
+  }
+  return offset;
+}
+
+/** The objects of a text. Throws `UsageError` with file and line. */
+export function documentsIn(file: string, text: string): Found[] {
+  const lineCounter = new LineCounter();
+  const at = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
+  const options = { lineCounter, merge: true, prettyErrors: false, logLevel: 'error' } as const;
+  return parseAllDocuments(text, options).flatMap((document) => {
+    const problems = [...document.errors, ...document.warnings];
+    const problem = problems.find(({ code }) => code === 'TAB_AS_INDENT') ?? problems[0];
+    if (problem !== undefined) {
+      const what =
+        PROBLEMS[problem.code] ?? `this is not valid YAML or JSON: ${printable(problem.message.slice(0, 200))}`;
+      throw new UsageError(`${at(problem.pos[0])}: ${what}`);
+    }
+    const found = (value: unknown, ...prefix: number[]): Found => ({
+      value,
+      place: (steps = []) => at(offsetOf(document, [...prefix, ...steps])),
+    });
+    let whole: unknown;
+    try {
+      whole = document.toJS({ maxAliasCount: ALIASES_MAX });
+    } catch (error) {
+      const hint = 'an alias works only within its document: to share settings, write the objects as one list';
+      throw new UsageError(`${found(null).place()}: ${printable(describeError(error))}`, hint);
+    }
+    if (whole === null) return [];
+    return Array.isArray(whole) ? whole.map((value, position) => found(value, position)) : [found(whole)];
+  });
+}

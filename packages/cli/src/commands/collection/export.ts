@@ -1,0 +1,77 @@
+/** `export`: the cluster as a file that `apply` reads. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { DECLARED_MAX } from '@n3x/core/model/collection';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import type { Context } from '../../context.ts';
+import { stringify } from '../../output/yaml.ts';
+import { collectionFlag } from './files.ts';
+
+/** The object without the fields that the schema would fill in again. */
+function withoutDefaults(object: Declaration): unknown {
+  const short = structuredClone(object);
+  const visit = (part: unknown): void => {
+    if (typeof part !== 'object' || part === null) return;
+    for (const [key, value] of Object.entries(part)) {
+      if (!Array.isArray(part)) {
+        Reflect.set(part, key, undefined);
+        if (isDeepStrictEqual(declarationSchema.safeParse(short).data, object)) continue;
+        Reflect.set(part, key, value);
+      }
+      visit(value);
+    }
+  };
+  visit(short);
+  return short;
+}
+
+/** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */
+function written(object: Declaration, withDefaults: boolean): unknown {
+  const ordered = { ...{ kind: object.kind }, ...(declarationSchema.safeParse(object).data ?? object) };
+  if (withDefaults) return ordered;
+  // Without `power`, a later apply does not start a VM that somebody has stopped.
+  if ('power' in ordered && ordered.power === 'running') delete ordered.power;
+  return withoutDefaults(ordered);
+}
+
+/** `export`. */
+export async function exportObjects(
+  context: Context,
+  _args: readonly string[],
+  options: { readonly collection?: string; readonly defaults?: true },
+): Promise<void> {
+  const only = options.collection === undefined ? undefined : collectionFlag(context, options.collection);
+  // A collection can reach into other projects. A file with only a part of it would prune the rest.
+  const project = only === undefined ? context.chosenProject : undefined;
+  const answer = await context.client.call('exportObjects', {
+    deadline: context.requestDeadline(),
+    query: { ...context.consistency, project },
+  });
+  const known = [...new Set(answer.items.flatMap(({ collection }) => collection ?? []))];
+  if (only !== undefined && !known.includes(only)) {
+    const others = known.length === 0 ? 'leave out --collection' : `choose one of ${known.slice(0, 8).join(', ')}`;
+    throw new N3xError(ERROR_CODES.notFound, `collection ${only} has no objects: ${others}`);
+  }
+  const objects = answer.items.flatMap(({ collection, object }) => ((only ?? collection) === collection ? object : []));
+  const [sole] = known.length === 1 && project === undefined ? known : [];
+  const collection = only ?? sole ?? vmNameIn(context.project, 'cluster');
+  if (only === undefined && known.some((one) => one !== collection)) {
+    context.tell(`some objects belong to the collections ${known.join(', ')}: --collection exports one of them`);
+  }
+  if (objects.length > DECLARED_MAX) context.tell(`a collection has at most ${DECLARED_MAX} objects: split this file`);
+  // In another project, a bare name would be read as one of that project.
+  const inFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);
+  const documents = [
+    { collection: inFile(collection) },
+    ...objects.map((object) => ({
+      ...Object(written(object, options.defaults === true)),
+      name: object.kind === 'vm' || object.kind === 'vmset' ? inFile(object.name) : object.name,
+    })),
+  ];
+  await context.show(documents, {
+    names: objects.map(({ kind, name }) => `${kind}/${name}`),
+    text: () => documents.map(stringify).join('---\n'),
+    mark: answer,
+  });
+}

@@ -1,0 +1,144 @@
+/** Reads the files of a collection. Every mistake is one line with its file and line number. */
+import { readdir, realpath, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { type Declaration, declarationSchema, firstTwins } from '@n3x/core/api/collection-routes';
+import { describeError } from '@n3x/core/base/errors';
+import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
+import { describeIssues, issueLine } from '@n3x/core/model/issues';
+import { z } from 'zod';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { inputName, readText } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { printable } from '../../output/table.ts';
+import { documentsIn, type Found } from './documents.ts';
+
+/** Most directory entries that one command looks at. */
+const ENTRIES_MAX = 10_000;
+/** Most bytes of all objects as JSON. The API takes 1 MiB. */
+const BYTES_MAX = 1_048_000;
+const OURS = /\.(ya?ml|json)$/i;
+
+const headerSchema = z.strictObject({ collection: collectionNameSchema });
+
+/** The content of the files. */
+export interface Files {
+  readonly collection: string;
+  readonly objects: Declaration[];
+  /** `FILE:LINE` of each object, by `KIND NAME`. */
+  readonly places: ReadonlyMap<string, string>;
+}
+
+/** The named files, and those in the named directories at any depth, each once. Hidden entries are left out. */
+async function listFiles(cwd: string, paths: readonly string[]): Promise<string[]> {
+  const seen = new Set<string>();
+  let entries = 0;
+  const list = async (path: string, isNamed: boolean): Promise<string[]> => {
+    if (path === '-') return [path];
+    if (++entries > ENTRIES_MAX)
+      throw new UsageError(`the directories have over ${ENTRIES_MAX} entries: name a smaller one`);
+    const full = resolve(cwd, path);
+    const kind = await stat(full);
+    // A pipe, as from `<(nix eval)`, has no real path.
+    if (!kind.isDirectory() && !kind.isFile()) return isNamed ? [path] : [];
+    if (kind.isFile() && !isNamed && !OURS.test(path)) return [];
+    const real = await realpath(full);
+    if (seen.has(real)) return [];
+    seen.add(real);
+    if (kind.isFile()) return [path];
+    const found: string[] = [];
+    for (const name of (await readdir(full)).sort()) {
+      // `nix build` leaves links with these names.
+      if (!/^\.|^result(-\w+)?$/.test(name)) found.push(...(await list(join(path, name), false)));
+    }
+    return found;
+  };
+  const files: string[] = [];
+  for (const path of new Set(paths)) {
+    try {
+      files.push(...(await list(path, true)));
+    } catch (error) {
+      throw error instanceof UsageError ? error : new UsageError(`cannot read ${path}: ${describeError(error)}`);
+    }
+  }
+  if (files.length === 0) throw new UsageError(`${paths.join(', ')} has no .yaml, .yml or .json file`);
+  return files;
+}
+
+function checked<Schema extends z.ZodType>(schema: Schema, { value, place }: Found): z.output<Schema> {
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const issues = describeIssues(parsed.error, schema, value);
+  // A mistyped field is also a missing one, but the typo says more.
+  const [first] = [...issues.filter(({ message }) => message.startsWith('unknown field')), ...issues];
+  throw new UsageError(`${place(first?.steps)}: ${printable(issueLine(first === undefined ? [] : [first]))}`);
+}
+
+/** The same object with the selected project in one of its names. */
+function qualified(project: string, found: Found, field: string): Found {
+  const fields: Record<string, unknown> = Object(found.value);
+  const name = fields[field];
+  return typeof name === 'string' ? { ...found, value: { ...fields, [field]: vmNameIn(project, name) } } : found;
+}
+
+/** The name of a collection as the API takes it. */
+export function collectionFlag(context: Context, collection: string): string {
+  const value = vmNameIn(context.project, collection);
+  return checked(collectionNameSchema, { value, place: () => '--collection' });
+}
+
+/** Reads and checks all files. Names without a project belong to the selected one. Throws `UsageError`. */
+export async function readFiles(context: Context, paths: readonly string[], flag: string | undefined): Promise<Files> {
+  const { terminal, project } = context;
+  if (paths.length === 0) throw new UsageError('name your files with -f PATH', '"n3xctl export" prints a first one');
+  let named = flag === undefined ? undefined : { collection: collectionFlag(context, flag), by: '--collection' };
+  const objects: Declaration[] = [];
+  const places: string[] = [];
+  let bytes = 0;
+  for (const file of await listFiles(terminal.cwd, paths)) {
+    const documents = documentsIn(inputName(file), await readText(terminal, file));
+    // A failed `nix eval` prints nothing. That must not look like a wish to prune everything.
+    if (documents.length === 0 && paths.includes(file)) throw new UsageError(`${inputName(file)} is empty`);
+    for (const found of documents) {
+      const { kind, collection: header }: Record<string, unknown> = Object(found.value);
+      if (header !== undefined) {
+        if (kind !== undefined) {
+          throw new UsageError(
+            `${found.place(['collection'])}: "collection" needs its own document: put a line with --- after it`,
+          );
+        }
+        const { collection } = checked(headerSchema, qualified(project, found, 'collection'));
+        named ??= { collection, by: found.place() };
+        if (named.collection === collection) continue;
+        throw new UsageError(
+          `${found.place()}: names collection ${collection}, but ${named.by} names ${named.collection}: apply one at a time`,
+        );
+      }
+      const object = checked(
+        declarationSchema,
+        kind === 'vm' || kind === 'vmset' ? qualified(project, found, 'name') : found,
+      );
+      bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
+      if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
+        throw new UsageError(
+          `${found.place()}: a collection has at most ${DECLARED_MAX} objects and 1 MiB: split it in two`,
+        );
+      }
+      places.push(found.place(['name']));
+    }
+  }
+  const twins = firstTwins(objects);
+  if (twins !== undefined) {
+    const [first, second] = twins;
+    throw new UsageError(
+      `${places[second]}: the name ${objects[second]?.name} is already used at ${places[first]}: rename or remove one`,
+    );
+  }
+  if (named === undefined) {
+    throw new UsageError(
+      'the files name no collection: begin one with "collection: NAME" and "---", or add --collection NAME',
+    );
+  }
+  const byName = objects.map(({ kind, name }, at) => [`${kind} ${name}`, places[at] ?? ''] as const);
+  return { collection: named.collection, objects, places: new Map(byName) };
+}

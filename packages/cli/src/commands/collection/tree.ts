@@ -1,0 +1,53 @@
+/** The verbs that keep a cluster in files. */
+import type { Command } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { repeated, verbsOf } from '../verb.ts';
+
+const FORMAT = `Files are YAML or JSON. One document names the collection, and each other one declares an object:
+  collection: shop
+  ---
+  kind: vm                 # or vmset, network, project
+  name: web
+  spec: { source: { kind: flake, ref: "github:acme/vms", attribute: web } }`;
+
+function withFiles(verb: Command): Command {
+  return verb
+    .addOption(repeated('-f, --file <path>', 'a file, a directory with files, or - for standard input'))
+    .option('--collection <collection>', 'the collection, if the files name none')
+    .option('--prune', 'delete objects of the collection that no file names; their volumes are kept')
+    .option('--take', 'take over objects that were made by hand or by another collection');
+}
+
+/** Adds `diff`, `apply` and `export`. */
+export function addCollections(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program, terminal);
+  withFiles(
+    add({
+      name: 'diff',
+      description: 'show how the cluster differs from your files',
+      examples: ['n3xctl diff -f cluster/', 'n3xctl diff -f cluster/ --prune -o json'],
+      notes: `${FORMAT}\n\nThe exit code is 0 without differences, 11 with differences, and 7 if the cluster would refuse them.`,
+      load: async () => (await import('./apply.ts')).diff,
+    }),
+  );
+  withFiles(
+    add({
+      name: 'apply',
+      description: 'bring the cluster to your files, completely or not at all',
+      examples: ['n3xctl apply -f cluster/', 'n3xctl apply -f cluster/ --prune --yes --wait'],
+      notes: FORMAT,
+      load: async () => (await import('./apply.ts')).apply,
+    }),
+  )
+    .option('--plan <id>', 'refuse unless this plan of "n3xctl diff" still holds')
+    .option('-y, --yes', 'do not ask before restarts and deletions')
+    .option('--wait', 'wait until the VMs are ready');
+  add({
+    name: 'export',
+    description: 'print networks, projects, VMs and sets as a file for "n3xctl apply"',
+    examples: ['n3xctl export', 'n3xctl export --collection shop -o json'],
+    load: async () => (await import('./export.ts')).exportObjects,
+  })
+    .option('--collection <collection>', 'only the objects of this collection')
+    .option('--defaults', 'also print settings that have their default value');
+}

@@ -1,0 +1,62 @@
+/** The plan of an apply, for people. */
+import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
+import { printable } from './table.ts';
+import type { Paint, Tone } from './terminal.ts';
+
+const ACTIONS: Readonly<Record<Planned['action'], readonly [sign: string, tone: Tone, ahead: string, done: string]>> = {
+  create: ['+', 'good', 'to create', 'created'],
+  change: ['~', 'busy', 'to change', 'changed'],
+  take: ['>', 'busy', 'to take over', 'taken over'],
+  delete: ['-', 'bad', 'to delete', 'deleted'],
+  keep: ['?', 'faint', 'in no file', 'in no file'],
+  refuse: ['!', 'bad', 'refused', 'refused'],
+  none: [' ', 'faint', 'unchanged', 'unchanged'],
+};
+
+function valueText(value: unknown): string {
+  return value === null || value === undefined ? '(none)' : JSON.stringify(value);
+}
+
+/** The lines between the common beginning and the common end of two texts. */
+function changedLines(old: string, next: string): string[] {
+  const [before, after] = [old.split('\n'), next.split('\n')];
+  while (before.length > 0 && before.at(-1) === after.at(-1)) {
+    before.pop();
+    after.pop();
+  }
+  let first = 0;
+  while (first < before.length && before[first] === after[first]) first += 1;
+  return [...before.slice(first).map((line) => `  - ${line}`), ...after.slice(first).map((line) => `  + ${line}`)];
+}
+
+function fieldLines({ path, old, new: next }: Planned['fields'][number]): string[] {
+  if (typeof old === 'string' && typeof next === 'string' && `${old}${next}`.includes('\n')) {
+    return [`${path}:`, ...changedLines(old, next)];
+  }
+  return [`${path}: ${valueText(old)} -> ${valueText(next)}`];
+}
+
+function objectText({ kind, name, action, drift, fields, notes, placements }: Planned, paint: Paint): string {
+  const [sign, tone] = ACTIONS[action];
+  const places = placements.map(
+    (one) => `${kind === 'vm' ? '' : `${one.name} `}${one.host === null ? 'will be pending: ' : ''}${one.summary}`,
+  );
+  const lines = [...fields.flatMap(fieldLines), ...notes, ...places].map((line) => `    ${printable(line)}\n`);
+  const head = paint(tone, `${sign} ${kind} ${printable(name)}`);
+  return `${head}${drift ? ' (drift: it was changed since the last apply)' : ''}\n${lines.join('')}`;
+}
+
+/** Every object that differs from the files. Empty when none does. */
+export function planText({ objects }: PlanView, paint: Paint): string {
+  const text = objects.flatMap((one) => (one.action === 'none' ? [] : objectText(one, paint))).join('');
+  return text === '' ? '' : `${text}\n`;
+}
+
+/** For example `collection shop: 2 to create, 5 unchanged`. */
+export function planSummary({ collection, objects }: PlanView, isDone: boolean): string {
+  const counts = Object.entries(ACTIONS).flatMap(([action, [, , ahead, done]]) => {
+    const count = objects.filter((one) => one.action === action).length;
+    return count === 0 ? [] : `${count} ${isDone ? done : ahead}`;
+  });
+  return `collection ${collection}: ${counts.join(', ') || 'no objects'}`;
+}

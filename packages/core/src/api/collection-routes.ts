@@ -1,0 +1,131 @@
+/** Routes that keep a cluster in files: plan, apply and export. */
+import { z } from 'zod';
+import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
+import { approvedSchema } from '../model/project.ts';
+import { powerSchema } from '../model/vm.ts';
+import { projectNameSchema } from '../model/vm-name.ts';
+import { networkCreateRequestSchema } from './network-schemas.ts';
+import { projectCreateRequestSchema } from './project-routes.ts';
+import { CHANGE, READ } from './route-errors.ts';
+import { changeResponseSchema, listSchema, readQuerySchema, vmCreateRequestSchema } from './schemas.ts';
+import { setCreateRequestSchema } from './set-routes.ts';
+
+/** Absent: a new object runs, and an existing one stays as it is. */
+const power = powerSchema.optional();
+
+/** One object in a file: its kind, and the body of the request that creates it. */
+export const declarationSchema = z.discriminatedUnion('kind', [
+  networkCreateRequestSchema.extend({ kind: z.literal('network') }),
+  projectCreateRequestSchema.extend({ kind: z.literal('project'), approved: approvedSchema.optional() }),
+  vmCreateRequestSchema.extend({ kind: z.literal('vm'), power }),
+  setCreateRequestSchema.extend({ kind: z.literal('vmset'), power }),
+]);
+/** One object in a file. */
+export type Declaration = z.infer<typeof declarationSchema>;
+
+/** The positions of the first two objects with one name. VMs share their names with sets. */
+export function firstTwins(objects: readonly Pick<Declaration, 'kind' | 'name'>[]): [number, number] | undefined {
+  const seen = new Map<string, number>();
+  for (const [at, { kind, name }] of objects.entries()) {
+    const key = `${kind === 'vmset' ? 'vm' : kind} ${name}`;
+    const first = seen.get(key);
+    if (first !== undefined) return [first, at];
+    seen.set(key, at);
+  }
+  return undefined;
+}
+
+const planRequestSchema = z.strictObject({
+  objects: z
+    .array(declarationSchema)
+    .max(DECLARED_MAX)
+    .superRefine((objects, context) => {
+      const twins = firstTwins(objects);
+      if (twins === undefined) return;
+      context.addIssue({ code: 'custom', path: [twins[1], 'name'], message: `objects[${twins[0]}] has the same name` });
+    }),
+  /** Delete the members of the collection that `objects` does not name. Their volumes are kept. */
+  prune: z.boolean().default(false),
+  /** Take over objects that were made by hand or by another collection. */
+  take: z.boolean().default(false),
+});
+/** What a collection should be. */
+export type PlanRequest = z.infer<typeof planRequestSchema>;
+
+/** Identifies a plan with the state that it relies on. */
+export const planIdSchema = z.string().regex(/^[0-9a-f]{14}$/, 'the id of a plan has 14 hex digits');
+
+const plannedSchema = z.object({
+  kind: z.enum(DECLARED_KINDS),
+  name: z.string(),
+  /** `take` changes only the owner. `keep`: no file names the object, but it stays. `refuse` stops the whole plan. */
+  action: z.enum(['create', 'change', 'take', 'delete', 'keep', 'none', 'refuse']),
+  /** Null stands for an absent value. */
+  fields: z.array(z.object({ path: z.string(), old: z.unknown(), new: z.unknown() })),
+  /** Whether something other than an apply has changed its settings. */
+  drift: z.boolean(),
+  /** Whether a guest restarts. */
+  restarts: z.boolean(),
+  /** The consequences, or the reason for a refusal. */
+  notes: z.array(z.string()),
+  /** The likely host of each VM that needs one; null if none fits. The scheduler decides after the apply. */
+  placements: z.array(z.object({ name: z.string(), host: z.string().nullable(), summary: z.string() })),
+});
+/** What happens to one object. */
+export type Planned = z.infer<typeof plannedSchema>;
+
+const planSchema = z.object({
+  collection: collectionNameSchema,
+  id: planIdSchema,
+  index: z.int(),
+  objects: z.array(plannedSchema),
+});
+/** What an apply would do. */
+export type PlanView = z.infer<typeof planSchema>;
+
+const params = z.strictObject({ name: collectionNameSchema });
+
+/** The routes by operation id. */
+export const COLLECTION_ROUTES = {
+  planCollection: {
+    method: 'POST',
+    path: '/v1/collections/:name/plan',
+    tag: 'collections',
+    summary: 'Show what it takes to bring a collection to these objects',
+    description: 'Changes nothing. The caller must be allowed to read each object.',
+    changes: false,
+    access: { action: 'read', resource: 'vm', verb: 'plan' },
+    params,
+    body: planRequestSchema,
+    answer: { type: 'json', schema: planSchema },
+    errors: READ,
+  },
+  applyCollection: {
+    method: 'POST',
+    path: '/v1/collections/:name/apply',
+    tag: 'collections',
+    summary: 'Bring a collection to these objects, completely or not at all',
+    description:
+      'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the permission of its own route.',
+    changes: true,
+    access: { action: 'write', resource: 'vm', verb: 'apply' },
+    params,
+    body: planRequestSchema.extend({ plan: planIdSchema.optional() }),
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  exportObjects: {
+    method: 'GET',
+    path: '/v1/export',
+    tag: 'collections',
+    summary: 'List networks, projects, VMs and sets as files declare them',
+    changes: false,
+    access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
+    query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
+    answer: {
+      type: 'json',
+      schema: listSchema(z.object({ collection: collectionNameSchema.nullable(), object: declarationSchema })),
+    },
+    errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+} as const;

@@ -1,0 +1,193 @@
+/**
+ * Plans an apply. It tries every step on a copy of the state, with the rules of the state machine. So a plan shows the
+ * changes and refusals that the real command gets.
+ */
+import type { Declaration, Planned, PlanRequest, PlanView } from '../api/collection-routes.ts';
+import { ERROR_CODES } from '../base/errors.ts';
+import { applyItem } from '../machine/collection/collection.ts';
+import type { CollectionApply, Item, Step } from '../machine/collection/commands.ts';
+import {
+  baseOf,
+  type Declarable,
+  declarationOf,
+  findDeclarable,
+  isDeleting,
+  membersOf,
+  type Reference,
+  referenceText,
+  settingsDigest,
+} from '../machine/collection/members.ts';
+import { differences } from '../machine/state/difference.ts';
+import { recordHash } from '../machine/state/record-hash.ts';
+import { ClusterState } from '../machine/state/state.ts';
+import { Transaction } from '../machine/state/transaction.ts';
+import { no, type Verdict } from '../machine/verdict.ts';
+import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
+import { addPlacements, ofChange, ofCreation, ofDeletion } from './consequences.ts';
+import { pruneSteps, stepsTowards } from './steps.ts';
+
+/** What the planner needs from its shell. */
+export interface PlanContext {
+  /** A uid for a new VM or set. */
+  uid(): string;
+  /** The plan leaves out the members that the user cannot see. */
+  sees(object: Reference): boolean;
+  /** A further reason to refuse a declaration. */
+  refusal(declared: Declaration): string | undefined;
+}
+
+/** A plan. */
+export interface Plan {
+  readonly view: PlanView;
+  /** Never propose it if the view has a refusal. */
+  readonly command: CollectionApply;
+  /** Whether the command would write anything. */
+  readonly writes: boolean;
+  /** The state after the plan, without events. */
+  readonly after: ClusterState;
+}
+
+interface Outcome {
+  readonly planned: Planned;
+  readonly item: Item;
+}
+
+function outcome(
+  { kind, name }: Reference,
+  action: Planned['action'],
+  facts: Partial<Planned>,
+  steps: Step[] = [],
+  owns = false,
+): Outcome {
+  const planned = {
+    kind,
+    name,
+    action,
+    fields: [],
+    drift: false,
+    restarts: false,
+    notes: [],
+    placements: [],
+    ...facts,
+  };
+  return { planned, item: { kind, name, steps, owns } };
+}
+
+function byKindAndName(a: Reference, b: Reference): number {
+  return DECLARED_KINDS.indexOf(a.kind) - DECLARED_KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1);
+}
+
+function ownerText({ collection }: Declarable): string {
+  return collection === undefined ? 'was made by hand' : `belongs to collection ${collection.name}`;
+}
+
+/** A copy of the state on which the objects of a plan are tried, one after the other. */
+class Trial {
+  readonly state: ClusterState;
+  writes = false;
+  readonly #collection: string;
+  readonly #context: PlanContext;
+  #newVolumes = 0;
+
+  constructor(state: ClusterState, collection: string, context: PlanContext) {
+    this.#collection = collection;
+    this.#context = context;
+    this.state = new ClusterState(state.limits);
+    for (const object of state.objects())
+      if (object.kind !== 'event' && object.kind !== 'request') this.state.put(object);
+    this.state.advance(state.index + 1);
+  }
+
+  /** Applies an item, or returns why not. With `ifChanged`, any change is refused for that reason. */
+  #try({ kind, name }: Reference, steps: Step[], owns: boolean, ifChanged?: string): string | undefined {
+    const tx = new Transaction(this.state, this.state.index, 0);
+    tx.newVolumes = this.#newVolumes;
+    const verdict = tx.allOrNothing((): Verdict => {
+      const result = applyItem(tx, this.#collection, { kind, name, steps, owns }, 0);
+      return ifChanged !== undefined && result.ok && result.changed ? no(ERROR_CODES.refused, ifChanged) : result;
+    });
+    if (!verdict.ok) return verdict.error.message;
+    this.#newVolumes = tx.newVolumes;
+    this.writes ||= verdict.changed;
+    return undefined;
+  }
+
+  declare(declared: Declaration, take: boolean): Outcome {
+    const before = findDeclarable(this.state, declared);
+    const isMember = before?.collection?.name === this.#collection;
+    // The project `default` exists before anybody has made it.
+    const isForeign = before !== undefined && !isMember && before.modifiedIndex > 0;
+    const drift = isMember && before.collection?.digest !== settingsDigest(before);
+    const refuse = (why: string, steps?: Step[]): Outcome => {
+      const old = before && declarationOf(before);
+      const fields = old === undefined ? [] : differences(old, { power: old.power, ...declared });
+      return outcome(declared, 'refuse', { fields, drift, notes: [why] }, steps);
+    };
+    if (before !== undefined && isDeleting(before)) return refuse('it is being deleted: wait until it is gone');
+    const steps = this.#context.refusal(declared) ?? stepsTowards(this.state, declared, this.#context.uid);
+    if (typeof steps === 'string') return refuse(steps);
+    const notMine =
+      isForeign && !take ? `it ${ownerText(before)}: add --take to manage it with these files` : undefined;
+    const refusal = this.#try(declared, steps, notMine === undefined, notMine);
+    const after = findDeclarable(this.state, declared);
+    if (refusal !== undefined || after === undefined) return refuse(refusal ?? 'it cannot be created', steps);
+    if (notMine !== undefined) return outcome(declared, 'none', { notes: [notMine] });
+    if (before === undefined) return outcome(declared, 'create', { notes: ofCreation(this.state, after) }, steps, true);
+    const taken = isForeign ? [`it ${ownerText(before)}, and is taken over`] : [];
+    const fields = differences(declarationOf(before), declarationOf(after));
+    if (fields.length === 0) return outcome(declared, isMember ? 'none' : 'take', { notes: taken }, [], true);
+    const { restarts, notes } = ofChange(before, after);
+    return outcome(declared, 'change', { fields, drift, restarts, notes: [...taken, ...notes] }, steps, true);
+  }
+
+  /** An object that cannot go yet does not stop the plan. For example, a network must wait until its VMs are gone. */
+  prune(object: Declarable): Outcome {
+    const steps = pruneSteps(this.state, object);
+    if (typeof steps === 'string') return outcome(object, 'keep', { notes: [steps] });
+    const refusal = this.#try(object, steps, false);
+    if (refusal !== undefined) return outcome(object, 'keep', { notes: [`it cannot be deleted yet: ${refusal}`] });
+    return outcome(object, 'delete', { notes: ofDeletion(object) }, steps);
+  }
+}
+
+/** Equal for all retries of a request, in any order of its objects. */
+export function requestDigest(collection: string, { objects, prune, take }: PlanRequest): number {
+  return recordHash(collection, { objects: objects.toSorted(byKindAndName), prune, take });
+}
+
+/** Plans the way from `state` to the declared objects. It does not change `state`. */
+export function planCollection(state: ClusterState, name: string, request: PlanRequest, context: PlanContext): Plan {
+  const trial = new Trial(state, name, context);
+  const named = new Set(request.objects.map(referenceText));
+  const left = membersOf(state, name)
+    .filter((one) => !named.has(referenceText(one)) && context.sees(one))
+    .reverse();
+  const pruned = left.splice(0, request.prune ? DECLARED_MAX : 0);
+  // Deletions come first, because they free names, addresses and quotas. What the files still use must stay.
+  const outcomes = pruned.filter((one) => 'uid' in one).map((one) => trial.prune(one));
+  const later: Declaration[] = [];
+  for (const declared of request.objects.toSorted(byKindAndName)) {
+    const first = trial.declare(declared, request.take);
+    if (first.planned.action === 'refuse') later.push(declared);
+    else outcomes.push(first);
+  }
+  for (const object of pruned) if (!('uid' in object)) outcomes.push(trial.prune(object));
+  // Other objects may have made room: a quota can fall only after its VMs have shrunk.
+  for (const declared of later) outcomes.push(trial.declare(declared, request.take));
+  const wayOut = request.prune ? 'apply again to delete it' : '--prune deletes it';
+  const kept = left.map((one) => outcome(one, 'keep', { notes: [`no file names it: ${wayOut}`] }));
+  const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);
+  addPlacements(trial.state, objects);
+  const items = outcomes.map(({ item }) => item);
+  const hashes = { request: requestDigest(name, request), base: baseOf(state, name, items) };
+  const actions = objects.map(({ action, restarts }) => [action, restarts]);
+  const id = recordHash(state.cluster?.id ?? '', { ...hashes, actions })
+    .toString(16)
+    .padStart(14, '0');
+  return {
+    view: { collection: name, id, index: state.index, objects },
+    command: { type: 'collectionApply', name, ...hashes, items },
+    writes: trial.writes,
+    after: trial.state,
+  };
+}

@@ -1,0 +1,142 @@
+/** The commands that bring one object to its declaration, or delete it. A string is the reason why none can. */
+import type { Declaration } from '../api/collection-routes.ts';
+import type { Step } from '../machine/collection/commands.ts';
+import type { Declarable } from '../machine/collection/members.ts';
+import { completed } from '../machine/network/network.ts';
+import { findProject } from '../machine/project/find.ts';
+import { membersOf } from '../machine/set/set.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { FAMILIES } from '../model/ip.ts';
+import { mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/network.ts';
+import { VXLAN_MAX } from '../model/network-limits.ts';
+import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
+import { mayLoseData, type Vm } from '../model/vm.ts';
+import { templateRevision } from '../model/vm-set.ts';
+
+type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
+
+/** `auto` means the index of the log entry, which all networks of a plan share. So these count down from the top. */
+function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
+  if (spec.link?.vxlan !== 'auto') return spec;
+  const used = new Set([...state.table('network').all()].map(vxlanOf));
+  let vxlan = VXLAN_MAX;
+  while (used.has(vxlan)) vxlan -= 1;
+  return { ...spec, link: { ...spec.link, vxlan } };
+}
+
+/** The parts of a network that never change. */
+function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
+  const { ipv4, ipv6, link } = spec;
+  return [
+    ipv4?.subnet,
+    ipv6?.subnet,
+    { ...link, mtu: mtuOf(spec), vxlan: link?.vxlan === 'auto' ? auto : link?.vxlan },
+  ];
+}
+
+function networkSteps(state: ClusterState, { name, spec: given }: Declared<'network'>): Step[] | string {
+  const network = state.table('network').get(name);
+  if (network === undefined) return [{ type: 'networkCreate', name, spec: withVxlan(state, given) }];
+  const spec = completed(given);
+  const auto = vxlanOf(network);
+  if (!same(fixedParts(network.spec, auto), fixedParts(spec, auto))) {
+    return 'the subnets and the link of a network cannot change: declare a network with another name';
+  }
+  const changes: NetworkChanges = {
+    gateways: FAMILIES.flatMap((family) => spec[family]?.gateway ?? []),
+    exclude: FAMILIES.flatMap((family) => spec[family]?.exclude ?? []),
+    ...{ dns: spec.dns ?? [], holdSeconds: spec.holdSeconds, rules: spec.rules ?? null, shape: spec.shape ?? null },
+    // The VMs of a rule may come later in the plan.
+    force: true,
+    ...(spec.open === true ? { default: 'open' } : {}),
+  };
+  const losesGateway = FAMILIES.some((one) => network.spec[one]?.gateway !== undefined && !spec[one]?.gateway);
+  return [...(losesGateway ? [{ gateways: null }] : []), changes].map((one) => ({
+    type: 'networkSet',
+    name,
+    changes: one,
+  }));
+}
+
+/** The approvals that only `these` has; undefined when there are none. */
+function beyond(these: Approved | undefined, those: Approved | undefined): Approved | undefined {
+  const only = (list: keyof Approved) => (these?.[list] ?? []).filter((one) => those?.[list].includes(one) !== true);
+  const found = { sources: only('sources'), networks: only('networks') };
+  return found.sources.length + found.networks.length === 0 ? undefined : found;
+}
+
+function projectSteps(state: ClusterState, { name, quotas, strategy, approved }: Declared<'project'>): Step[] {
+  const project = findProject(state, name);
+  const [approve, withdraw] = [beyond(approved, project?.approved), beyond(project?.approved, approved)];
+  const everyQuota = QUOTA_RESOURCES.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
+  const set: Step = {
+    ...{ type: 'projectSet', name, quotas: Object.fromEntries(everyQuota), strategy: strategy ?? null },
+    ...(approve && { approve }),
+    ...(withdraw && { withdraw }),
+  };
+  if (project !== undefined) return [set];
+  return [{ type: 'projectCreate', name, quotas, ...(strategy && { strategy }) }, ...(approve ? [set] : [])];
+}
+
+function vmSteps(state: ClusterState, { name, spec, power }: Declared<'vm'>, uid: () => string): Step[] | string {
+  const vm = state.vm(name);
+  if (vm === undefined) return [{ type: 'vmCreate', name, uid: uid(), spec, power: power ?? 'running' }];
+  if (vm.memberOf !== undefined) return `it belongs to the set ${vm.memberOf.set}: declare the set instead`;
+  const steps: Step[] = [];
+  if (!same(vm.spec, spec)) steps.push({ type: 'vmUpdate', name, spec, rebuild: false });
+  if (power !== undefined && power !== vm.power) steps.push({ type: 'vmSetPower', name, power });
+  return steps;
+}
+
+function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => string): Step[] | string {
+  const { name, template, replicas, maxUnavailable, onFailure, power } = declared;
+  const settings = { name, template, maxUnavailable, onFailure };
+  const set = state.table('vmset').get(name);
+  if (set === undefined) {
+    return [{ type: 'vmSetCreate', ...settings, uid: uid(), replicas, ...(power === 'stopped' && { power }) }];
+  }
+  const leaving = membersOf(state, set).filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= replicas);
+  const withData = leaving.find((vm) => hasOwnDisks(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)));
+  if (replicas < set.replicas && withData !== undefined) {
+    return `fewer replicas would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} ${replicas}\` first`;
+  }
+  const steps: Step[] = [];
+  const now = [templateRevision(set, set.current)?.template, set.maxUnavailable, set.onFailure];
+  if (!same(now, [template, maxUnavailable, onFailure]))
+    steps.push({ type: 'vmSetUpdate', ...settings, rebuild: false });
+  if (replicas !== set.replicas) steps.push({ type: 'vmSetScale', name, replicas });
+  if (power !== undefined && power !== (set.power ?? 'running')) {
+    steps.push({ type: 'vmSetRun', name, action: power === 'running' ? 'start' : 'stop' });
+  }
+  return steps;
+}
+
+/** The steps towards a declaration. They may turn out to change nothing. */
+export function stepsTowards(state: ClusterState, declared: Declaration, uid: () => string): Step[] | string {
+  switch (declared.kind) {
+    case 'network':
+      return networkSteps(state, declared);
+    case 'project':
+      return projectSteps(state, declared);
+    case 'vm':
+      return vmSteps(state, declared, uid);
+    case 'vmset':
+      return setSteps(state, declared, uid);
+  }
+}
+
+/** Whether its flake may have disks. n3x does not manage them, so it cannot keep them. */
+function hasOwnDisks(vm: Vm): boolean {
+  return vm.spec.source.kind === 'flake' && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
+}
+
+/** The steps that delete an object and keep its data. */
+export function pruneSteps(state: ClusterState, object: Declarable): Step[] | string {
+  const { name } = object;
+  if (object.kind === 'network' || object.kind === 'project') return [{ type: `${object.kind}Delete`, name }];
+  if ((object.kind === 'vm' ? [object] : membersOf(state, object)).some(hasOwnDisks)) {
+    return `its flake may have disks, which n3x cannot keep: delete it with \`n3xctl vm delete ${name}\``;
+  }
+  return [{ type: object.kind === 'vm' ? 'vmDelete' : 'vmSetDelete', name, keepVolumes: true }];
+}

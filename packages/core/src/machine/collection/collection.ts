@@ -1,0 +1,74 @@
+/** Carries out a plan in one log entry. Each step follows the rule of its own command. */
+import { assert } from '../../base/assert.ts';
+import { ERROR_CODES } from '../../base/errors.ts';
+import { NEW_VOLUMES_MAX } from '../../model/volume.ts';
+import type { Entry, Rule } from '../kind.ts';
+import { NETWORK } from '../network/kind.ts';
+import { PROJECT } from '../project/kind.ts';
+import { VM_SET } from '../set/kind.ts';
+import { same } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { VM } from '../vm/kind.ts';
+import type { CollectionApply, Item, Step } from './commands.ts';
+import { baseOf, findDeclarable, referenceText, settingsDigest } from './members.ts';
+
+type Steps = { [S in Step as S['type']]: S };
+
+const RULES: { readonly [T in keyof Steps]: Rule<Steps[T]> } = {
+  ...NETWORK.rules,
+  ...PROJECT.rules,
+  ...VM.rules,
+  ...VM_SET.rules,
+};
+
+function takeStep<T extends keyof Steps>(tx: Transaction, type: T, step: Steps[T], term: number): Verdict {
+  // Earlier steps change the counters in the cluster's record.
+  const { cluster } = tx.state;
+  assert(cluster !== undefined, 'there is a cluster');
+  return RULES[type].apply(tx, step, { cluster, term });
+}
+
+/** The message for a plan that no longer fits the cluster. */
+export function outdatedPlanText(collection: string): string {
+  return `collection ${collection} has changed since the plan was made, and nothing was done: see the new plan with \`n3xctl diff\``;
+}
+
+/** Takes the steps of one object, and marks it. After a refusal the caller must take the changes back. */
+export function applyItem(tx: Transaction, collection: string, item: Item, term: number): Verdict {
+  const before = findDeclarable(tx.state, item);
+  let changed = false;
+  for (const step of item.steps) {
+    const verdict = takeStep(tx, step.type, step, term);
+    if (!verdict.ok) return verdict;
+    changed ||= verdict.changed;
+  }
+  if (tx.newVolumes > NEW_VOLUMES_MAX) {
+    return no(ERROR_CODES.refused, `one apply creates at most ${NEW_VOLUMES_MAX} volumes: add the VMs in two parts`);
+  }
+  const object = findDeclarable(tx.state, item);
+  const mark = item.owns && object !== undefined ? { name: collection, digest: settingsDigest(object) } : undefined;
+  if (object === undefined || mark === undefined || same(object.collection, mark))
+    return changed ? done() : unchanged();
+  tx.put({ ...object, collection: mark });
+  if (before !== undefined && before.collection?.name !== collection) {
+    tx.event({ kind: item.kind, name: item.name }, 'Taken', `now belongs to collection ${collection}`);
+  }
+  return done();
+}
+
+/** `collectionApply`. */
+export function applyCollection(tx: Transaction, { name, base, items }: CollectionApply, { term }: Entry): Verdict {
+  if (baseOf(tx.state, name, items) !== base) return no(ERROR_CODES.conflict, outdatedPlanText(name));
+  return tx.allOrNothing(() => {
+    let changed = false;
+    for (const item of items) {
+      const verdict = applyItem(tx, name, item, term);
+      if (!verdict.ok) {
+        return no(verdict.error.code, `nothing was done, because of ${referenceText(item)}: ${verdict.error.message}`);
+      }
+      changed ||= verdict.changed;
+    }
+    return changed ? done() : unchanged();
+  });
+}

@@ -1,0 +1,75 @@
+/** The command that carries out a plan. */
+import { z } from 'zod';
+import { assert } from '../../base/assert.ts';
+import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX, type DeclaredKind } from '../../model/collection.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { NETWORK_COMMANDS } from '../network/commands.ts';
+import { PROJECT_COMMANDS } from '../project/commands.ts';
+import { VM_SET_COMMANDS } from '../set/commands.ts';
+import { VM_COMMANDS } from '../vm/commands.ts';
+
+/** The commands that a plan consists of, with the kind of object that each one changes. */
+const STEP_KINDS = {
+  networkCreate: 'network',
+  networkSet: 'network',
+  networkDelete: 'network',
+  projectCreate: 'project',
+  projectSet: 'project',
+  projectDelete: 'project',
+  vmCreate: 'vm',
+  vmUpdate: 'vm',
+  vmSetPower: 'vm',
+  vmDelete: 'vm',
+  vmSetCreate: 'vmset',
+  vmSetUpdate: 'vmset',
+  vmSetScale: 'vmset',
+  vmSetRun: 'vmset',
+  vmSetDelete: 'vmset',
+} as const satisfies Record<string, DeclaredKind>;
+
+const SCHEMAS = [...NETWORK_COMMANDS, ...PROJECT_COMMANDS, ...VM_COMMANDS, ...VM_SET_COMMANDS];
+type StepSchema = Extract<(typeof SCHEMAS)[number], { shape: { type: { value: keyof typeof STEP_KINDS } } }>;
+
+const [first, ...others] = SCHEMAS.filter((schema): schema is StepSchema => schema.shape.type.value in STEP_KINDS);
+assert(first !== undefined, 'there are steps');
+
+/** One command within a plan. */
+export type Step = z.infer<StepSchema>;
+
+const itemSchema = z
+  .strictObject({
+    kind: z.enum(DECLARED_KINDS),
+    name: vmNameSchema,
+    steps: z.array(z.discriminatedUnion('type', [first, ...others])).max(4),
+    /** Whether the object belongs to the collection afterwards. If not, it keeps its owner. */
+    owns: z.boolean(),
+  })
+  .refine(
+    ({ kind, name, steps }) => steps.every((step) => step.name === name && STEP_KINDS[step.type] === kind),
+    'a step must change the object of its item',
+  );
+/** The part of a plan that is about one object. */
+export type Item = z.infer<typeof itemSchema>;
+
+/** Commands about collections. */
+export const COLLECTION_COMMANDS = [
+  /** Takes all steps in order, or none. */
+  z.strictObject({
+    type: z.literal('collectionApply'),
+    name: collectionNameSchema,
+    /** Hash of the user's request. A retry has the same one, even if its plan differs. */
+    request: z.int(),
+    /** The result of `baseOf` when the plan was made. */
+    base: z.int(),
+    /** The declared objects, and the objects to prune. */
+    items: z.array(itemSchema).max(2 * DECLARED_MAX),
+  }),
+] as const;
+
+/** `collectionApply`. */
+export type CollectionApply = z.infer<(typeof COLLECTION_COMMANDS)[number]>;
+
+/** All steps of a plan. */
+export function stepsOf({ items }: CollectionApply): Step[] {
+  return items.flatMap(({ steps }) => steps);
+}

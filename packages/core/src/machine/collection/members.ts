@@ -1,0 +1,82 @@
+/** The objects that files can declare. `apply` computes the hashes here, so they belong to the command format. */
+import { assert } from '../../base/assert.ts';
+import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection.ts';
+import type { Subjects } from '../../model/object-kinds.ts';
+import { templateRevision } from '../../model/vm-set.ts';
+import { findProject } from '../project/find.ts';
+import { recordHash } from '../state/record-hash.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** An object that files can declare. */
+export type Declarable = Subjects[DeclaredKind];
+/** Names such an object. */
+export type Reference = Pick<Declarable, 'kind' | 'name'>;
+
+/** For example `vm web`. It is unique. */
+export function referenceText({ kind, name }: Reference): string {
+  return `${kind} ${name}`;
+}
+
+/** The object with this kind and name. */
+export function findDeclarable(state: ClusterState, { kind, name }: Reference): Declarable | undefined {
+  return kind === 'project' ? findProject(state, name) : state.table(kind).get(name);
+}
+
+/** Whether its hosts are removing the object. */
+export function isDeleting(object: Declarable): boolean {
+  return 'deleting' in object && object.deleting;
+}
+
+/** All objects that files can declare, by kind and name. That excludes the VMs of sets, and deleted objects. */
+export function declarables(state: ClusterState): Declarable[] {
+  return DECLARED_KINDS.flatMap((kind): Declarable[] => [...state.table(kind).all()]).filter(
+    (object) => !isDeleting(object) && !('memberOf' in object),
+  );
+}
+
+/** The objects of a collection. */
+export function membersOf(state: ClusterState, collection: string): Declarable[] {
+  return declarables(state).filter((object) => object.collection?.name === collection);
+}
+
+/** The object as a file declares it: its settings without any status. */
+export function declarationOf(object: Declarable) {
+  const { name } = object;
+  switch (object.kind) {
+    case 'network':
+      return { kind: object.kind, name, spec: object.spec };
+    case 'project':
+      return { kind: object.kind, name, quotas: object.quotas, strategy: object.strategy, approved: object.approved };
+    case 'vm':
+      return { kind: object.kind, name, power: object.power, spec: object.spec };
+    case 'vmset': {
+      const { kind, replicas, maxUnavailable, onFailure } = object;
+      const template = templateRevision(object, object.current)?.template;
+      assert(template !== undefined, 'a set has its current revision');
+      return { kind, name, power: object.power ?? ('running' as const), replicas, maxUnavailable, onFailure, template };
+    }
+  }
+}
+
+/** Hash of the settings of an object. */
+export function settingsDigest(object: Declarable): number {
+  return recordHash('', declarationOf(object));
+}
+
+/**
+ * Hash of everything that a plan relies on: the identity, settings and owner of the named objects and of the
+ * collection's members. Reports of hosts do not change it.
+ */
+export function baseOf(state: ClusterState, collection: string, named: readonly Reference[]): number {
+  const objects = [...named.flatMap((one) => findDeclarable(state, one) ?? []), ...membersOf(state, collection)];
+  const versions = [...new Set(objects)].map((object) => [
+    referenceText(object),
+    [
+      'uid' in object ? object.uid : object.createdAtMs,
+      settingsDigest(object),
+      object.collection?.name ?? '',
+      isDeleting(object),
+    ],
+  ]);
+  return recordHash(collection, Object.fromEntries(versions));
+}

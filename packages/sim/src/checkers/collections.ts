@@ -1,0 +1,90 @@
+/** An apply does what its plan has shown, or nothing. */
+import type { PlanRequest, PlanView } from '@n3x/core/api/collection-routes';
+import type { CollectionApply } from '@n3x/core/machine/collection/commands';
+import { type Declarable, declarables, declarationOf, referenceText } from '@n3x/core/machine/collection/members';
+import { differences, same } from '@n3x/core/machine/state/difference';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { Violation } from '../world/observer.ts';
+import type { AppliedProposal } from './reference-machine.ts';
+
+/** Names of the rules. */
+export const APPLY_AS_SHOWN = 'apply as-shown';
+export const APPLY_HARMLESS = 'apply harmless';
+
+/** Most plans that are remembered. Requests time out long before so many others are made. */
+const PLANS_KEPT = 2_000;
+
+type Objects = ReadonlyMap<string, Declarable>;
+
+interface Shown {
+  readonly request: PlanRequest;
+  readonly view: PlanView;
+  readonly seen: Objects;
+}
+
+function objectsOf(state: ClusterState): Objects {
+  return new Map(declarables(state).map((object) => [referenceText(object), object]));
+}
+
+function settings(object: Declarable | undefined): unknown {
+  return object && declarationOf(object);
+}
+
+function keyOf({ request, base, items }: CollectionApply): string {
+  return [request, base, ...items.map(({ steps }) => steps.length)].join();
+}
+
+/** Compares each apply with the plan that its user has seen. */
+export class CollectionRules {
+  readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0 };
+  readonly #shown = new Map<string, Shown>();
+  #before: Objects = new Map();
+
+  /** A user has seen this plan for `state`, and sends its command. */
+  planned(request: PlanRequest, plan: { view: PlanView; command: CollectionApply }, state: ClusterState): void {
+    this.#shown.delete(keyOf(plan.command));
+    this.#shown.set(keyOf(plan.command), { request, view: plan.view, seen: objectsOf(state) });
+    const [oldest = ''] = this.#shown.keys();
+    if (this.#shown.size > PLANS_KEPT) this.#shown.delete(oldest);
+  }
+
+  /** An entry was applied for the first time on any host, and gave `state`. Objects exist only after the first plan. */
+  applied({ index, proposal: { command }, result }: AppliedProposal, state: ClusterState): void {
+    if (this.#shown.size === 0) return;
+    const [before, after] = [this.#before, objectsOf(state)];
+    this.#before = after;
+    const shown = command.type === 'collectionApply' && result.index === index && this.#shown.get(keyOf(command));
+    if (!shown) return;
+    if (result.ok) this.counts.applies += 1;
+    else this.counts[result.error.message.startsWith('collection') ? 'outdatedPlans' : 'appliesTakenBack'] += 1;
+    const { request, view, seen } = shown;
+    const plan = new Map(result.ok ? view.objects.map((one) => [referenceText(one), one]) : []);
+    for (const key of new Set([...before.keys(), ...after.keys(), ...plan.keys()])) {
+      const [old, next] = [before.get(key), after.get(key)];
+      const fail = (rule: string, what: string): never => {
+        throw new Violation(rule, `the ${result.ok ? '' : 'refused '}apply at index ${index} ${what}: ${key}`);
+      };
+      const isMember = old?.collection?.name === view.collection;
+      if (result.ok && (plan.has(key) || isMember) && !same(settings(old), settings(seen.get(key)))) {
+        fail(APPLY_AS_SHOWN, 'overlooks a change after its plan');
+      }
+      const { action = 'none', fields = [] } = plan.get(key) ?? {};
+      const happened =
+        old === undefined ? 'create' : next === undefined ? 'delete' : differences(settings(old), settings(next));
+      if (
+        !same(happened, action === 'create' || action === 'delete' ? action : fields) ||
+        (old ?? next) === undefined
+      ) {
+        fail(APPLY_AS_SHOWN, 'does something else than it has shown');
+      }
+      const isTouched = !same(happened, []) || old?.collection?.name !== next?.collection?.name;
+      if (old !== undefined && isTouched && !isMember && !request.take)
+        fail(APPLY_HARMLESS, 'touches a foreign object');
+      if (happened !== 'delete') continue;
+      this.counts.pruned += 1;
+      if (!request.prune || !isMember) fail(APPLY_HARMLESS, 'deletes unasked');
+      if (old?.kind === 'vm' && state.vm(old.name)?.volumes?.some(({ keep }) => !keep))
+        fail(APPLY_HARMLESS, 'deletes data');
+    }
+  }
+}

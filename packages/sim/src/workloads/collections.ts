@@ -1,0 +1,73 @@
+/** Users who apply files at the same time, through hosts whose state may be old, while others make changes by hand. */
+import { declarationSchema, type PlanRequest } from '@n3x/core/api/collection-routes';
+import type { Random } from '@n3x/core/base/random';
+import { planCollection } from '@n3x/core/collection/plan';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { CollectionRules } from '../checkers/collections.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { World } from '../world/world.ts';
+import { Asker } from './asker.ts';
+
+/** The collections. They share a few names, and the quota of one project. */
+export const COLLECTIONS = ['red', 'blue'] as const;
+
+/** The checker of addresses expects this hold time. */
+const HOLD_SECONDS = 3;
+
+/** Files of a collection, as a user may have edited them. */
+export function randomFiles(random: Random, collection: string): PlanRequest {
+  const oneIn = (count: number): boolean => random.below(count) === 0;
+  const network = `${collection}-net`;
+  const spec = (source: object) => ({
+    source: { kind: 'inline', ...source },
+    memoryMib: oneIn(6) ? 96 : 64,
+    labels: oneIn(4) ? { tier: 'front' } : {},
+  });
+  const vm = (name: string, source: object = {}) => ({
+    ...{ kind: 'vm', name, spec: spec(source) },
+    ...(oneIn(3) && { power: oneIn(2) ? 'stopped' : 'running' }),
+  });
+  const ipv4 = {
+    subnet: `10.${collection.length}.0.0/24`,
+    ...(oneIn(3) && { gateway: `10.${collection.length}.0.254` }),
+  };
+  const usual = [
+    { kind: 'network', name: network, spec: { ipv4, holdSeconds: HOLD_SECONDS } },
+    vm(`${collection}-web`, { interfaces: [{ type: 'tap', network }] }),
+    ...['db', 'files'].map((name) => vm(`${collection}-${name}`, { volumes: [{ name: 'data', sizeMib: 16 }] })),
+    { kind: 'vmset', name: `${collection}-set`, replicas: random.below(3), template: spec({}) },
+    ...(collection === 'red' ? [{ kind: 'project', name: 'tight', quotas: { vms: { maximum: 1 } } }] : []),
+  ];
+  const rare = [vm('shared'), { ...vm(`tight.${collection}`), power: 'stopped' }];
+  const objects = [...usual.filter(() => !oneIn(8)), ...rare.filter(() => oneIn(2))];
+  return { objects: objects.map((one) => declarationSchema.parse(one)), prune: !oneIn(3), take: oneIn(2) };
+}
+
+type Asked = Extract<Command, { type: 'collectionApply' | 'vmUpdate' | 'vmDelete' }>;
+
+/** The users. */
+export function collectionUsers(world: World, random: Random, trace: Trace, rules: CollectionRules): Asker<Asked> {
+  let sequence = 1;
+  const context = { uid: () => `c${sequence++}`, sees: () => true, refusal: () => undefined };
+  const applying = (state: ClusterState): Asked[] => {
+    const collection = COLLECTIONS[random.below(2)] ?? 'red';
+    const request = randomFiles(random, collection);
+    const plan = planCollection(state, collection, request, context);
+    if (plan.view.objects.some(({ action }) => action === 'refuse')) return [];
+    rules.planned(request, plan, state);
+    return [plan.command];
+  };
+  return new Asker<Asked>(world, random, trace, {
+    name: 'collections',
+    pauseMs: 200,
+    choose: (state, _through, pick) => {
+      const vm = random.below(4) === 0 ? pick([...state.vms()].filter(({ collection }) => collection)) : undefined;
+      if (vm === undefined) return [...applying(state), ...applying(state)];
+      const { name, spec } = vm;
+      const update = { type: 'vmUpdate', name, spec: { ...spec, labels: { by: 'hand' } }, rebuild: false } as const;
+      return [random.below(3) === 0 ? { type: 'vmDelete', name, keepVolumes: true } : update, ...applying(state)];
+    },
+    text: ({ type, name }) => `asks for ${type} ${name}`,
+  });
+}
