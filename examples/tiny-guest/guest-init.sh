@@ -89,6 +89,7 @@ END
 chmod +x /dhcp
 
 ip link set lo up
+echo "127.0.0.1 localhost" >/etc/hosts
 for device in /sys/class/net/*; do
   device=${device##*/}
   [ "$device" = lo ] && continue

@@ -33,6 +33,8 @@ export const FAILOVER_MODES = ['restart', 'stay'] as const;
 export const DOMAINS = ['host', 'zone'] as const;
 /** Systems that a host may be. */
 export const SYSTEMS = ['x86_64-linux', 'aarch64-linux'] as const;
+/** What `top` sorts by. */
+export const USAGE_ORDERS = ['cpu', 'memory', 'disk', 'network', 'name'] as const;
 /** What `vm explain` speaks of. */
 export const EXPLAINED_AS_OF = ['now', 'decision'] as const;
 /** What an event may be about. */

@@ -52,6 +52,7 @@ const surroundings = () => ({
 t.test('the examples of every verb are right', async (t) => {
   const cwd = scratchDirectory(t);
   mkdirSync(join(cwd, 'home'));
+  mkdirSync(join(cwd, 'site'));
   writeFileSync(join(cwd, 'postgres.nix'), '{ }\n');
   writeFileSync(join(cwd, 'rules.cedar'), 'permit(principal, action, resource);\n');
   writeFileSync(join(cwd, 'project.json'), '{"name": "shop"}\n');

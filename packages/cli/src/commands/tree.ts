@@ -17,6 +17,7 @@ import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
 import { addSecrets } from './secret/tree.ts';
 import { addTokens } from './token/tree.ts';
+import { addTop } from './top/tree.ts';
 import { addUi } from './ui/tree.ts';
 import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
@@ -44,6 +45,7 @@ const NOUNS = [
     addLogin,
     addUi,
     addApi,
+    addTop,
     addGeneral,
   ],
 ];

@@ -58,7 +58,7 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
 /** The arguments as the API takes them: a VM named without a project belongs to the selected one. */
 function argumentsOf(command: Command, context: Context): readonly string[] {
   const declared = command.registeredArguments;
-  const isNamedFirst = command.parent?.name() === 'vm';
+  const isNamedFirst = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
   return command.args.map((text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
     return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)

@@ -6,6 +6,7 @@ import { styleText } from 'node:util';
 export interface OutputStream extends Writable {
   readonly isTTY?: boolean;
   readonly columns?: number;
+  readonly rows?: number;
 }
 /** Standard input; `setRawMode` is there on a terminal. */
 export interface InputStream extends Readable {

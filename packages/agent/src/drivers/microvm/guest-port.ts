@@ -47,8 +47,11 @@ export async function openGuestPort(context: GuestPortContext, port: number): Pr
     }
   }
   const { name } = context.vm;
-  throw new N3xError('N3X_UNREACHABLE', `port ${port} of VM ${name} cannot be reached: ${failures.join('; ')}`, {
-    details: { name, port, ways: failures },
+  const { vsockCid, hypervisor } = context.runner;
+  const lacksVsock = vsockCid === undefined && hypervisor !== 'stratovirt';
+  const why = failures.join('; ') || 'its host knows no address of the guest';
+  throw new N3xError('N3X_UNREACHABLE', `port ${port} of VM ${name} cannot be reached: ${why}`, {
+    details: { name, port, ways: failures, ...(lacksVsock ? { lacksVsock } : {}) },
   });
 }
 

@@ -4,10 +4,13 @@
  */
 import { connect, createServer, type Socket } from 'node:net';
 import { descriptorOf, type HostSocket, hostSockets } from './host-sockets.ts';
+import { KeyedQueue } from './keyed-queue.ts';
 import { controlSocket, Monitor, valuesOf } from './qemu-monitor.ts';
 
 /** Number of ports to try, because another process may take a free port first. */
 const ATTEMPTS = 3;
+/** QEMU serves one client of its control socket, and refuses others when a few are waiting. */
+const turns = new KeyedQueue();
 
 /** Control socket and user network of a QEMU process. */
 export interface QemuWays {
@@ -26,6 +29,10 @@ export async function qemuWays(pid: number): Promise<QemuWays | string> {
 
 /** Connects to a TCP port of the guest. Rejects with an `Error` that says why it failed. */
 export async function connectThroughQemu(ways: QemuWays, guestPort: number): Promise<Socket> {
+  return await turns.run(ways.socket, () => forwardOnce(ways, guestPort));
+}
+
+async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {
   const monitor = await Monitor.open(ways.socket);
   try {
     for (let attempt = 1; ; attempt++) {

@@ -5,6 +5,7 @@ import { EXPLAINED_AS_OF } from '../../arguments/choices.ts';
 import { shapeArgument } from '../../arguments/shape.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
+import { addLogins } from '../guest/tree.ts';
 import { atOption } from '../moment.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
 import { withRemovingChoices, withSetFlags, withSpecFlags } from './spec-flags.ts';
@@ -62,7 +63,7 @@ A path given as a flake must exist at the same place on the host that builds the
     examples: ['n3xctl vm list', 'n3xctl vm list --all-projects -o wide'],
     load: async () => (await import('./list.ts')).list,
   })
-    .option('--all-projects', 'list the VMs of all projects')
+    .option('-A, --all-projects', 'list the VMs of all projects')
     .addOption(atOption());
   add({
     name: 'show',
@@ -109,18 +110,7 @@ A path given as a flake must exist at the same place on the host that builds the
 }
 
 function addAccess(add: AddVerb): void {
-  add({
-    name: 'ssh',
-    description: 'log into the guest, or run a command there',
-    examples: ['n3xctl vm ssh web', 'n3xctl vm ssh web -- journalctl -b', 'n3xctl vm ssh web -u alice'],
-    notes: 'This runs your ssh through n3xd. The guest needs no address, and any host will do.',
-    load: async () => (await import('./ssh.ts')).ssh,
-  })
-    .usage('[options] <vm> [-- command...]')
-    .argument(...VM)
-    .argument('[command...]', 'command to run in the guest')
-    .option('-u, --user <user>', 'user to log in as', 'root')
-    .option('-i, --identity <file>', 'private key to log in with');
+  addLogins(add);
   add({
     name: 'console',
     description: 'attach to the console of a VM; Ctrl-] detaches',

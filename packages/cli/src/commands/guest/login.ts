@@ -1,6 +1,5 @@
-/** `vm ssh`: the user's own ssh over a connection that n3xd makes to the guest, on whichever host that is. */
+/** Logins with the user's own ssh, over a connection that n3xd makes to the guest, on whichever host that is. */
 
-import { spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -12,75 +11,96 @@ import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../client/operations.ts
 import { throwIfRevoked } from '../../client/revocation.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
-import { ExitWith } from '../../output/exit-codes.ts';
 import { keysText } from '../../output/guest-text.ts';
 import { stateText } from '../../wait/vm-verdict.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
-import { signalExitCode } from '../lock/child.ts';
+import { findEither, isSet } from '../vm/vm-or-set.ts';
 import { knownGuest } from './known-guests.ts';
+import { SSH_FAILED } from './programs.ts';
 import { relay } from './ssh-relay.ts';
-import { findEither, isSet } from './vm-or-set.ts';
 
-/** Flags of `vm ssh`. */
-export interface VmSshOptions {
+/** Flags of the verbs that log in. */
+export interface LoginOptions {
   readonly user: string;
   readonly identity?: string;
 }
 
 /** How long, in ms, one attempt to reach the guest may take. */
-const OPEN_MS = 12_000;
+export const OPEN_MS = 12_000;
 /** Time, in ms, in which a guest may still be starting its ssh server. */
 const YOUNG_MS = 60_000;
 const RETRY_MS = 500;
 /** Phases before `running` that need no help. */
 const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting']);
 /** Phases in which a guest may answer. */
-const UP: ReadonlySet<string> = new Set(['running', 'unhealthy']);
-/** Exit code of ssh for its own errors, such as a refused key (ssh(1)). */
-const SSH_FAILED = 255;
+export const UP: ReadonlySet<string> = new Set(['running', 'unhealthy']);
+/** Flags for runs without a login shell. They override the user's settings, and notice a guest that has gone. */
+export const UNATTENDED = ['-e', 'none', '-o', 'RemoteCommand=none', '-o', 'ServerAliveInterval=15'];
 
-/** `vm ssh NAME [-- COMMAND...]`. Ends with ssh's exit code, which is the command's. */
-export async function ssh(context: Context, args: readonly string[], options: VmSshOptions): Promise<void> {
-  const [name = '', ...command] = args;
-  const vm = await runningVm(context, name);
-  const { stream, startedAt } = await reach(context, vm, context.requestDeadline());
+/** A connection to the ssh server of a guest, for one run of ssh. */
+export interface Login {
+  /** The arguments of ssh. */
+  argumentsFor(flags: readonly string[], command: readonly string[]): string[];
+  close(): void;
+}
+
+/** Connects to the ssh server of a running VM. Rejects with a hint if it has none. */
+export async function openLogin(
+  context: Context,
+  vm: VmView,
+  options: LoginOptions,
+  deadline: Deadline,
+): Promise<Login> {
+  const { stream, startedAt } = await reach(context, vm, deadline);
+  const known = knownGuest(context.terminal.env, vm.uid, startedAt);
   const way = await relay(stream);
-  try {
-    const known = knownGuest(context.terminal.env, vm.uid, startedAt);
-    const settings = {
-      ProxyCommand: way.proxyCommand,
-      HostKeyAlias: known.alias,
-      UserKnownHostsFile: `"${known.file.replaceAll('%', '%%')}"`,
-      GlobalKnownHostsFile: '/dev/null',
-      StrictHostKeyChecking: 'accept-new',
-      HashKnownHosts: 'no',
-      CheckHostIP: 'no',
-      // The connection is for this run alone.
-      ControlPath: 'none',
-      LogLevel: 'ERROR',
-    };
-    const { stdin, stdout } = context.terminal;
-    const exitCode = await run(context, [
+  const settings = {
+    ProxyCommand: way.proxyCommand,
+    HostKeyAlias: known.alias,
+    UserKnownHostsFile: `"${known.file.replaceAll('%', '%%')}"`,
+    GlobalKnownHostsFile: '/dev/null',
+    StrictHostKeyChecking: 'accept-new',
+    HashKnownHosts: 'no',
+    CheckHostIP: 'no',
+    // The connection is for this run alone.
+    ControlPath: 'none',
+    LogLevel: 'ERROR',
+  };
+  return {
+    argumentsFor: (flags, command) => [
       ...Object.entries(settings).flatMap(([key, value]) => ['-o', `${key}=${value}`]),
       ...['-l', options.user],
       // Without IdentitiesOnly ssh offers the keys of the agent first, and the guest may hang up before the named one.
       ...(options.identity === undefined ? [] : ['-i', options.identity, '-o', 'IdentitiesOnly=yes']),
-      // A command at a terminal may draw on it.
-      ...(command.length > 0 && stdin.isTTY === true && stdout.isTTY === true ? ['-t'] : []),
-      ...['--', name, ...command],
-    ]);
+      ...[...flags, '--', vm.name, ...command],
+    ],
+    close: way.close,
+  };
+}
+
+/** Logs into a VM once it runs. `run` starts ssh and returns its exit code, which is also the result. */
+export async function withLogin(
+  context: Context,
+  name: string,
+  options: LoginOptions,
+  run: (login: Login) => Promise<number>,
+): Promise<number> {
+  const vm = await runningVm(context, name);
+  const login = await openLogin(context, vm, options, context.requestDeadline());
+  try {
+    const exitCode = await run(login);
     if (exitCode === SSH_FAILED) {
       await throwIfRevoked(context.client, { action: 'vm.tunnel', name });
       await tellKeys(context, vm, options);
     }
-    throw new ExitWith(exitCode);
+    return exitCode;
   } finally {
-    way.close();
+    login.close();
   }
 }
 
 /** After a failed login: says whose keys the guest accepts, if the caller has none of them. */
-async function tellKeys(context: Context, { name, spec }: VmView, { identity }: VmSshOptions): Promise<void> {
+async function tellKeys(context: Context, { name, spec }: VmView, { identity }: LoginOptions): Promise<void> {
   const keys = spec.source.kind === 'inline' ? spec.source.sshKeys : undefined;
   if (keys === undefined || identity !== undefined || context.quiet) return;
   const own = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
@@ -91,7 +111,7 @@ async function tellKeys(context: Context, { name, spec }: VmView, { identity }: 
 }
 
 /** The VM. Waits for it if it will start without help. */
-async function runningVm(context: Context, name: string): Promise<VmView> {
+export async function runningVm(context: Context, name: string): Promise<VmView> {
   const found = await findEither(context, name, context.requestDeadline());
   if ('set' in found) throw isSet(name);
   const { vm } = found;
@@ -117,6 +137,7 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
   const { interrupted } = context.terminal;
   for (;;) {
     let why: string;
+    let lacksVsock = false;
     try {
       const options = { params: { name }, query: { port: 22 }, signal: interrupted, openMs: OPEN_MS };
       const { stream, headers } = await context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options);
@@ -132,9 +153,11 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
         throw error;
       }
       why = error.message;
+      lacksVsock = error.details?.['lacksVsock'] === true;
     }
     const isYoung = Date.now() - status.sinceMs < YOUNG_MS;
-    if (!isYoung || interrupted.aborted || deadline.remainingMs() <= RETRY_MS) throw await noLogin(context, vm, why);
+    if (!isYoung || interrupted.aborted || deadline.remainingMs() <= RETRY_MS)
+      throw await noLogin(context, vm, why, lacksVsock);
     await pause(RETRY_MS);
   }
 }
@@ -166,7 +189,12 @@ function speaks(stream: Duplex): Promise<boolean> {
 }
 
 /** The error for a guest without a reachable ssh server, with a hint. */
-async function noLogin(context: Context, { name, spec: { source } }: VmView, why: string): Promise<CommandFailure> {
+async function noLogin(
+  context: Context,
+  { name, spec: { source }, allocation }: VmView,
+  why: string,
+  lacksVsock: boolean,
+): Promise<CommandFailure> {
   const meanwhile = `meanwhile: n3xctl vm console ${name}`;
   const message = `cannot reach an ssh server in the guest of vm ${name}`;
   const details = { why };
@@ -179,27 +207,10 @@ async function noLogin(context: Context, { name, spec: { source } }: VmView, why
   }
   const [key = 'ssh-ed25519 AAAA...'] = await callerKeys(context.terminal.env);
   const hint = [
-    `add two lines to its flake, then n3xctl vm update ${name} --rebuild; ${meanwhile}`,
+    `add ${lacksVsock ? 'three' : 'two'} lines to its flake, then n3xctl vm update ${name} --rebuild; ${meanwhile}`,
     '  services.openssh.enable = true;',
     `  users.users.root.openssh.authorizedKeys.keys = [ ${JSON.stringify(key)} ];`,
+    ...(lacksVsock ? [`  microvm.vsock.cid = ${allocation.cid};`] : []),
   ].join('\n');
   return new CommandFailure(ERROR_CODES.unreachable, message, { hint, details });
-}
-
-/** Runs the user's ssh on this terminal and gives its exit code. */
-async function run(context: Context, args: readonly string[]): Promise<number> {
-  const { env, cwd, takeSignals } = context.terminal;
-  const child = spawn('ssh', args, { env: { ...env }, cwd, stdio: 'inherit' });
-  const giveBack = takeSignals?.((signal) => void child.kill(signal)) ?? (() => undefined);
-  try {
-    return await new Promise<number>((resolve, reject) => {
-      child.once('error', (error: NodeJS.ErrnoException) => {
-        const missing = 'ssh not found: install OpenSSH';
-        reject(error.code === 'ENOENT' ? new CommandFailure(ERROR_CODES.invalid, missing, { cause: error }) : error);
-      });
-      child.once('exit', (code, signal) => resolve(signal === null ? (code ?? 1) : signalExitCode(signal)));
-    });
-  } finally {
-    giveBack();
-  }
 }

@@ -7,6 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { shellWord } from './shell-text.ts';
 
 /** The program of the ProxyCommand: connects its standard streams to a socket. */
 const JOIN = [
@@ -24,7 +25,7 @@ export interface SshRelay {
 
 /** Quotes a word for a `ProxyCommand`, where ssh expands percent signs and a shell reads the result. */
 export function proxyWord(text: string): string {
-  return `'${text.replaceAll("'", "'\\''").replaceAll('%', '%%')}'`;
+  return shellWord(text).replaceAll('%', '%%');
 }
 
 /** Gives `stream` to the first client of a socket that only the same user can open. */

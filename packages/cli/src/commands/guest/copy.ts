@@ -1,0 +1,194 @@
+/** `vm copy`: tar on both ends of ssh. scp would need an sftp server in the guest. */
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
+import { getSystemErrorMap } from 'node:util';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { formatBytes } from '../../output/memory.ts';
+import { printable } from '../../output/table.ts';
+import { NO_SUCH_PATH, RECEIVE, SEND } from './copy-scripts.ts';
+import { type Amount, makePlain, place, survey } from './local-files.ts';
+import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
+import { finished, type Program, start } from './programs.ts';
+import { scriptLine } from './shell-text.ts';
+
+/** GNU tar would read backslashes in names as escapes. The tar of macOS would add files for attributes. */
+const TAR_ENV = { TAR_OPTIONS: '--no-unquote', COPYFILE_DISABLE: '1' };
+const PROGRESS_MS = 500;
+
+/** A path in a guest. It begins with `/` or `./`, so no program takes it for a flag. */
+interface GuestPath {
+  readonly vm: string;
+  readonly path: string;
+}
+
+/** Undefined for a local path. As with scp, a slash before the first colon makes a path local. */
+function guestPath(context: Context, text: string): GuestPath | undefined {
+  const [, name, path = ''] = /^([a-z0-9][a-z0-9.-]*):(.*)$/s.exec(text) ?? [];
+  if (name === undefined) return undefined;
+  return {
+    vm: vmNameIn(context.project, name),
+    path: path.startsWith('/') ? path : `./${path.replace(/^~(\/|$)/, '')}`,
+  };
+}
+
+/** The name of a source in the target directory. `.` means its content. */
+function nameOf(path: string): string {
+  return ['', '..'].includes(basename(path)) ? '.' : basename(path);
+}
+
+/** Connects the output of one program to the input of another, and shows the progress. */
+async function pump(context: Context, from: Program, to: Program, total: string): Promise<number[]> {
+  const { terminal } = context;
+  const [output, input] = [from.child.stdout, to.child.stdin];
+  from.child.stdin?.end();
+  to.child.stdout?.resume();
+  let bytes = 0;
+  let hasDrawn = false;
+  output?.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+  });
+  // The exit code of the receiver tells why it has stopped reading.
+  if (input !== null) output?.pipe(input).on('error', () => input.destroy());
+  to.child.once('close', (code) => (code === 0 ? output?.resume() : output?.destroy()));
+  const timer = setInterval(() => {
+    // The first bytes only fill buffers, while ssh may still ask for a passphrase.
+    if (terminal.stderr.isTTY !== true || context.hidesProgress || bytes < 2 ** 20) return;
+    hasDrawn = true;
+    terminal.stderr.write(`\r\x1b[Kcopying: ${formatBytes(bytes)}${total}`);
+  }, PROGRESS_MS);
+  try {
+    return await finished(terminal, [from, to]);
+  } finally {
+    clearInterval(timer);
+    if (hasDrawn) terminal.stderr.write('\r\x1b[K');
+  }
+}
+
+interface Transfer {
+  readonly guest: GuestPath;
+  /** The command for the guest. */
+  readonly line: string;
+  /** Arguments and directory of the local tar. */
+  readonly tar: readonly string[];
+  readonly cwd: string;
+  /** Set for a copy to the guest. */
+  readonly sends?: Amount;
+}
+
+async function transfer(
+  context: Context,
+  options: LoginOptions,
+  { guest, line, sends, ...local }: Transfer,
+): Promise<void> {
+  let problem: string | undefined;
+  const code = await withLogin(context, guest.vm, options, async (login) => {
+    const ssh = start(context.terminal, 'ssh', login.argumentsFor([...UNATTENDED, '-T'], [line]), {});
+    const tar = start(context.terminal, 'tar', local.tar, { cwd: local.cwd, env: TAR_ENV });
+    const codes = await (sends === undefined
+      ? pump(context, ssh, tar, '')
+      : pump(context, tar, ssh, ` of ${formatBytes(sends.bytes)}`));
+    const ofSsh = await ssh.ended;
+    const isCause = ofSsh !== 0 && !/broken pipe/i.test(ssh.said());
+    if (codes.some((one) => one !== 0)) problem = (isCause && ssh.said()) || tar.said() || 'the connection broke';
+    return ofSsh;
+  });
+  if (problem === undefined) return;
+  const message = `cannot copy ${sends === undefined ? 'from' : 'to'} ${guest.vm}:${printable(guest.path)}: ${problem}`;
+  throw new N3xError(code === NO_SUCH_PATH ? ERROR_CODES.notFound : ERROR_CODES.driver, message);
+}
+
+async function upload(
+  context: Context,
+  options: LoginOptions,
+  sources: readonly string[],
+  guest: GuestPath,
+): Promise<Amount> {
+  const names = sources.map(nameOf);
+  const twice = names.find((name, at) => name !== '.' && names.indexOf(name) < at);
+  if (twice !== undefined)
+    throw new UsageError(`two sources have the name ${printable(twice)}: copy them to different targets`);
+  const real = sources.map((path) => realpathSync(resolve(context.terminal.cwd, path)));
+  const outermost = [...new Set(real)].filter((path) => !real.some((other) => path.startsWith(`${other}/`)));
+  const sends = survey(outermost);
+  // tar accepts an archive that breaks off between two files. So the guest looks for this last member.
+  const last = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-copy-')));
+  try {
+    const line = scriptLine(RECEIVE, [guest.path, last, ...real.flatMap((path, at) => [path, names[at] ?? ''])]);
+    const tar = ['-cf', '-', ...[...outermost, last].map((path) => `.${path}`)];
+    await transfer(context, options, { guest, line, tar, cwd: '/', sends });
+    return sends;
+  } finally {
+    rmSync(last, { recursive: true });
+  }
+}
+
+async function download(context: Context, options: LoginOptions, guest: GuestPath, given: string): Promise<Amount> {
+  const absolute = resolve(context.terminal.cwd, given);
+  const target = existsSync(absolute) ? realpathSync(absolute) : absolute;
+  const existing = statSync(target, { throwIfNoEntry: false });
+  if (existing?.isDirectory() === false && !existing.isFile()) {
+    throw new UsageError(`${given} is not a file or directory: use n3xctl vm exec ${guest.vm} -- cat FILE`);
+  }
+  const isInto = existing?.isDirectory() === true || given.endsWith('/');
+  const name = nameOf(guest.path);
+  const stage = mkdtempSync(join(realpathSync(isInto ? target : dirname(target)), '.n3x-copy.'));
+  try {
+    // One level down, because an archive can change the mode of its own directory.
+    const cwd = join(stage, 'files');
+    mkdirSync(cwd);
+    const line = scriptLine(SEND, [name === '.' ? guest.path : dirname(guest.path), name]);
+    await transfer(context, options, { guest, line, tar: ['-xof', '-', '--no-same-permissions'], cwd });
+    const amount = makePlain(cwd);
+    const arrived = lstatSync(join(cwd, name), { throwIfNoEntry: false });
+    if (arrived === undefined || arrived.isSymbolicLink())
+      throw new UsageError(`${guest.vm}:${guest.path} is not a file or directory`);
+    place(join(cwd, name), isInto ? join(target, name) : target);
+    return amount;
+  } finally {
+    makePlain(stage);
+    rmSync(stage, { recursive: true });
+  }
+}
+
+async function copyEitherWay(
+  context: Context,
+  options: LoginOptions,
+  sources: readonly string[],
+  target: string,
+): Promise<Amount> {
+  const to = guestPath(context, target);
+  const [from] = sources.flatMap((text) => guestPath(context, text) ?? []);
+  if (from === undefined) {
+    if (to !== undefined) return await upload(context, options, sources, to);
+    throw new UsageError('no path is in a guest: write VM:PATH or PROJECT.VM:PATH, for example web:/srv');
+  }
+  if (to !== undefined)
+    throw new UsageError('source and target are both in a guest: copy in two steps, or write ./ before a local name');
+  if (sources.length > 1) throw new UsageError('a copy from a guest has one source: name one file or directory');
+  return await download(context, options, from, target);
+}
+
+/** An error of the local file system in one line. Other errors stay as they are. */
+function readable(error: NodeJS.ErrnoException): Error {
+  if (error.path === undefined || error.errno === undefined) return error;
+  const path = printable(error.syscall === 'mkdtemp' ? dirname(error.path) : error.path);
+  const message = `${path}: ${getSystemErrorMap().get(error.errno)?.[1] ?? error.code}`;
+  return new N3xError(error.code === 'ENOENT' ? ERROR_CODES.notFound : ERROR_CODES.driver, message);
+}
+
+/** `vm copy SOURCE... TARGET` */
+export async function copy(context: Context, args: readonly string[], options: LoginOptions): Promise<void> {
+  if (args.length < 2 || args.includes(''))
+    throw new UsageError('name a source and a target, for example: n3xctl vm copy ./site web:/srv');
+  const [sources, target] = [args.slice(0, -1), args.at(-1) ?? ''];
+  const { files, bytes } = await copyEitherWay(context, options, sources, target).catch((error: Error) => {
+    throw readable(error);
+  });
+  const text = () =>
+    `copied ${files} ${files === 1 ? 'file' : 'files'} (${formatBytes(bytes)}) to ${printable(target)}\n`;
+  await context.show({ sources, target, files, bytes }, { names: [], text });
+}

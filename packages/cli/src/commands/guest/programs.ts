@@ -1,0 +1,62 @@
+/** Runs ssh and tar on the user's computer. */
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { CommandFailure } from '../../output/error-report.ts';
+import { ExitWith } from '../../output/exit-codes.ts';
+import { printable } from '../../output/table.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { signalExitCode } from '../lock/child.ts';
+
+/** Exit code of ssh for its own errors, such as a refused key (ssh(1)). */
+export const SSH_FAILED = 255;
+const PACKAGES = { ssh: 'OpenSSH', tar: 'GNU tar or bsdtar' };
+/** Characters that are kept of a program's messages. */
+const KEPT_LENGTH = 600;
+
+/** A started program. */
+export interface Program {
+  readonly child: ChildProcess;
+  /** Its exit code. Rejects if it is not installed. */
+  readonly ended: Promise<number>;
+  /** Its first messages in one line, if its standard error is a pipe. */
+  said(): string;
+}
+
+/** Starts a program. `options.env` adds to the user's variables. */
+export function start(
+  { env, cwd }: Terminal,
+  name: keyof typeof PACKAGES,
+  args: readonly string[],
+  options: SpawnOptions,
+): Program {
+  const child = spawn(name, args, { cwd, ...options, env: { ...env, ...options.env } });
+  let said = '';
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    said = (said + text).slice(0, KEPT_LENGTH);
+  });
+  const ended = new Promise<number>((resolve, reject) => {
+    child.once('error', (error: NodeJS.ErrnoException) => {
+      const missing = `${name} not found: install ${PACKAGES[name]}`;
+      reject(error.code === 'ENOENT' ? new CommandFailure(ERROR_CODES.invalid, missing, { cause: error }) : error);
+    });
+    child.once('close', (code, signal) => resolve(signal === null ? (code ?? 1) : signalExitCode(signal)));
+  });
+  return { child, ended, said: () => printable(said.trim().replaceAll(/[\r\n]+/g, '; ')) };
+}
+
+/** The exit codes of programs, which get n3xctl's signals meanwhile. Throws `ExitWith` if a signal has ended one. */
+export async function finished({ takeSignals }: Terminal, programs: readonly Program[]): Promise<number[]> {
+  let signalled: number | undefined;
+  const giveBack = takeSignals?.((signal) => {
+    signalled = signalExitCode(signal);
+    for (const { child } of programs) child.kill(signal);
+  });
+  try {
+    const codes = await Promise.all(programs.map(({ ended }) => ended));
+    if (signalled !== undefined && codes.some((code) => code > 128)) throw new ExitWith(signalled);
+    return codes;
+  } finally {
+    for (const { child } of programs) child.kill();
+    giveBack?.();
+  }
+}

@@ -1,0 +1,71 @@
+/** `vm ssh` and `vm exec`. Both end with ssh's exit code, which is the command's. */
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { ExitWith } from '../../output/exit-codes.ts';
+import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
+import { finished, start } from './programs.ts';
+import { scriptLine, shellWord } from './shell-text.ts';
+
+/** Flags of `vm exec`. */
+export interface ExecOptions extends LoginOptions {
+  readonly tty?: true;
+  readonly stdin: boolean;
+  readonly env?: readonly string[];
+  readonly workdir?: string;
+}
+
+async function onTerminal(
+  context: Context,
+  [name = '', ...command]: readonly string[],
+  options: LoginOptions,
+  flags: readonly string[],
+): Promise<void> {
+  const { terminal } = context;
+  const exitCode = await withLogin(context, name, options, async (login) => {
+    const [code = 1] = await finished(terminal, [
+      start(terminal, 'ssh', login.argumentsFor(flags, command), { stdio: 'inherit' }),
+    ]);
+    return code;
+  });
+  throw new ExitWith(exitCode);
+}
+
+/** `vm ssh NAME [-- COMMAND...]` */
+export async function ssh(context: Context, args: readonly string[], options: LoginOptions): Promise<void> {
+  const { stdin, stdout } = context.terminal;
+  // A command at a terminal may draw on it.
+  await onTerminal(
+    context,
+    args,
+    options,
+    args.length > 1 && stdin.isTTY === true && stdout.isTTY === true ? ['-t'] : [],
+  );
+}
+
+function exportOf(context: Context, text: string): string {
+  const [name = '', value = context.terminal.env[name]] = text.split(/=(.*)/s);
+  if (!/^[A-Za-z_]\w*$/.test(name))
+    throw new UsageError(`--env: "${name}" is not the name of a variable: write NAME=VALUE`);
+  if (typeof value !== 'string') throw new UsageError(`--env: ${name} is not set here: write ${name}=VALUE`);
+  return `export ${name}=${shellWord(value)}`;
+}
+
+/** `vm exec NAME -- PROGRAM [ARGUMENT...]` */
+export async function exec(
+  context: Context,
+  [name = '', ...command]: readonly string[],
+  options: ExecOptions,
+): Promise<void> {
+  const { workdir, env = [] } = options;
+  if (workdir === '') throw new UsageError('--workdir is empty: name a directory of the guest');
+  const script = [
+    // Shells end with 126 when they cannot run a command.
+    ...(workdir === undefined
+      ? []
+      : [`cd ${shellWord(workdir.startsWith('/') ? workdir : `./${workdir}`)} || exit 126`]),
+    ...env.map((text) => exportOf(context, text)),
+    'exec "$@"',
+  ];
+  const flags = [...UNATTENDED, options.tty === true ? '-tt' : '-T', ...(options.stdin ? [] : ['-n'])];
+  await onTerminal(context, [name, scriptLine(script.join('; '), command)], options, flags);
+}

@@ -1,0 +1,79 @@
+/** `top` on a terminal. It restores the terminal however it ends. */
+import { emitKeypressEvents, type Key } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Usage } from '@n3x/core/api/usage-routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { isDenial } from '../../client/answers.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
+import type { Context } from '../../context.ts';
+import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
+import { printable } from '../../output/table.ts';
+import type { UsageOrder } from '../../output/usage-text.ts';
+import { untilStopped } from '../until-stopped.ts';
+import { Screen } from './screen.ts';
+
+/** The alternate screen, without cursor and without wrapping of lines (xterm's private modes). */
+const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
+const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
+
+/** What to show. */
+export interface Live {
+  readonly first: Usage;
+  readonly measure: (signal: AbortSignal) => Promise<Usage>;
+  readonly intervalMs: number;
+  readonly order: UsageOrder;
+}
+
+/** Measures until the signal. The last figures stay while n3xd is away. */
+async function keepMeasuring(live: Live, screen: Screen, draw: () => void, signal: AbortSignal): Promise<void> {
+  let measuredAt = new Date();
+  while (!signal.aborted) {
+    draw();
+    await pause(live.intervalMs, undefined, { signal });
+    try {
+      screen.usage = await live.measure(signal);
+      screen.problem = undefined;
+      measuredAt = new Date();
+    } catch (error) {
+      if (!(error instanceof N3xError || error instanceof ConnectionError)) throw error;
+      screen.problem = printable(`figures of ${measuredAt.toTimeString().slice(0, 8)}: ${error.message}`);
+      if (isDenial(error)) throw error;
+    }
+  }
+}
+
+/** Shows the usage until the user quits. */
+export async function showLive(context: Context, live: Live): Promise<void> {
+  const { stdin, stdout } = context.terminal;
+  const screen = new Screen(live.first, live.order);
+  const over = new AbortController();
+  const quit = Promise.withResolvers<void>();
+  const draw = (): void => {
+    const size = { rows: stdout.rows || 24, columns: stdout.columns || 80 };
+    const lines = screen.lines(size, context.options.output === 'wide', context.paint);
+    const rows = Array.from({ length: size.rows }, (_, at) => `\x1b[K${lines[at] ?? ''}`);
+    // The cursor rests on the second line, so a note about a slow answer covers only the help.
+    stdout.write(`\x1b[H${rows.join('\r\n')}\x1b[2H`);
+  };
+  const press = (_text: unknown, { name = '', ctrl }: Key): void => {
+    if (ctrl === true && name === 'c') quit.reject(new ExitWith(EXIT_CODES.interrupted));
+    else if (name === 'q' || name === 'escape') quit.resolve();
+    else if (ctrl !== true) screen.press(name);
+    draw();
+  };
+  emitKeypressEvents(stdin);
+  // A terminal that has gone fails to read, and to leave raw mode.
+  stdin.on('keypress', press).once('end', quit.resolve).on('error', quit.reject);
+  stdin.setRawMode?.(true);
+  stdout.on('resize', draw).write(ENTER);
+  try {
+    await untilStopped(context.terminal, () =>
+      Promise.race([quit.promise, keepMeasuring(live, screen, draw, over.signal)]),
+    );
+  } finally {
+    over.abort();
+    stdout.off('resize', draw).write(LEAVE);
+    stdin.setRawMode?.(false);
+    stdin.off('keypress', press).pause();
+  }
+}

@@ -1,0 +1,79 @@
+/** The content of the live screen, and the effect of keys on it. */
+import type { Usage } from '@n3x/core/api/usage-routes';
+import type { Paint } from '../../output/terminal.ts';
+import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
+
+const ORDER_KEYS: Readonly<Record<string, UsageOrder>> = { c: 'cpu', m: 'memory', d: 'disk', n: 'network', a: 'name' };
+const HELP = 'c cpu  m memory  d disk  n network  a name  r reverse  arrows scroll  q quit';
+/** More hosts without figures share one line. */
+const UNANSWERED_LINES = 3;
+
+/** The state of the screen. */
+export class Screen {
+  usage: Usage;
+  /** Why the figures are old. */
+  problem: string | undefined;
+  #order: UsageOrder;
+  #isReversed = false;
+  #first = 0;
+  #page = 1;
+
+  constructor(usage: Usage, order: UsageOrder) {
+    this.usage = usage;
+    this.#order = order;
+  }
+
+  /** Takes a key by its name in `node:readline`. */
+  press(key: string): void {
+    const all = this.usage.items.length;
+    const moves: Record<string, number> = {
+      up: -1,
+      k: -1,
+      down: 1,
+      j: 1,
+      pageup: -this.#page,
+      pagedown: this.#page,
+      home: -all,
+      end: all,
+    };
+    this.#first += moves[key] ?? 0;
+    const order = ORDER_KEYS[key];
+    if (order === undefined && key !== 'r') return;
+    this.#order = order ?? this.#order;
+    this.#isReversed = key === 'r' && !this.#isReversed;
+    this.#first = 0;
+  }
+
+  /** The lines for a terminal of this size. Hosts get at most a third of it. */
+  lines(size: { readonly rows: number; readonly columns: number }, wide: boolean, paint: Paint): string[] {
+    const usage = sortedUsage(this.usage, this.#order, this.#isReversed);
+    const silent = usage.unanswered.map(({ host }) => host);
+    const problems = [
+      ...(this.problem === undefined ? [] : [this.problem]),
+      ...(silent.length > UNANSWERED_LINES
+        ? [`no figures from ${silent.length} hosts: ${silent.join(', ')}`]
+        : unansweredLines(usage)),
+    ];
+    const hosts = usage.hosts.slice(0, Math.max(0, Math.floor(size.rows / 3) - 2));
+    this.#page = Math.max(1, size.rows - 4 - problems.length - (hosts.length === 0 ? 0 : hosts.length + 2));
+    this.#first = Math.max(0, Math.min(this.#first, usage.items.length - this.#page));
+    const items = usage.items.slice(this.#first, this.#first + this.#page);
+    const title = [
+      ...(usage.hosts.length === 0 ? [] : [`hosts: ${partText(0, hosts.length, usage.hosts.length)}`]),
+      `running VMs: ${partText(this.#first, items.length, usage.items.length)}`,
+      `sorted by ${this.#order}${this.#isReversed ? ', reversed' : ''}`,
+    ];
+    const fit = (line: string): string => line.slice(0, size.columns);
+    return [
+      fit(title.join('   ')),
+      paint('faint', fit(HELP)),
+      ...problems.map((line) => paint('bad', fit(line))),
+      '',
+      ...usageTables({ hosts, items }, wide).trimEnd().split('\n').map(fit),
+    ].slice(0, size.rows);
+  }
+}
+
+function partText(first: number, shown: number, all: number): string {
+  return shown === all || shown === 0 ? String(all) : `${first + 1}-${first + shown} of ${all}`;
+}

@@ -1,0 +1,59 @@
+/** `top`: the usage of hosts and VMs, once or live. */
+import type { Usage } from '@n3x/core/api/usage-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { parseDuration } from '../../arguments/duration.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { Deadline } from '../../client/deadline.ts';
+import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
+import { findEither } from '../vm/vm-or-set.ts';
+import { showLive } from './live.ts';
+
+/** Flags of `top`. */
+export interface TopOptions {
+  readonly host?: string;
+  readonly allProjects?: true;
+  readonly sort: UsageOrder;
+  readonly interval: string;
+  readonly once?: true;
+}
+
+/** Whether a VM is one of `names`, or belongs to a set among them. Rejects for an unknown name. */
+async function filterOf(context: Context, names: readonly string[]): Promise<(vm: string) => boolean> {
+  const sets = new Set<string>();
+  for (const name of names) if ('set' in (await findEither(context, name, context.requestDeadline()))) sets.add(name);
+  return (vm) => names.length === 0 || names.includes(vm) || sets.has(vm.replace(/-\d+$/, ''));
+}
+
+/** `top [VM...]` */
+export async function top(context: Context, names: readonly string[], options: TopOptions): Promise<void> {
+  const intervalMs = parseDuration('--interval', options.interval);
+  if (intervalMs < 1000 || intervalMs > 3_600_000) throw new UsageError('--interval: use 1s to 1h');
+  const { timeoutMs, terminal } = context;
+  const isWanted = await filterOf(context, names);
+  const query = {
+    project: options.allProjects === true || names.length > 0 ? undefined : context.chosenProject,
+    host: options.host,
+    waitMs: timeoutMs === undefined ? undefined : Math.round(Math.min(60_000, Math.max(1000, timeoutMs / 2))),
+  };
+  const measure = async (signal: AbortSignal): Promise<Usage> => {
+    const usage = await context.client.call('getUsage', {
+      deadline: new Deadline(timeoutMs ?? REQUEST_TIMEOUT_MS),
+      query,
+      signal,
+    });
+    return { ...usage, items: usage.items.filter(({ name }) => isWanted(name)) };
+  };
+  const first = await measure(terminal.interrupted).catch((error: unknown) => {
+    if (!(error instanceof N3xError) || !error.message.includes('is not a route of this API')) throw error;
+    throw new N3xError(ERROR_CODES.version, 'this n3xd is too old for top: upgrade it, or ask another host');
+  });
+  const isTerminal = terminal.stdout.isTTY === true && terminal.stdin.isTTY === true && !context.hidesProgress;
+  if (isTerminal && options.once !== true && !context.structured) {
+    return await showLive(context, { first, measure, intervalMs, order: options.sort });
+  }
+  const usage = sortedUsage(first, options.sort);
+  const text = () => usageTables(usage, context.options.output === 'wide');
+  await context.show(usage, { names: usage.items.map(({ name }) => name), text });
+  context.warn(unansweredLines(usage));
+}

@@ -1,0 +1,85 @@
+/** Usage of hosts and VMs as tables. */
+import type { HostUsage, Usage, VmCounters, VmUsage } from '@n3x/core/api/usage-routes';
+import type { USAGE_ORDERS } from '../arguments/choices.ts';
+import { formatBytes, formatMemory } from './memory.ts';
+import { type Column, printable, renderTable } from './table.ts';
+
+/** An order of the rows. */
+export type UsageOrder = (typeof USAGE_ORDERS)[number];
+
+const share = (part: number, whole: number): number => (whole === 0 ? 0 : part / whole);
+const VM_WEIGHTS: Readonly<Record<UsageOrder, (vm: VmUsage) => number>> = {
+  cpu: ({ perSecond }) => perSecond.cpuSeconds ?? 0,
+  memory: ({ memoryBytes }) => memoryBytes,
+  disk: ({ perSecond }) => (perSecond.diskReadBytes ?? 0) + (perSecond.diskWrittenBytes ?? 0),
+  network: ({ perSecond }) => (perSecond.networkReceivedBytes ?? 0) + (perSecond.networkSentBytes ?? 0),
+  name: () => 0,
+};
+const HOST_WEIGHTS: Readonly<Partial<Record<UsageOrder, (host: HostUsage) => number>>> = {
+  cpu: (host) => share(host.busyCpus, host.cpus),
+  memory: (host) => share(host.memoryBytes, host.memoryTotalBytes),
+};
+
+/** The busiest first, and equal ones by name. */
+export function sortedUsage(usage: Usage, order: UsageOrder, isReversed = false): Usage {
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  const sorted = <T extends { name: string }>(rows: readonly T[], weight: (row: T) => number = () => 0): T[] =>
+    rows.toSorted((a, b) => (weight(b) - weight(a) || compare(a.name, b.name)) * (isReversed ? -1 : 1));
+  return { ...usage, items: sorted(usage.items, VM_WEIGHTS[order]), hosts: sorted(usage.hosts, HOST_WEIGHTS[order]) };
+}
+
+const percent = (value: number): string => `${Math.round(value * 100)}%`;
+
+/** A right-aligned column. Its width does not change between updates. */
+function figure<T>(head: string, value: (row: T) => number | null, format: (value: number) => string): Column<T> {
+  const width = Math.max(head.length, 5);
+  const text = (found: number | null): string => (found === null ? '-' : format(found));
+  return { head: head.padStart(width), cell: (row) => text(value(row)).padStart(width) };
+}
+
+const HOST_COLUMNS: readonly Column<HostUsage>[] = [
+  { head: 'HOST', cell: (host) => printable(host.name) },
+  figure('CPU', (host) => share(host.busyCpus, host.cpus), percent),
+  figure('CORES', (host) => host.cpus, String),
+  figure(
+    'LOAD',
+    (host) => host.load,
+    (load) => load.toFixed(1),
+  ),
+  figure('MEMORY', (host) => host.memoryBytes, formatBytes),
+  figure('OF', (host) => host.memoryTotalBytes, formatBytes),
+];
+
+const TRAFFIC: readonly (readonly [string, keyof VmCounters])[] = [
+  ['READ', 'diskReadBytes'],
+  ['WRITE', 'diskWrittenBytes'],
+  ['IN', 'networkReceivedBytes'],
+  ['OUT', 'networkSentBytes'],
+];
+const VM_COLUMNS: readonly Column<VmUsage>[] = [
+  { head: 'VM', cell: (vm) => printable(vm.name) },
+  { head: 'HOST', cell: (vm) => printable(vm.host) },
+  figure('CPU', (vm) => vm.perSecond.cpuSeconds, percent),
+  figure('VCPU', (vm) => vm.vcpu, String),
+  figure('MEMORY', (vm) => vm.memoryBytes, formatBytes),
+  figure('SIZE', (vm) => vm.memoryMib, formatMemory),
+  ...TRAFFIC.map(([head, counter]) => figure<VmUsage>(`${head}/S`, (vm) => vm.perSecond[counter], formatBytes)),
+  ...[
+    figure<VmUsage>(
+      'CPU-TIME',
+      (vm) => vm.total.cpuSeconds,
+      (seconds) => `${Math.round(seconds)}s`,
+    ),
+    ...TRAFFIC.map(([head, counter]) => figure<VmUsage>(head, (vm) => vm.total[counter], formatBytes)),
+  ].map((column) => ({ ...column, wide: true })),
+];
+
+/** The table of the hosts, if there are any, and the table of the VMs. */
+export function usageTables({ hosts, items }: Pick<Usage, 'hosts' | 'items'>, wide: boolean): string {
+  return `${hosts.length === 0 ? '' : `${renderTable(HOST_COLUMNS, hosts, wide)}\n`}${renderTable(VM_COLUMNS, items, wide)}`;
+}
+
+/** One line for each host without figures. */
+export function unansweredLines({ unanswered }: Usage): string[] {
+  return unanswered.map(({ host, message }) => printable(`no figures from ${host}: ${message}`));
+}
