@@ -2,6 +2,7 @@
  * Connects to a port of a QEMU guest on user networking. QEMU's control socket (qemu-qmp-ref(7), "human-monitor-command") opens a
  * forwarded port on loopback and closes it as soon as the connection is made. The VM's build does not have to know the port.
  */
+import { randomInt } from 'node:crypto';
 import { connect, createServer, type Socket } from 'node:net';
 import { descriptorOf, type HostSocket, hostSockets } from './host-sockets.ts';
 import { KeyedQueue } from './keyed-queue.ts';
@@ -11,6 +12,10 @@ import { controlSocket, Monitor, valuesOf } from './qemu-monitor.ts';
 const ATTEMPTS = 3;
 /** QEMU serves one client of its control socket, and refuses others when a few are waiting. */
 const turns = new KeyedQueue();
+/** Source ports of connections: Linux's default range, and how many to try. */
+const SOURCE = { first: 32_768, count: 28_232, attempts: 64 };
+const openSources = new Set<number>();
+let lastSource = randomInt(SOURCE.count);
 
 /** Control socket and user network of a QEMU process. */
 export interface QemuWays {
@@ -41,7 +46,10 @@ async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {
       if (said !== '' && attempt < ATTEMPTS) continue;
       if (said !== '') throw new Error(`QEMU did not forward the port: ${said}`);
       try {
-        return await connected(port);
+        const socket = await fromNextSource(port);
+        // Removing the port resets a connection that QEMU has not accepted yet. Any answer gives it a turn to do so.
+        await monitor.command('info usernet').catch(() => socket.destroy());
+        return socket;
       } finally {
         await monitor.command(`hostfwd_remove ${ways.netdev} tcp:127.0.0.1:${port}`);
       }
@@ -75,9 +83,29 @@ export async function guestAccepted(pid: number, hostPort: number, clientPort: n
   }
 }
 
-function connected(port: number): Promise<Socket> {
+/**
+ * The guest tells connections apart only by their source port. The kernel would repeat one soon, because each connection
+ * goes to another port of QEMU. So source ports take turns.
+ */
+async function fromNextSource(port: number): Promise<Socket> {
+  for (let attempt = 0; attempt < SOURCE.attempts; attempt++) {
+    do lastSource = (lastSource + 1) % SOURCE.count;
+    while (openSources.has(lastSource));
+    const source = lastSource;
+    try {
+      const socket = await connected(port, SOURCE.first + source);
+      openSources.add(source);
+      return socket.once('close', () => openSources.delete(source));
+    } catch (error) {
+      if (!['EADDRINUSE', 'EADDRNOTAVAIL'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
+  }
+  throw new Error('this host has no free source port');
+}
+
+function connected(port: number, localPort: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: '127.0.0.1', port });
+    const socket = connect({ host: '127.0.0.1', port, localAddress: '127.0.0.1', localPort });
     socket.once('error', reject);
     socket.once('connect', () => {
       socket.removeListener('error', reject);
