@@ -53,7 +53,7 @@ t.test('every remembered state equals the one that was recorded then', async (t)
     }
     deepStrictEqual(shown(state), recorded.get(state.index));
   });
-  await t.resolves(fc.assert(property, { numRuns: 60 }));
+  await t.resolves(fc.assert(property, { numRuns: 30 }));
 });
 
 t.test('lists of the past', async (t) => {

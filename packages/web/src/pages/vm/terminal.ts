@@ -31,9 +31,10 @@ function attach(terminal: Terminal, name: string, show: (state: State) => void):
   socket.onclose = () => show(['bad', 'closed', reason]);
   socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
     if (typeof data !== 'string') return terminal.write(new Uint8Array(data));
-    const { input, error }: { input?: boolean; error?: ErrorBody } = JSON.parse(data);
+    const { input, others, error }: { input?: boolean; others?: string; error?: ErrorBody } = JSON.parse(data);
     terminal.options.disableStdin = input !== true;
     if (error !== undefined) reason = error.message;
+    else if (input && others) show(['busy', 'shared', `You share this console with: ${others}. Ctrl-] leaves it.`]);
     else if (input) show(['good', 'connected', 'Press Enter for a prompt. Ctrl-] leaves the console.']);
     else
       show([
