@@ -19,6 +19,8 @@ export async function bundlePage(): Promise<string> {
     format: 'esm',
     target: 'es2022',
     minify: true,
+    // The Nix package has no tsconfig.json, and must get the same result.
+    tsconfigRaw: {},
     logLevel: 'warning',
   });
   const files = Object.fromEntries(outputFiles.map(({ path, text }) => [basename(path), text]));
