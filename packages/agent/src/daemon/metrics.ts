@@ -9,7 +9,7 @@ import { type DataDirectory, databasePathOf } from '../store/data-directory.ts';
 import type { BackendDaemon } from './backend.ts';
 import { N3X_VERSION } from './version.ts';
 
-interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver'> {
+interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver' | 'tracing'> {
   readonly config: AgentConfig;
   readonly remote: RemoteApi;
 }
@@ -36,6 +36,7 @@ export function metricsOf(
       member: member === null ? undefined : { hostId: member.membership.hostId, ...member.shell.metered },
       fenceWorks: facts().fence?.works === true,
       copiedBytes: pace.passedBytes,
+      spans: daemon.tracing.counts,
       pools: config.settings.pools ?? [],
       databasePath: databasePathOf(data),
       usage: config.metrics.vmUsage ? driver.usage : undefined,

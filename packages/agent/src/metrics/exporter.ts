@@ -23,6 +23,7 @@ export interface Scraped {
   readonly member: MeteredMember | undefined;
   readonly fenceWorks: boolean;
   readonly copiedBytes: number;
+  readonly spans?: { readonly sent: number; readonly dropped: number };
   readonly pools: readonly Pool[];
   readonly databasePath: string;
   /** Undefined when the usage of VMs is turned off. */
@@ -100,7 +101,7 @@ export class Exporter implements HostMetrics {
     return expose(host.name, chain(...parts));
   }
 
-  async #ofHost({ version, member, fenceWorks, copiedBytes, pools, databasePath }: Scraped): Promise<Families> {
+  async #ofHost({ version, member, fenceWorks, copiedBytes, spans, pools, databasePath }: Scraped): Promise<Families> {
     const [storeBytes, ...spaces] = await Promise.all([
       this.#number.of('the store', () => directoryBytes(databasePath)),
       ...pools.map(({ name, path }) => this.#space.of(`pool ${name}`, () => spaceOf(path))),
@@ -113,6 +114,7 @@ export class Exporter implements HostMetrics {
       ['n3x_pool_size_bytes', ofPools('size')],
       ['n3x_pool_free_bytes', ofPools('free')],
       ['n3x_volume_copy_bytes_total', copiedBytes],
+      ['n3x_trace_spans_total', (['sent', 'dropped'] as const).map((result) => [spans?.[result] ?? 0, result])],
     ];
     return member === undefined ? own : chain(own, hostFigures(member, fenceWorks));
   }

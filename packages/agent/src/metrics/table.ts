@@ -17,6 +17,7 @@ const VM = ['project', 'vm'];
 export const METRICS = {
   n3x_build_info: gauge('Always 1. The label has the version of n3xd.', 'version'),
   n3x_api_request_duration_seconds: histogram('Time to answer an API request. Streams do not count.', 'tag', 'code'),
+  n3x_trace_spans_total: counter('Spans that were sent or dropped.', 'result'),
 
   n3x_raft_has_leader: gauge('1 if this host knows a leader with a quorum.'),
   n3x_raft_is_leader: gauge('1 if this host is the leader and has a quorum.'),

@@ -22,6 +22,7 @@ interface VmTrace {
 
 function requested(before: Vm, vm: Vm): string {
   if (vm.deleting) return 'delete';
+  if (vm.revision?.generation === vm.generation && vm.revision.restores !== undefined) return 'rollback';
   if (vm.power !== before.power) return vm.power === 'running' ? 'start' : 'stop';
   return vm.restarts === before.restarts ? 'update' : 'restart';
 }
@@ -84,7 +85,8 @@ export class VmTraces {
     const cause = causeOf(before?.kind === 'vm' ? before : undefined, vm);
     const root = cause === undefined ? undefined : rootOf(`${vm.uid}/${index}`, this.#sink.config.sampleChanges);
     if (cause !== undefined) {
-      this.#end(name, 'superseded');
+      const isUndone = cause === 'rollback' && vm.revisions?.at(-1)?.outcome === 'failed';
+      this.#end(name, 'superseded', isUndone ? 'RolledBack' : undefined);
       if (this.#open.size >= OPEN_MAX) this.#end(this.#open.keys().next().value ?? '', 'unfinished');
       const startMs = performance.now();
       this.#open.set(name, { root, cause, request, startMs, vm, unassignedMs: startMs });
