@@ -52,10 +52,8 @@ export function propose({ consensus, own, commands, encode, unreadable, nowMs, t
       bytes += payload.length;
     }
     if (!consensus.propose(payloads)) break;
-    for (const pending of waiting.slice(done, end)) {
-      pending.proposedAtMs = nowMs;
-      trace?.proposed(pending.requestId);
-    }
+    for (const pending of waiting.slice(done, end)) pending.proposedAtMs = nowMs;
+    if (trace !== undefined) for (const { requestId } of waiting.slice(done, end)) trace.proposed(requestId);
     done = end;
   }
   if (done < waiting.length) commands.putBack(waiting.slice(done));

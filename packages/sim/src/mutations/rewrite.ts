@@ -18,11 +18,15 @@ export interface Rewrite {
 const SOURCES = new URL('../../../core/src/', import.meta.url);
 const TESTS = /\.test\.ts$|\/test-[^/]+\.ts$/;
 
-/** The core's source texts, by path. */
+let known: ReadonlyMap<string, string> | undefined;
+
+/** The core's source texts, by path. A thread reads them once. */
 function sources(): ReadonlyMap<string, string> {
+  if (known !== undefined) return known;
   const cwd = fileURLToPath(SOURCES);
   const paths = globSync('**/*.ts', { cwd }).filter((path) => !TESTS.test(path));
-  return new Map(paths.map((path) => [path, readFileSync(cwd + path, 'utf8')]));
+  known = new Map(paths.map((path) => [path, readFileSync(cwd + path, 'utf8')]));
+  return known;
 }
 
 /** Number of occurrences of `part` in `text`. */
