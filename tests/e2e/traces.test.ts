@@ -107,5 +107,6 @@ await t.test('a silent collector holds up neither requests, nor a reload, nor a 
   await n2.configure();
   await n2.kill('SIGHUP');
   await until('traces are off', 60_000, async () => (await traced('host cordon n2')) === undefined);
-  t.equal(await cluster.host(2).kill('SIGTERM'), 0);
+  const n3 = cluster.host(2);
+  t.equal(await n3.kill('SIGTERM'), 0, 'it ends in order', { log: (await n3.log()).slice(-2000) });
 });

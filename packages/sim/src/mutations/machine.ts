@@ -144,8 +144,8 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 20, workload: 'writes' },
     rewrites: [
       {
-        find: 'this.#note(object, nameOf(object.kind, object), object);',
-        replace: "if (object.kind !== 'cluster') this.#note(object, nameOf(object.kind, object), object);",
+        find: 'this.#note(object, nameOf(object.kind, object), object, before);',
+        replace: "if (object.kind !== 'cluster') this.#note(object, nameOf(object.kind, object), object, before);",
       },
     ],
   },
