@@ -39,7 +39,7 @@ function onlyLooks({ method, changes, access, answer }: Route): boolean {
   return method === 'GET' || access.action === 'read';
 }
 
-/** Throws `N3X_NOT_FOUND` for an unknown route, and `N3X_FORBIDDEN` for one that `readOnly` excludes. */
+/** Throws `N3X_NOT_FOUND` for an unknown route, and `N3X_FORBIDDEN` if `readOnly` excludes the route. */
 export function admit(method: string, path: string, readOnly: boolean): void {
   const segments = segmentsOf(path);
   const routes = routesAt(method, segments);

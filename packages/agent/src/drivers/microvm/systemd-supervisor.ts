@@ -2,7 +2,7 @@
  * Supervises runners through the units of microvm.nix's host module: `microvm@<name>.service` and its helpers. Units
  * are started and stopped but never enabled, because only n3xd starts its VMs.
  */
-import { constants } from 'node:os';
+
 import { join } from 'node:path';
 import { PassThrough, Readable, type Writable } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -20,6 +20,7 @@ import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
 import type { RunningProcess, Supervisor, SupervisorKind, UnitRules } from './supervisor.ts';
 import { changeUnit, RUNTIME_UNITS, restoreUnit } from './unit-drop-in.ts';
+import { exitOf, isOver, type UnitState } from './unit-state.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
 /** Helper units that prepare something on the host for a VM. While one is active, its script does not run again. */
@@ -72,25 +73,6 @@ async function whyNoSystemd(stateDir: string, run: Exec, booted: () => Promise<b
   if (unit.code !== 0) return "there is no microvm@.service: this host does not use microvm.nix's host module";
   if (!unit.stdout.includes(`${stateDir}/%i`)) return `microvm@.service does not serve the state directory ${stateDir}`;
   return undefined;
-}
-
-interface UnitState {
-  readonly type: string;
-  readonly active: string;
-  /**
-   * How its last main process ended, in the codes of waitid(2): 1 exited, 2 killed, 3 dumped; 0 if it has not ended.
-   */
-  readonly exitCode: number;
-  /** Its exit code or the number of the signal. */
-  readonly exitStatus: number;
-  readonly mainPid: number;
-  readonly invocation: string;
-  readonly result: string;
-  /** When the unit's conditions were last checked, and whether they held. */
-  readonly conditionAt: string;
-  readonly conditionMet: boolean;
-  /** Whether a start or stop is queued or running. */
-  readonly hasJob: boolean;
 }
 
 /** Options of a systemd supervisor. */
@@ -483,17 +465,6 @@ export class SystemdSupervisor implements Supervisor {
 
 function unitOf(name: string): string {
   return `microvm@${name}.service`;
-}
-
-function isOver(state: UnitState): boolean {
-  return state.mainPid === 0 && (state.active === 'inactive' || state.active === 'failed');
-}
-
-function exitOf({ exitCode, exitStatus }: UnitState): Exit {
-  if (exitCode === 1) return { code: exitStatus, signal: null };
-  if (exitCode !== 2 && exitCode !== 3) return { code: null, signal: null };
-  const [signal] = Object.entries(constants.signals).find(([, number]) => number === exitStatus) ?? [];
-  return { code: null, signal: signal ?? `signal ${exitStatus}` };
 }
 
 function splitOnce(line: string): [string, string] {

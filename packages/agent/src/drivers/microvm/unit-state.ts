@@ -1,0 +1,36 @@
+/** What systemd says about the unit of a VM. */
+import { constants } from 'node:os';
+import type { Exit } from './run-end.ts';
+
+/** Properties from `systemctl show`. */
+export interface UnitState {
+  readonly type: string;
+  readonly active: string;
+  /**
+   * How its last main process ended, in the codes of waitid(2): 1 exited, 2 killed, 3 dumped; 0 if it has not ended.
+   */
+  readonly exitCode: number;
+  /** Its exit code or the number of the signal. */
+  readonly exitStatus: number;
+  readonly mainPid: number;
+  readonly invocation: string;
+  readonly result: string;
+  /** When the unit's conditions were last checked, and whether they held. */
+  readonly conditionAt: string;
+  readonly conditionMet: boolean;
+  /** Whether a start or stop is queued or running. */
+  readonly hasJob: boolean;
+}
+
+/** Whether the unit has stopped, and has no main process. */
+export function isOver(state: UnitState): boolean {
+  return state.mainPid === 0 && (state.active === 'inactive' || state.active === 'failed');
+}
+
+/** How its last main process ended. */
+export function exitOf({ exitCode, exitStatus }: UnitState): Exit {
+  if (exitCode === 1) return { code: exitStatus, signal: null };
+  if (exitCode !== 2 && exitCode !== 3) return { code: null, signal: null };
+  const [signal] = Object.entries(constants.signals).find(([, number]) => number === exitStatus) ?? [];
+  return { code: null, signal: signal ?? `signal ${exitStatus}` };
+}
