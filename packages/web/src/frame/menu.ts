@@ -26,6 +26,7 @@ function Theme(): View {
 /** The menu. It counts the VMs and hosts that need attention. */
 export function Menu({ current }: { current: Section | undefined }): View {
   const status = useCell(cluster).data;
+  const name = status?.cluster.name ?? caller?.cluster.name;
   const troubled: Record<string, number | undefined> = {
     '/vms': useCell(vms).data?.filter(isTroubled).length,
     '/hosts': status?.hosts.filter((host) => hostState(host)[0] === 'bad').length,
@@ -51,7 +52,7 @@ export function Menu({ current }: { current: Section | undefined }): View {
     'header',
     { class: 'side' },
     button('Skip to the content', () => document.querySelector('main')?.focus(), 'skip'),
-    box('brand', h('span', { class: 'logo' }, 'n3x'), status?.cluster.name ?? caller?.cluster.name),
+    box('brand', h('span', { class: 'logo' }, 'n3x'), name !== 'n3x' && name),
     button(['Go to…', h('kbd', { class: 'roomy', 'aria-hidden': true }, ':')], openFinder, 'finder'),
     h('nav', { class: 'menu', 'aria-label': 'Pages' }, SECTIONS.filter(isOpen).map(entry)),
     box('preferences', h(Theme, null), button('Keys', openHelp, 'roomy')),

@@ -14,10 +14,10 @@ import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { ctl } from '../parts/command.ts';
 import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
-import { hostState, isTroubled, objectLink, vmBadge } from '../parts/objects.ts';
+import { hostState, isTroubled, objectLink, reasonOf, vmBadge } from '../parts/objects.ts';
 import { loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
-import { count, figure } from '../parts/words.ts';
+import { count, figure, sentence, some } from '../parts/words.ts';
 import { LastEvents } from './events/table.ts';
 import { rooms } from './host/rooms.ts';
 import { noVms } from './vm/list.ts';
@@ -48,7 +48,7 @@ function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes:
     ...hosts.flatMap(hostConcerns),
     ...groups
       .flatMap(([, group]) => group.slice(0, VMS_SHOWN))
-      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: vm.message })),
+      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: reasonOf(vm.message) })),
     ...changes
       .filter(({ state }) => state === 'paused')
       .map(({ name, message }) => ({ kind: 'rollout', name, state: badge('warn', 'paused'), why: message })),
@@ -67,25 +67,29 @@ function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes:
       columns: [
         { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), objectLink(kind, name)] },
         { head: 'State', cell: ({ state }) => state },
-        { head: 'Why', look: 'prose', cell: ({ why }) => box('clamped', why) },
+        { head: 'Why', look: 'prose', cell: ({ why }) => why },
       ],
     }),
   );
 }
 
-function verdict({ quorum: { voters, needed, reachable, note } }: ClusterStatus, coverage: Coverage | undefined): View {
+function verdict(
+  { hosts, quorum: { voters, needed, reachable, note } }: ClusterStatus,
+  coverage: Coverage | undefined,
+): View {
   const spare = reachable - needed;
   const tolerates = spare > 0 ? `and tolerates ${count(spare, 'more failure')}` : 'but tolerates no more failure';
   const title =
     voters === 1
       ? 'The cluster works, and depends on its only voter'
       : `The cluster has a quorum with ${reachable} of ${voters} voters, ${tolerates}`;
-  const isWell = (spare > 0 || voters === 1) && !coverage?.uncovered.length;
+  const down = hosts.filter((host) => hostState(host)[0] === 'bad').map(({ name }) => name);
+  const isWell = down.length === 0 && (spare > 0 || voters === 1) && !coverage?.uncovered.length;
   return notice(
     isWell ? 'good' : 'warn',
-    title,
+    down.length === 0 ? title : `${some(down, 3)} ${down.length === 1 ? 'is' : 'are'} down. ${title}`,
     note,
-    coverage && box('actions', coverage.summary, link('/whatif', 'See the forecast')),
+    coverage && box('actions', `${sentence(coverage.summary)}.`, link('/whatif', 'See the forecast')),
   );
 }
 

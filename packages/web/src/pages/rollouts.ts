@@ -52,7 +52,7 @@ const progress = (rollout: RolloutView) =>
 export function RolloutsPage(): View {
   const { data, problem } = useCell(rollouts);
   return page(
-    { title: 'Rollouts', command: ctl('rollout list') },
+    { title: 'Rollouts', command: ctl('rollout history') },
     useListing(
       { data: data && { items: data.items.toReversed() }, problem },
       {

@@ -10,7 +10,7 @@ import { age, badge, box, card, choice, dim, link, meter, notice, type View } fr
 import { objectLink } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
-import { figure } from '../parts/words.ts';
+import { figure, sentence } from '../parts/words.ts';
 
 const VERDICTS = { quorum: 'bad', uncovered: 'bad', bound: 'warn', covered: 'good' } as const;
 const WORDS = { quorum: 'no quorum', uncovered: 'no room', bound: 'VMs wait', covered: 'covered' };
@@ -34,7 +34,7 @@ const sentences = (all: readonly string[]) =>
 function answer(forecast: HostForecast): View {
   const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
   return [
-    notice(VERDICTS[verdict], summary),
+    notice(VERDICTS[verdict], sentence(summary)),
     card(
       'VMs',
       counts.total > vms.length && dim(`the first ${figure(vms.length)} of ${figure(counts.total)}`),
@@ -89,16 +89,19 @@ function OneHost({ name }: { name: string }): View {
     setEvent,
   );
   return page(
-    { title: name, parent: ['/whatif', 'What if'], state, command: ctl('whatif host', name, event) },
+    { title: name, parent: ['/whatif', 'What if'], state, command: ctl('whatif host', name, event, '--quick') },
     loaded(reading, answer),
   );
 }
 
 function AllHosts(): View {
   return page(
-    { title: 'What if', command: ctl('whatif') },
+    { title: 'What if', command: ctl('cluster status') },
     loaded(useRead('getCoverage', { query: LOCAL }, ['host', 'clock']), (coverage) => [
-      notice(coverage.hosts.every(({ verdict }) => verdict === 'covered') ? 'good' : 'warn', coverage.summary),
+      notice(
+        coverage.hosts.every(({ verdict }) => verdict === 'covered') ? 'good' : 'warn',
+        sentence(coverage.summary),
+      ),
       card(
         'If one host died now',
         dim('Choose a host to see each VM'),

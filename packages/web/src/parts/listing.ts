@@ -20,7 +20,7 @@ export function useListing<Row>(
       const rows = items.filter((row) => matches(`${props.id(row)} ${props.text?.(row) ?? ''}`));
       return [
         box('toolbar', search(`Filter ${props.label.toLowerCase()}`, words, setWords)),
-        table({ ...props, rows, empty: empty('Nothing matches', 'Change the filter.') }),
+        table({ ...props, rows, filter: words, empty: empty('Nothing matches', 'Change the filter.') }),
       ];
     }),
   );

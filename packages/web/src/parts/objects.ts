@@ -4,7 +4,7 @@ import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { HostView } from '@n3x/core/api/schemas';
 import type { VmPhase } from '@n3x/core/model/vm';
 import { seesCluster } from '../live/caller.ts';
-import { badge, link, type Tone, type View } from './elements.ts';
+import { badge, box, link, type Tone, type View } from './elements.ts';
 
 /** The tone of each phase. */
 export const PHASES: Readonly<Record<VmPhase, Tone>> = {
@@ -60,4 +60,10 @@ export function hostsThrough({ total, steps }: RolloutView): number {
 export function objectLink(kind: string, name: string | null | undefined): View {
   const hasPage = kind === 'vm' || (['host', 'rollout'].includes(kind) && seesCluster());
   return name && hasPage ? link(`/${kind}s/${encodeURIComponent(name)}`, name) : name;
+}
+
+/** The reason for a state. The scheduler's remedy gets a line of its own. */
+export function reasonOf(message: string): View {
+  const [reason, remedy] = message.split(/ (?=To make it fit: )/);
+  return [box('reason', reason), remedy && box('remedy', remedy)];
 }

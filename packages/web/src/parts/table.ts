@@ -29,6 +29,8 @@ export interface TableProps<Row> {
   id(row: Row): string | number;
   /** Treats the table as long, so that it keeps its look while a filter shortens it. */
   readonly long?: boolean;
+  /** The table scrolls to its top when this changes. */
+  readonly filter?: string;
   /** Shown instead of a table without rows. */
   readonly empty?: View;
 }
@@ -41,12 +43,15 @@ function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number
   });
 }
 
-function Table<Row>({ label, columns, rows, id, long = rows.length > SHORT_MAX }: TableProps<Row>): View {
+function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHORT_MAX }: TableProps<Row>): View {
   const [order, setOrder] = useState({ column: -1, sign: 1 });
   const [top, setTop] = useState(0);
   const frame = useRef<HTMLDivElement>(null);
   const onScroll = () => setTop(Math.floor((frame.current?.scrollTop ?? 0) / ROW_PX));
-  useLayoutEffect(onScroll, [rows.length]);
+  useLayoutEffect(() => {
+    frame.current?.scrollTo(0, 0);
+    setTop(0);
+  }, [filter, order]);
   const all = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
   const size = long ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS : all.length;
   const first = Math.max(0, Math.min(top - SPARE_ROWS, all.length - size));

@@ -23,3 +23,7 @@ export function matcher(search: string): (text: string) => boolean {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   return (text) => words.every((word) => text.toLowerCase().includes(word));
 }
+
+/** Gives a summary of the API a capital letter. A host's name stays as it is. */
+export const sentence = (text: string): string =>
+  text.replace(/^(if|the|no|every|all) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));

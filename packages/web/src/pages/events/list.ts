@@ -121,7 +121,7 @@ export function EventsPage(): View {
     {
       title: 'Events',
       state: at !== undefined && badge('warn', 'in the past'),
-      command: ctl(at === undefined ? 'events -f' : `vm list --all-projects --at ${at}`),
+      command: ctl(at === undefined ? 'events' : `vm list --all-projects --at ${at}`),
     },
     loaded(reading, ({ items }) => [
       card(

@@ -2,7 +2,7 @@
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { LOCAL } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
-import { age, badge, card, dim, link, type View } from '../../parts/elements.ts';
+import { age, badge, box, card, dim, link, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 import { empty, loaded } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
@@ -38,7 +38,7 @@ export function eventTable(
       {
         head: 'Message',
         look: 'prose',
-        cell: ({ message, by }) => [message, by && dim(` · by ${by.principal} on ${by.host}`)],
+        cell: ({ message, by }) => box('message', message, by && dim(` · by ${by.principal} on ${by.host}`)),
       },
     ],
   });
@@ -51,7 +51,10 @@ export function LastEvents({ about }: { about: ClusterEvent['about'] | undefined
     'Last events',
     link(about ? `/events?q=${about.name}` : '/events', 'All events'),
     loaded(reading, ({ items }) =>
-      eventTable(items.toReversed(), ({ atMs }) => dim(age(atMs, ' ago')), about === undefined),
+      box(
+        'digest',
+        eventTable(items.toReversed(), ({ atMs }) => dim(age(atMs, ' ago')), about === undefined),
+      ),
     ),
   );
 }

@@ -59,7 +59,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void): View {
       needs: 'vm.delete',
       confirm: {
         verb: 'vm delete',
-        effect: `${guest} stops, and n3x deletes it with the data on its volumes. You cannot undo this.`,
+        effect: `${guest} stops. n3x deletes it, and the data on all volumes that you do not keep. You cannot undo this.`,
         option: ['Keep the volumes', '--keep-volumes'],
         danger: true,
       },

@@ -89,6 +89,7 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
     table({
       label: 'VMs',
       long: true,
+      filter: `${phase} ${words}`,
       columns: session.readOnly ? VM_COLUMNS : [check, ...VM_COLUMNS],
       rows,
       id: (vm) => vm.name,
