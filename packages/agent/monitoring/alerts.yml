@@ -1,0 +1,115 @@
+# Alerts for Prometheus. Each cluster needs its own scrape job. The runbooks are in the manual of n3x.
+groups:
+  - name: n3x
+    rules:
+      - alert: N3xNoLeader
+        expr: max by (job, host) (n3x_raft_has_leader) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Host {{ $labels.host }} has no leader with a quorum."
+          description: It can change nothing, and its VMs that may fail over have stopped.
+          runbook: docs/operations/alerts.md#n3xnoleader
+
+      - alert: N3xHostDown
+        # The second part also works without a leader.
+        expr: |
+          group by (job, host) (
+            label_replace(max by (job, peer) (n3x_raft_peer_reachable) == 0, "host", "$1", "peer", "(.*)")
+            or
+            (last_over_time(n3x_build_info[7d]) and on (job, instance) up == 0)
+          )
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Host {{ $labels.host }} is down."
+          description: The leader cannot reach it, or Prometheus cannot scrape it.
+          runbook: docs/operations/alerts.md#n3xhostdown
+
+      - alert: N3xNoSpareVoter
+        # A cluster with one or two hosts has one voter, and never a spare one.
+        expr: max by (job) (n3x_spare_voters) == 0 and max by (job) (n3x_voters) > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has no spare voter."
+          description: It loses its quorum if one more voter fails.
+          runbook: docs/operations/alerts.md#n3xnosparevoter
+
+      - alert: N3xLeaderChanges
+        expr: max by (job) (increase(n3x_raft_leader_changes_total[15m])) >= 4
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader changes often."
+          description: It has changed at least 4 times in 15 minutes.
+          runbook: docs/operations/alerts.md#n3xleaderchanges
+
+      - alert: N3xSlowDisk
+        expr: histogram_quantile(0.99, sum by (job, host, le) (rate(n3x_store_sync_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of host {{ $labels.host }} is slow."
+          description: More than 1 % of the writes to its log take over 100 ms.
+          runbook: docs/operations/alerts.md#n3xslowdisk
+
+      - alert: N3xHostsUncovered
+        expr: max by (job) (n3x_hosts_uncovered) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has too little room for a failover."
+          description: If the wrong host dies, some of its VMs fit nowhere else.
+          runbook: docs/operations/alerts.md#n3xhostsuncovered
+
+      - alert: N3xFenceNotReady
+        expr: max by (job, host) (n3x_fence_ready) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Host {{ $labels.host }} cannot arm its dead-man's switch."
+          description: It cannot run VMs that may fail over.
+          runbook: docs/operations/alerts.md#n3xfencenotready
+
+      - alert: N3xVmNotRunning
+        expr: |
+          max by (job, project, vm) (n3x_vm_up) == 0
+          or
+          max by (job) (n3x_vm_oldest_pending_seconds) > 60
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ if $labels.vm }}VM {{ $labels.vm }} of project {{ $labels.project }} does not run.{{ else }}A VM finds no host.{{ end }}"
+          description: It has been pending, building, failed or unhealthy for 15 minutes.
+          runbook: docs/operations/alerts.md#n3xvmnotrunning
+
+      - alert: N3xVmRestarting
+        expr: sum by (job, project, vm) (increase(n3x_vm_restarts_total[10m])) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "VM {{ $labels.vm }} of project {{ $labels.project }} restarts often."
+          description: It has exited or become unhealthy at least 3 times in 10 minutes.
+          runbook: docs/operations/alerts.md#n3xvmrestarting
+
+      - alert: N3xPoolFilling
+        # A pool that is already full has no trend.
+        expr: |
+          (n3x_pool_free_bytes / n3x_pool_size_bytes < 0.2 and predict_linear(n3x_pool_free_bytes[6h], 86400) < 0)
+          or
+          n3x_pool_free_bytes / n3x_pool_size_bytes < 0.03
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Pool {{ $labels.pool }} of host {{ $labels.host }} is filling up."
+          description: It is almost full, or will be full within a day. Then the writes of its guests fail.
+          runbook: docs/operations/alerts.md#n3xpoolfilling

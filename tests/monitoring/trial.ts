@@ -1,0 +1,170 @@
+/**
+ * Causes every alert on real daemons with real guests, under a real Prometheus. Then it runs every query of the dashboards.
+ * It mounts file systems and creates a tap, so `run.ts` gives it its own namespaces.
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { appendFile, mkdir, readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { testPort } from '@n3x/agent/transport/test-port';
+import { Cluster, type Host, until } from '../e2e/cluster.ts';
+import { promtool, startPrometheus } from './prometheus.ts';
+import { ALERTS, DASHBOARDS, queriesOf } from './shipped.ts';
+
+const PATIENCE_MS = 300_000;
+const POOL_MIB = 100;
+const GUEST = '--memory 128M --no-ssh --ready-timeout 5m --stop-timeout 10s';
+const VARIABLES: Readonly<Record<string, string>> = { job: 'n3x', host: 'n1', project: 'default', vm: 'db', __rate_interval: '1m' };
+
+type Prometheus = Awaited<ReturnType<typeof startPrometheus>>;
+
+function say(text: string): void {
+  console.log(`[${String(Math.round(performance.now() / 1000)).padStart(4)} s] ${text}`);
+}
+
+async function ctl(host: Host, line: string): Promise<void> {
+  const { code, stderr } = await host.call(line.split(' '), { timeoutMs: PATIENCE_MS });
+  if (code !== 0) throw new Error(`n3xctl ${line}: ${stderr}`);
+}
+
+/** Forms three servers and an agent, each with a small pool. Returns the addresses of their metrics. */
+async function form(cluster: Cluster, tokenFile: string): Promise<string[]> {
+  const targets: string[] = [];
+  const prepare = async (host: Host): Promise<void> => {
+    const pool = join(host.directory, 'pool');
+    await mkdir(pool);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${POOL_MIB}M`, 'pool', pool]);
+    targets.push(`127.0.0.1:${await testPort()}`);
+    await host.configure(`labels = { name = "${host.name}" }\ncapacity = { vcpu = 8 }
+pools = [{ name = "default", path = "${pool}", reserve = "1M" }]
+metrics = { listen = "${targets.at(-1)}", token_file = "${tokenFile}" }`);
+  };
+  for (const host of cluster.hosts) await prepare(host);
+  await cluster.form();
+  const agent = await cluster.add('n4');
+  agent.role = 'agent';
+  await prepare(agent);
+  await agent.start();
+  const { token } = await cluster.host(0).json<{ token: string }>(['token', 'create', '--role', 'agent']);
+  await ctl(agent, `cluster join ${token}`);
+  return targets;
+}
+
+async function work(n1: Host): Promise<void> {
+  await ctl(n1, `vm create db ${GUEST} --net tap --volume data:16M:/data --prefer name=n1:1000 --wait`);
+  for (const to of ['n2', 'n1']) await ctl(n1, `vm migrate db --to ${to} --wait --timeout 5m`);
+  for (const name of ['n1', 'n3']) await ctl(n1, `vm create web-${name} ${GUEST} --prefer name=${name}:1000 --wait`);
+}
+
+async function changeLeaders(cluster: Cluster): Promise<void> {
+  for (let round = 0; round < 5; round++) {
+    const leader = await cluster.leader();
+    await leader.kill('SIGTERM');
+    await leader.start();
+    await until('it follows', PATIENCE_MS, () => leader.json(['cluster', 'status']));
+  }
+}
+
+async function crashGuest(host: Host): Promise<void> {
+  let killed = 0;
+  for (let round = 0; round < 4; round++) {
+    killed = await until('db has a new process', PATIENCE_MS, async () => {
+      const { pid = killed } = (await host.json<{ status: { pid?: number } }>(['vm', 'show', 'db'])).status;
+      return pid !== killed && pid;
+    });
+    process.kill(killed, 'SIGKILL');
+  }
+}
+
+async function breakThings(cluster: Cluster): Promise<void> {
+  const [n1, n3, n4] = [cluster.host(0), cluster.host(2), cluster.host(3)];
+  say('a VM fits only on n4, one fits nowhere, and one fails to build');
+  await ctl(n1, `vm create picky ${GUEST} --require name=n4`);
+  await ctl(n1, 'vm create huge --vcpu 64 --no-ssh');
+  await writeFile(join(cluster.directory, 'broken.nix'), 'throw "a typo"');
+  await ctl(n1, `vm create broken ${GUEST} --host n2 --module ${join(cluster.directory, 'broken.nix')}`);
+  say('n3 dies');
+  await n3.kill('SIGKILL');
+  say('each sync of n4 takes 150 ms');
+  const threads = (await readdir(`/proc/${n4.pid}/task`)).filter((id) => id !== String(n4.pid));
+  const delay = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_exit=150000'];
+  spawn('strace', ['-qq', '-o', '/dev/null', ...delay, '-p', threads.join(',')], { stdio: 'inherit' }).unref();
+  say('db crashes four times');
+  await crashGuest(n1);
+  say("the directory of n1's dead-man's switch becomes read-only");
+  for (const name of (await readdir(n1.directory)).filter((one) => one.startsWith('fence-'))) {
+    execFileSync('mount', ['--bind', '-o', 'ro', join(n1.directory, name), join(n1.directory, name)]);
+  }
+  say('the pool of n1 fills');
+  for (let mib = 0; mib < POOL_MIB * 0.82; mib++) {
+    await appendFile(join(n1.directory, 'pool/filler'), Buffer.alloc(1_048_576, 1));
+    await sleep(200);
+  }
+}
+
+/** Prints the range of each query. Throws if one has no data, or lacks a label of its legend. */
+async function checkDashboards(prometheus: Prometheus): Promise<void> {
+  const queries = DASHBOARDS.flatMap(queriesOf);
+  let empty = 0;
+  for (const { where, expr, shows } of queries) {
+    const results = await prometheus.history(expr.replace(/\$(\w+)/g, (_, name: string) => VARIABLES[name] ?? ''));
+    const labelled = results.filter(({ metric }) => shows.every((label) => label in metric));
+    const values = labelled.flatMap((one) => one.values.map(([, value]) => Number(value))).filter(Number.isFinite);
+    const range = [Math.min(...values), Math.max(...values)].map((value) => Number(value.toPrecision(3))).join(' to ');
+    if (values.length === 0) empty++;
+    console.log(`  ${where.padEnd(56)} ${values.length === 0 ? 'NO DATA' : `${labelled.length} series, ${range}`}`);
+  }
+  if (empty > 0) throw new Error(`${empty} queries have no data`);
+  say(`all ${queries.length} queries have data`);
+}
+
+async function causeAlerts(cluster: Cluster, prometheus: Prometheus, speed: number): Promise<void> {
+  const said = new Set<string>();
+  const fired = async (): Promise<string[]> =>
+    (await prometheus.history('ALERTS{alertstate="firing"}')).map(({ metric }) => metric['alertname'] ?? '');
+  const expect = (names: readonly string[], meanwhile?: () => Promise<void>) =>
+    until('the alerts fire', PATIENCE_MS + 1_800_000 / speed, async () => {
+      await Promise.all([meanwhile?.(), sleep(3_000)]);
+      const seen = await fired();
+      for (const { labels, annotations } of await prometheus.firing()) {
+        if (!said.has(annotations.summary)) say(`  FIRING ${labels.alertname}: ${annotations.summary}`);
+        said.add(annotations.summary);
+      }
+      const missing = names.filter((name) => !seen.includes(name));
+      if (missing.length > 0) throw new Error(`silent: ${missing.join(', ')}`);
+      return true;
+    });
+  const n1 = cluster.host(0);
+  say('a healthy cluster starts and moves VMs');
+  await work(n1);
+  if ((await fired()).length > 0) throw new Error(`alerts of a healthy cluster: ${await fired()}`);
+  say('no alert has fired; the leader restarts five times');
+  await changeLeaders(cluster);
+  await expect(['N3xLeaderChanges']);
+  await breakThings(cluster);
+  const others = ALERTS.map(({ alert }) => alert).filter((name) => name !== 'N3xNoLeader');
+  // Only a disk with writes can be slow.
+  await expect(others, () => ctl(n1, `host annotate n1 time=${Date.now()}`));
+  say('n2 dies too');
+  await cluster.host(1).kill('SIGKILL');
+  await expect(['N3xNoLeader']);
+  say(`all ${ALERTS.length} alerts have fired`);
+}
+
+/** Runs the trial. `speed` divides the times of the alerts. */
+export async function trial(speed: number): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const cluster = await Cluster.create(3);
+  const [tokenFile, token] = [join(cluster.directory, 'token'), randomUUID()];
+  // The guests and mounts end with the namespaces.
+  stack.defer(async () => void (await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')))));
+  await writeFile(tokenFile, token);
+  const targets = await form(cluster, tokenFile);
+  const prometheus = await startPrometheus(cluster.directory, targets, tokenFile, speed);
+  stack.defer(prometheus.stop);
+  await causeAlerts(cluster, prometheus, speed);
+  const answer = await fetch(`http://${targets[0]}/metrics`, { headers: { authorization: `Bearer ${token}` } });
+  promtool(['check', 'metrics'], await answer.text());
+  await checkDashboards(prometheus);
+}
