@@ -214,6 +214,27 @@ in
       '';
     };
 
+    metrics = {
+      enable = mkEnableOption "the port for Prometheus. See `docs/operations/monitoring.md` of n3x";
+      listen = mkOption {
+        type = types.str;
+        default = "0.0.0.0:9420";
+        example = "[::]:9420";
+        description = "Address and port that serve `/metrics`.";
+      };
+      tokenFile = mkOption {
+        type = types.nullOr externalPath;
+        default = null;
+        example = "/run/secrets/n3x-metrics";
+        description = "File with a token that Prometheus must send. It is required once the cluster has users or keys.";
+      };
+      openFirewall = mkOption {
+        type = types.bool;
+        default = false;
+        description = "Whether to open this port on all interfaces. `services.n3x.openFirewall` leaves it closed.";
+      };
+    };
+
     restartAfterFailedBoot = mkOption {
       type = types.bool;
       default = false;
@@ -234,6 +255,13 @@ in
   };
 
   config = mkIf cfg.enable (mkMerge [
+    (mkIf cfg.metrics.enable {
+      services.n3x.settings.metrics = {
+        inherit (cfg.metrics) listen;
+      }
+      // lib.optionalAttrs (cfg.metrics.tokenFile != null) { token_file = cfg.metrics.tokenFile; };
+      networking.firewall.allowedTCPPorts = mkIf cfg.metrics.openFirewall (portsOf [ cfg.metrics.listen ]);
+    })
     {
       assertions = [
         {

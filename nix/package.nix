@@ -72,6 +72,8 @@ stdenvNoCC.mkDerivation {
       cp -r packages/cli/dist "$out/lib/n3x/packages/cli/"
     )
     rm -r scripts packages/web
+    mkdir -p "$out/share/n3x"
+    mv packages/agent/monitoring "$out/share/n3x/"
     for program in agent/bin/n3xd cli/bin/n3xctl sim/bin/n3x-sim; do
       makeWrapper ${lib.getExe nodejs} "$out/bin/$(basename "$program")" --add-flags "$out/lib/n3x/packages/$program.mjs"
     done

@@ -12,6 +12,8 @@ import { makeSshKey } from './dev-cluster/ssh-key.ts';
 const CLONE = resolve(import.meta.dirname, '..');
 const HOSTS = ['n1', 'n2', 'n3'];
 const GUEST_PORT = 80;
+/** The first host serves its metrics here, if the port is free. */
+const METRICS_PORT = 9420;
 const BOOT_TIMEOUT = '120s';
 /** `hostPort` must be free. The cluster's own choice could be in use by another cluster on this machine. */
 const hello = (hostPort: number, publicKey: string) => [
@@ -48,7 +50,7 @@ async function bringUp(cluster: DevCluster, place: Place): Promise<string> {
     show(args, await control.must(socket, args, ended.signal));
 
   say(`starting ${HOSTS.length} n3xd on this machine: ${HOSTS.join(', ')}`);
-  await cluster.start(HOSTS);
+  await cluster.start(HOSTS, METRICS_PORT);
   const [first, ...others] = cluster.daemons;
   if (first === undefined) throw new StartError('no n3xd was started');
 
@@ -77,6 +79,9 @@ async function bringUp(cluster: DevCluster, place: Place): Promise<string> {
   const answer = await fetch(url, { signal: AbortSignal.any([ended.signal, AbortSignal.timeout(10_000)]) });
   if (!answer.ok) throw new StartError(`the guest answered ${answer.status} at ${url}`);
   console.log(`$ curl ${url}\n${(await answer.text()).trimEnd()}`);
+
+  say('each host serves its metrics for Prometheus');
+  for (const { name, metricsAddress } of cluster.daemons) console.log(`  curl ${metricsAddress}/metrics   # ${name}`);
 
   say('logging into the guest');
   const login = ['vm', 'ssh', 'hello', '-i', key];

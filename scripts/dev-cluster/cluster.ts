@@ -6,7 +6,7 @@ import { type HostView, hostViewSchema, listSchema, vmViewSchema } from '@n3x/co
 import { Control } from './control.ts';
 import { Daemon } from './daemon.ts';
 import { type Place, removePlace, StartError } from './place.ts';
-import { freePorts } from './ports.ts';
+import { freePorts, isFree } from './ports.ts';
 
 const START_MS = 20_000;
 const FORM_MS = 30_000;
@@ -43,9 +43,11 @@ export class DevCluster {
   }
 
   /** Starts one n3xd per name and waits until each answers. Throws `StartError`. */
-  async start(names: readonly string[]): Promise<void> {
-    const ports = await freePorts(names.length);
-    this.#daemons = names.map((name, index) => new Daemon(this.#place, name, ports[index] ?? 0));
+  async start(names: readonly string[], metricsPort?: number): Promise<void> {
+    const ports = await freePorts(2 * names.length);
+    const metrics = ports.splice(names.length);
+    if (metricsPort !== undefined && (await isFree(metricsPort))) metrics[0] = metricsPort;
+    this.#daemons = names.map((name, index) => new Daemon(this.#place, name, ports[index] ?? 0, metrics[index] ?? 0));
     for (const daemon of this.#daemons) daemon.start();
     for (const daemon of this.#daemons) {
       await this.#until(`n3xd ${daemon.name} answers`, START_MS, () => {

@@ -12,13 +12,15 @@ const LOG_LINES = 15;
 /** One n3xd. */
 export class Daemon {
   readonly name: string;
+  readonly metricsAddress: string;
   readonly socket: string;
   readonly #directory: string;
   readonly #place: Place;
   #child: ChildProcess | undefined;
 
   /** Writes the configuration without starting anything. */
-  constructor(place: Place, name: string, port: number) {
+  constructor(place: Place, name: string, port: number, metricsPort: number) {
+    this.metricsAddress = `127.0.0.1:${metricsPort}`;
     this.name = name;
     this.#place = place;
     this.#directory = join(place.root, name);
@@ -35,6 +37,7 @@ export class Daemon {
         microvm: { state_dir: state, gcroots_dir: this.#file('gcroots'), supervisor: 'direct' },
         // The tiny guest replaces nixpkgs and microvm.nix, so that nothing is downloaded.
         nix: { nixpkgs: guest, microvm: guest, extra_config: nixConfig() },
+        metrics: { listen: this.metricsAddress },
         log: { level: 'info', format: 'json' },
       }),
     );

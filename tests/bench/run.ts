@@ -15,6 +15,7 @@ import type { Figure } from './figure.ts';
 import { benchIdle } from './idle.ts';
 import { benchList } from './list.ts';
 import { benchMemory } from './memory.ts';
+import { benchMetrics } from './metrics.ts';
 import { benchNames } from './names.ts';
 import { benchNetworks } from './networks.ts';
 import { benchPlacement } from './placement.ts';
@@ -43,6 +44,7 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   failover: benchFailover,
   idle: benchIdle,
   list: onCluster(benchList),
+  metrics: benchMetrics,
   names: benchNames,
   networks: benchNetworks,
   placement: benchPlacement,

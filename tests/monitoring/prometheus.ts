@@ -35,13 +35,19 @@ export async function startPrometheus(directory: string, targets: readonly strin
   const config = {
     global: { scrape_interval: '4s', evaluation_interval: '4s' },
     rule_files: ['alerts.yml'],
-    scrape_configs: [{ job_name: 'n3x', authorization: { credentials_file: tokenFile }, static_configs: [{ targets }] }],
+    scrape_configs: [
+      { job_name: 'n3x', authorization: { credentials_file: tokenFile }, static_configs: [{ targets }] },
+    ],
   };
   await writeFile(join(directory, 'alerts.yml'), rules);
   await writeFile(join(directory, 'prometheus.yml'), JSON.stringify(config));
   const address = `127.0.0.1:${await testPort()}`;
   const args = ['--config.file=prometheus.yml', '--storage.tsdb.path=tsdb', `--web.listen-address=${address}`];
-  const child = spawn('prometheus', [...args, '--log.level=error'], { cwd: directory, stdio: 'inherit' });
+  const child = spawn('prometheus', [...args, '--log.level=error'], {
+    cwd: directory,
+    detached: true,
+    stdio: 'inherit',
+  });
   const ended = once(child, 'exit');
   const start = String(Date.now() / 1000);
   const ask = async <T>(path: string, query: Record<string, string> = {}): Promise<T> => {
@@ -52,10 +58,12 @@ export async function startPrometheus(directory: string, targets: readonly strin
   };
   await until('Prometheus answers', 60_000, () => ask('alerts'));
   return {
-    firing: async () => (await ask<{ alerts: ActiveAlert[] }>('alerts')).alerts.filter(({ state }) => state === 'firing'),
+    firing: async () =>
+      (await ask<{ alerts: ActiveAlert[] }>('alerts')).alerts.filter(({ state }) => state === 'firing'),
     /** The results of a query since the start. */
     history: async (query: string) =>
-      (await ask<{ result: Result[] }>('query_range', { query, start, end: String(Date.now() / 1000), step: '4' })).result,
+      (await ask<{ result: Result[] }>('query_range', { query, start, end: String(Date.now() / 1000), step: '4' }))
+        .result,
     stop: async () => {
       child.kill();
       await ended;

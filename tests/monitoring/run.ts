@@ -16,7 +16,8 @@ const USAGE = `usage: node tests/monitoring/run.ts VERB
   trial [--speed N]   every alert fires on real daemons, N times sooner than usual (default: 10); needs root`;
 
 function need(program: string, debian: string): void {
-  if (spawnSync(program, ['--version']).error !== undefined) throw new Error(`${program} is missing: install ${debian}`);
+  if (spawnSync(program, ['--version']).error !== undefined)
+    throw new Error(`${program} is missing: install ${debian}`);
 }
 
 /** Runs this command again in new namespaces. A shell is their first process, because it reaps orphans. */

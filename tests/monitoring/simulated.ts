@@ -96,7 +96,13 @@ export class MeteredWorld {
       const { name, id: hostId, loop, clock } = host;
       const meter = this.#meters.get(hostId);
       assert(loop !== undefined && meter !== undefined, `${name} runs`);
-      const machine = { fenceWorks: true, copiedBytes: 0, pools: [], databasePath: import.meta.dirname, usage: undefined };
+      const machine = {
+        fenceWorks: true,
+        copiedBytes: 0,
+        pools: [],
+        databasePath: import.meta.dirname,
+        usage: undefined,
+      };
       return { name, version: '0', wallMs: clock.wallMs, member: { hostId, loop, meter }, ...machine, ...more };
     };
     return new Exporter(scraped, { log: nothing });

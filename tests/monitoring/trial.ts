@@ -14,8 +14,15 @@ import { ALERTS, DASHBOARDS, queriesOf } from './shipped.ts';
 
 const PATIENCE_MS = 300_000;
 const POOL_MIB = 100;
-const GUEST = '--memory 128M --no-ssh --ready-timeout 5m --stop-timeout 10s';
-const VARIABLES: Readonly<Record<string, string>> = { job: 'n3x', host: 'n1', project: 'default', vm: 'db', __rate_interval: '1m' };
+/** An emulated boot may take longer than a shortened alert waits. */
+const GUEST = '--memory 128M --no-ssh --ready process --stop-timeout 2s';
+const VARIABLES: Readonly<Record<string, string>> = {
+  job: 'n3x',
+  host: 'n1',
+  project: 'default',
+  vm: 'db',
+  __rate_interval: '1m',
+};
 
 type Prometheus = Awaited<ReturnType<typeof startPrometheus>>;
 
@@ -24,7 +31,7 @@ function say(text: string): void {
 }
 
 async function ctl(host: Host, line: string): Promise<void> {
-  const { code, stderr } = await host.call(line.split(' '), { timeoutMs: PATIENCE_MS });
+  const { code, stderr } = await host.call([...line.split(' '), '--timeout', '5m'], { timeoutMs: PATIENCE_MS });
   if (code !== 0) throw new Error(`n3xctl ${line}: ${stderr}`);
 }
 
@@ -32,6 +39,8 @@ async function ctl(host: Host, line: string): Promise<void> {
 async function form(cluster: Cluster, tokenFile: string): Promise<string[]> {
   const targets: string[] = [];
   const prepare = async (host: Host): Promise<void> => {
+    // Linux shares the processor between sessions, and each guest has one.
+    host.prefix = ['setsid'];
     const pool = join(host.directory, 'pool');
     await mkdir(pool);
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${POOL_MIB}M`, 'pool', pool]);
@@ -53,7 +62,7 @@ metrics = { listen = "${targets.at(-1)}", token_file = "${tokenFile}" }`);
 
 async function work(n1: Host): Promise<void> {
   await ctl(n1, `vm create db ${GUEST} --net tap --volume data:16M:/data --prefer name=n1:1000 --wait`);
-  for (const to of ['n2', 'n1']) await ctl(n1, `vm migrate db --to ${to} --wait --timeout 5m`);
+  for (const to of ['n2', 'n1']) await ctl(n1, `vm migrate db --to ${to} --wait`);
   for (const name of ['n1', 'n3']) await ctl(n1, `vm create web-${name} ${GUEST} --prefer name=${name}:1000 --wait`);
 }
 

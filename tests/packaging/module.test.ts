@@ -181,6 +181,12 @@ else
       '{ enable = true; openFirewall = true; settings.listen.addresses = [ "/ip4/192.0.2.1/tcp/7421" ]; }',
     );
     t.match(open, { ports: [7421] });
+    const watched = (more: string) => module(`{ enable = true; metrics.enable = true; ${more} }`);
+    t.same(watched('openFirewall = true;')['ports'], [7420]);
+    t.match(watched('metrics.openFirewall = true; metrics.tokenFile = "/run/token";'), {
+      ports: [9420],
+      settings: { metrics: { listen: '0.0.0.0:9420', token_file: '/run/token' } },
+    });
     const fleetlock = module('{ enable = true; openFirewall = true; settings.fleetlock.listen = "[::]:7430"; }');
     t.match(fleetlock, { ports: [7420, 7430] });
     const remote = (more: string) =>

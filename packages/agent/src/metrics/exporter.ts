@@ -13,6 +13,9 @@ import { directoryBytes, openFiles, processFigures, spaceOf } from './system-fig
 
 /** Time limit in ms for each measurement. Prometheus waits 10 s by default. */
 const MEASURE_MS = 3_000;
+/** A forecast costs more than the rest of a scrape, so larger clusters keep it for longer. */
+const FORECAST_MS_PER_VM = 2_000;
+const FORECAST_MS_MAX = 300_000;
 
 /** A host at the time of a scrape. */
 export interface Scraped {
@@ -75,6 +78,7 @@ export class Exporter implements HostMetrics {
   readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
   /** The last result stands in while the forecast of a large cluster takes longer than a scrape. */
   #uncovered: number | undefined;
+  #forecastAtMs = 0;
 
   constructor(host: () => Scraped, journal: Log) {
     this.#host = host;
@@ -121,10 +125,14 @@ export class Exporter implements HostMetrics {
 
   async #ofCluster({ member, wallMs }: Scraped): Promise<Families> {
     if (member === undefined || !leads(member)) return [];
-    await this.#number.of('uncovered hosts', async () => {
-      this.#uncovered = (await readCoverage(member.loop.state)).uncovered.length;
-      return this.#uncovered;
-    });
+    const { state } = member.loop;
+    if (Math.abs(wallMs - this.#forecastAtMs) >= Math.min(state.vmCount * FORECAST_MS_PER_VM, FORECAST_MS_MAX)) {
+      await this.#number.of('uncovered hosts', async () => {
+        this.#uncovered = (await readCoverage(state)).uncovered.length;
+        this.#forecastAtMs = wallMs;
+        return this.#uncovered;
+      });
+    }
     return chain([['n3x_hosts_uncovered', this.#uncovered]], clusterFigures(member, wallMs));
   }
 

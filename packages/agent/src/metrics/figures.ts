@@ -129,10 +129,10 @@ function* vmCounts(state: ClusterState, wallMs: number): Families {
   yield ['n3x_vm_oldest_pending_seconds', (wallMs - oldestMs) / 1000];
 }
 
-/** A VM that has exited as its restart policy allows is not down. */
-function upOf({ power, deleting, status: { phase }, overQuota }: Vm): number | undefined {
+/** A VM that has exited as its restart policy allows is not down. Without a quorum, the state misses a fenced VM. */
+function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter: LoopMeter): number | undefined {
   if (power !== 'running' || deleting || (phase === 'stopped' && overQuota === undefined)) return undefined;
-  return Number(phase === 'running');
+  return Number(phase === 'running' && !meter.isFenced(name));
 }
 
 /** The figures of this host's VMs, as far as `sees` allows. Without `usage`, there are only those that alerts need. */
@@ -152,7 +152,7 @@ export function* vmFigures(
     rows.map((row) => [read(row), row.project, row.name, direction]);
   const flow = (counter: keyof VmSample['total'], direction?: string): Series[] =>
     each(({ used }) => used?.total[counter], direction);
-  yield ['n3x_vm_up', each(({ vm }) => upOf(vm))];
+  yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
   yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');

@@ -1,4 +1,4 @@
-/** The port for Prometheus. It serves `/metrics` and nothing else. */
+/** The port for Prometheus. It serves `/metrics` and nothing else. docs/decisions/metrics.md explains its token. */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';

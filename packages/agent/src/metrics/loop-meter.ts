@@ -176,6 +176,11 @@ export class LoopMeter {
     } else this.builds[outcome.reason === CANCELLED ? 'cancelled' : 'failed']++;
   }
 
+  /** Whether the dead-man's switch has ended the VM's last process. */
+  isFenced(name: string): boolean {
+    return this.#fenced.has(name);
+  }
+
   #observed(vms: readonly ObservedVm[]): void {
     const fenced = new Set(vms.filter((vm) => vm.leaseLost === true).map(({ name }) => name));
     for (const name of fenced) if (!this.#fenced.has(name)) this.counts.fencedStops++;

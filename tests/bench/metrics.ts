@@ -1,0 +1,154 @@
+/**
+ * What a scrape costs the event loop of a leader with 200 VMs, in CPU time of its thread. The state is simulated. The usage
+ * comes from the kernel, for 200 real processes. prom-client writes the same series of VMs.
+ */
+import { spawn } from 'node:child_process';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { EVERYTHING } from '@n3x/agent/metrics/scope';
+import { UsageMeter } from '@n3x/agent/usage/usage-meter';
+import { assert } from '@n3x/core/base/assert';
+import { SIMULATED_FACTS, SIMULATED_SETTINGS } from '@n3x/sim/world/host-facts';
+import { Gauge, Registry } from 'prom-client';
+import { seriesIn } from '../monitoring/shipped.ts';
+import { MeteredWorld } from '../monitoring/simulated.ts';
+import type { Figure } from './figure.ts';
+import { median, round } from './statistics.ts';
+
+const VMS = 200;
+const ROUNDS = 15;
+/** Longer than a sample of the usage stays fresh. */
+const PAUSE_MS = 550;
+
+function cpuMs(): number {
+  // This call makes the kernel count the current time slice.
+  process.cpuUsage();
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
+async function longestTurnMs(work: () => Promise<unknown>): Promise<number> {
+  let [isDone, longest, last] = [false, 0, cpuMs()];
+  const done = work().finally(() => {
+    isDone = true;
+  });
+  while (!isDone) {
+    await nextTurn();
+    const now = cpuMs();
+    [longest, last] = [Math.max(longest, now - last), now];
+  }
+  await done;
+  return longest;
+}
+
+/** Watching the turns costs time itself, so the total comes from separate scrapes. */
+async function measure(
+  name: string,
+  work: () => Promise<unknown>,
+  before: () => Promise<unknown>,
+): Promise<[Figure, ...Figure[]]> {
+  const [totals, turns]: [number[], number[]] = [[], []];
+  for (let number = -5; number < ROUNDS; number++) {
+    await before();
+    const began = cpuMs();
+    await work();
+    const total = cpuMs() - began;
+    await before();
+    const turn = await longestTurnMs(work);
+    if (number < 0) continue;
+    totals.push(total);
+    turns.push(turn);
+  }
+  return [
+    { name, value: round(median(totals)), unit: 'ms' },
+    { name: `${name}: longest turn, median`, value: round(median(turns)), unit: 'ms' },
+    { name: `${name}: longest turn, worst`, value: round(Math.max(...turns)), unit: 'ms' },
+  ];
+}
+
+/** A registry that collects these series anew for each scrape. */
+function peerOf(text: string): Registry {
+  const registry = new Registry();
+  for (const [name, all] of Map.groupBy(seriesIn(text), ([series]) => series.split('{')[0] ?? '')) {
+    const rows = all.map(([series, value]) => {
+      return { value, labels: Object.fromEntries([...series.matchAll(/(\w+)="(.*?)"/g)].map((one) => one.slice(1))) };
+    });
+    new Gauge({
+      ...{ name, help: name, labelNames: Object.keys(rows[0]?.labels), registers: [registry] },
+      collect() {
+        this.reset();
+        for (const { labels, value } of rows) this.set(labels, value);
+      },
+    });
+  }
+  return registry;
+}
+
+/** Three large hosts. All VMs run on the first. */
+function crowded(names: readonly string[]): MeteredWorld {
+  const cluster = new MeteredWorld(3);
+  const enlarge = (name: string, vcpu: number): void => {
+    const settings = { ...SIMULATED_SETTINGS, capacity: { vcpu } };
+    cluster.host(name).input({ type: 'hostInfo', addresses: [`/memory/${name}`], settings, facts: SIMULATED_FACTS });
+    cluster.run(2);
+  };
+  enlarge('n1', VMS);
+  for (const other of ['n2', 'n3']) enlarge(other, 0);
+  for (const name of names) cluster.create(name);
+  cluster.run(60);
+  for (const other of ['n2', 'n3']) enlarge(other, VMS);
+  return cluster;
+}
+
+/** Runs the measurement. */
+export async function benchMetrics(): Promise<Figure[]> {
+  const names = Array.from({ length: VMS }, (_, number) => `web-${number}`);
+  const cluster = crowded(names);
+  const guests = names.map((name) => ({ name, child: spawn('sleep', ['900'], { stdio: 'ignore' }) }));
+  const processes = guests.map(({ name, child }) => ({
+    name,
+    uid: `uid-${name}`,
+    pid: child.pid ?? 0,
+    runner: undefined,
+  }));
+  const usage = new UsageMeter(() => processes);
+  try {
+    const exporter = () =>
+      cluster.exporter(cluster.host('n1'), {
+        usage,
+        pools: [{ name: 'default', path: import.meta.dirname }],
+      });
+    let whole = exporter();
+    const sample = await usage.sample();
+    const sampled = cluster.exporter(cluster.host('n1'), { usage: { sample: async () => sample } });
+    const write = () => sampled.text({ ...EVERYTHING, host: false });
+    const text = String(await write());
+    assert(text.match(/^n3x_vm_memory_bytes/gm)?.length === VMS, 'all VMs are measured');
+    const peer = peerOf(text);
+    const ours = await measure('text of the VMs', write, () => sleep(20));
+    const theirs = await measure(
+      'the same by prom-client',
+      async () => Buffer.from(await peer.metrics()),
+      () => sleep(20),
+    );
+    const change = (): Promise<void> => {
+      cluster.send({ type: 'vmRestart', name: 'web-0' });
+      cluster.run(15);
+      whole = exporter();
+      return sleep(3 * PAUSE_MS);
+    };
+    return [
+      ...ours,
+      ...theirs,
+      { name: 'prom-client / n3x', value: round(theirs[0].value / ours[0].value), unit: 'x' },
+      ...(await measure(
+        'whole scrape',
+        () => whole.text(EVERYTHING),
+        () => sleep(PAUSE_MS),
+      )),
+      ...(await measure('with a new forecast', () => whole.text(EVERYTHING), change)),
+    ];
+  } finally {
+    usage.close();
+    for (const { child } of guests) child.kill();
+  }
+}
