@@ -214,25 +214,23 @@ in
       '';
     };
 
-    metrics = {
-      enable = mkEnableOption "the port for Prometheus. See `docs/operations/monitoring.md` of n3x";
-      listen = mkOption {
-        type = types.str;
-        default = "0.0.0.0:9420";
-        example = "[::]:9420";
-        description = "Address and port that serve `/metrics`.";
-      };
-      tokenFile = mkOption {
-        type = types.nullOr externalPath;
-        default = null;
-        example = "/run/secrets/n3x-metrics";
-        description = "File with a token that Prometheus must send. It is required once the cluster has users or keys.";
-      };
-      openFirewall = mkOption {
-        type = types.bool;
-        default = false;
-        description = "Whether to open this port on all interfaces. `services.n3x.openFirewall` leaves it closed.";
-      };
+    metrics.enable = mkEnableOption "the port for Prometheus. See `docs/operations/monitoring.md` of n3x";
+    metrics.listen = mkOption {
+      type = types.str;
+      default = "0.0.0.0:9420";
+      example = "[::]:9420";
+      description = "Address and port that serve `/metrics`.";
+    };
+    metrics.tokenFile = mkOption {
+      type = types.nullOr externalPath;
+      default = null;
+      example = "/run/secrets/n3x-metrics";
+      description = "File with a token that Prometheus must send. It is required once the cluster has users or keys.";
+    };
+    metrics.openFirewall = mkOption {
+      type = types.bool;
+      default = false;
+      description = "Whether to open this port on all interfaces. `services.n3x.openFirewall` leaves it closed.";
     };
 
     restartAfterFailedBoot = mkOption {
