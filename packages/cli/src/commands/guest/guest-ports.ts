@@ -14,6 +14,8 @@ import { openSshPorts, type SshPorts, type SshPortsOptions } from './ssh-ports.t
 /** Time in ms that a connection waits for a VM that restarts or moves. */
 const HOLD_MS = 60_000;
 const RETRY_MS = 500;
+/** Tunnels that are being opened at the same time. A host limits the TLS handshakes of one address. */
+const OPENING_MAX = 6;
 
 /** Whether no later connection can succeed either: the VM was deleted, or the caller's access has ended. */
 export function isFinal(error: unknown): boolean {
@@ -22,6 +24,11 @@ export function isFinal(error: unknown): boolean {
     (error.code === ERROR_CODES.notFound && error.details?.['kind'] === 'vm' && !('phase' in error.details)) ||
     isDenial(error)
   );
+}
+
+/** Whether the guest has refused. A busy service does not answer at all, and may do so later. */
+function isClosedPort(error: unknown): boolean {
+  return error instanceof N3xError && 'ways' in (error.details ?? {}) && !error.message.includes('no answer within');
 }
 
 const bootOf = ({ uid, assignment, status }: VmView): string => `${uid} ${assignment?.epoch} ${status.pid}`;
@@ -33,7 +40,9 @@ export class GuestPorts {
   readonly #options: SshPortsOptions;
   #ssh: SshPorts | undefined;
   #boot = '';
-  #isClosed = false;
+  readonly #closed = new AbortController();
+  /** The latest attempts to open a tunnel. A new one waits for the oldest. */
+  readonly #opening: Promise<unknown>[] = [];
   #preparing: Promise<void> | undefined;
 
   constructor(context: Context, name: string, options: SshPortsOptions) {
@@ -47,13 +56,12 @@ export class GuestPorts {
     this.#ssh?.close();
     this.#ssh = await openSshPorts(this.#context, vm, this.#options);
     this.#boot = bootOf(vm);
-    if (this.#isClosed) this.#ssh.close();
+    if (this.#closed.signal.aborted) this.#ssh.close();
   }
 
   /** A connection to a port. It waits for a VM that is away, while `stillWanted` agrees. */
   async connect(port: number, stillWanted: (why: unknown) => boolean): Promise<Duplex> {
-    const { client, terminal, timeoutMs = HOLD_MS } = this.#context;
-    const deadline = new Deadline(timeoutMs);
+    const deadline = new Deadline(this.#context.timeoutMs ?? HOLD_MS);
     for (;;) {
       try {
         this.#preparing ??= this.#prepare().finally(() => {
@@ -61,24 +69,30 @@ export class GuestPorts {
         });
         await this.#preparing;
         if (this.#ssh !== undefined) return await this.#ssh.connect(port);
-        const options = {
-          params: { name: this.#name },
-          query: { port },
-          signal: terminal.interrupted,
-          openMs: OPEN_MS,
-        };
-        return (await client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options)).stream;
+        return await this.#tunnel(port, deadline);
       } catch (error) {
-        const isClosedPort = error instanceof N3xError && 'ways' in (error.details ?? {});
-        if (isClosedPort || isFinal(error) || deadline.remainingMs() <= RETRY_MS || !stillWanted(error)) throw error;
+        if (isClosedPort(error) || isFinal(error) || deadline.remainingMs() <= RETRY_MS || !stillWanted(error))
+          throw error;
       }
       await pause(RETRY_MS);
     }
   }
 
-  /** Ends ssh. */
+  #tunnel(port: number, deadline: Deadline): Promise<Duplex> {
+    const open = async (): Promise<Duplex> => {
+      if (deadline.remainingMs() <= 0) throw new N3xError(ERROR_CODES.timeout, 'too many connections are waiting');
+      const options = { params: { name: this.#name }, query: { port }, signal: this.#closed.signal, openMs: OPEN_MS };
+      return (await this.#context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options)).stream;
+    };
+    const before = this.#opening.length < OPENING_MAX ? undefined : this.#opening.shift();
+    const opening = before?.then(open, open) ?? open();
+    this.#opening.push(opening);
+    return opening;
+  }
+
+  /** Ends ssh and all attempts. */
   close(): void {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#ssh?.close();
   }
 
@@ -86,7 +100,7 @@ export class GuestPorts {
   async #prepare(): Promise<void> {
     const vm = await this.#context.client.call('getVm', {
       deadline: new Deadline(OPEN_MS),
-      signal: this.#context.terminal.interrupted,
+      signal: this.#closed.signal,
       params: { name: this.#name },
       query: { consistency: 'stale' },
     });

@@ -1,5 +1,5 @@
 /** `vm port-forward`. n3xctl holds the local ports itself, so they stay open while the VM restarts or moves. */
-import { once, setMaxListeners } from 'node:events';
+import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -93,11 +93,11 @@ async function chooseWay(
 
 /** Writes notes, but not the same one for each of many connections. */
 function noter(context: Context): (text: string) => void {
-  let last = { text: '', atMs: 0 };
+  const recent = new Set<string>();
   return (text) => {
-    if (context.terminal.interrupted.aborted || (text === last.text && performance.now() - last.atMs < REPEAT_MS))
-      return;
-    last = { text, atMs: performance.now() };
+    if (recent.has(text)) return;
+    recent.add(text);
+    setTimeout(() => recent.delete(text), REPEAT_MS).unref();
     context.note(`note: ${printable(text)}`);
   };
 }
@@ -113,7 +113,6 @@ export async function portForward(
   if (isIP(address) === 0) throw new UsageError(`--address: "${address}" is not an IP address, such as ::1 or 0.0.0.0`);
   const vm = await runningVm(context, name);
   await throwIfForbidden(context, name);
-  setMaxListeners(0, context.terminal.interrupted);
   const note = noter(context);
   const ports = new GuestPorts(context, name, {
     ...options,
