@@ -26,7 +26,7 @@ interface ActiveAlert {
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { m: 60, h: 3600, d: 86_400 };
 
-/** Starts Prometheus. `speed` divides all waits and windows of the alerts. */
+/** Starts Prometheus. `speed` divides the times of the alerts, except those in seconds. */
 export async function startPrometheus(directory: string, targets: readonly string[], tokenFile: string, speed: number) {
   const rules = (await readFile(ALERTS_FILE, 'utf8')).replace(
     /(?<=for: |\[)(\d+)([mhd])/g,

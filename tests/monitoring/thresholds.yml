@@ -23,7 +23,8 @@ tests:
       - { series: 'n3x_store_sync_duration_seconds_bucket{job="fine",le="0.1"}', values: 5x40 }
       - { series: 'n3x_store_sync_duration_seconds_bucket{job="fine",le="0.25"}', values: 5 5 6x38 }
       - { series: 'n3x_store_sync_duration_seconds_bucket{job="fine",le="+Inf"}', values: 5 5 6x38 }
-      - { series: 'n3x_hosts_uncovered{job="bad"}', values: 1x30 0 }
+      # One scrape falls into an election.
+      - { series: 'n3x_hosts_uncovered{job="bad"}', values: 1x10 stale 1x19 0 }
       - { series: 'n3x_hosts_uncovered{job="fine"}', values: 1x28 0 }
       - { series: 'n3x_fence_ready{job="bad"}', values: 0+0x5 1 }
       - { series: 'n3x_fence_ready{job="fine"}', values: 0+0x3 1 }

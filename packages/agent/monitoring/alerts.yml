@@ -1,4 +1,5 @@
 # Alerts for Prometheus. Each cluster needs its own scrape job. The runbooks are in the manual of n3x.
+# Figures of the leader are missing during an election. `last_over_time` bridges that, or `for` would begin again.
 groups:
   - name: n3x
     rules:
@@ -16,7 +17,7 @@ groups:
         # The second part also works without a leader.
         expr: |
           group by (job, host) (
-            label_replace(max by (job, peer) (n3x_raft_peer_reachable) == 0, "host", "$1", "peer", "(.*)")
+            label_replace(max by (job, peer) (last_over_time(n3x_raft_peer_reachable[60s])) == 0, "host", "$1", "peer", "(.*)")
             or
             (last_over_time(n3x_build_info[7d]) and on (job, instance) up == 0)
           )
@@ -30,7 +31,7 @@ groups:
 
       - alert: N3xNoSpareVoter
         # A cluster with one or two hosts has one voter, and never a spare one.
-        expr: max by (job) (n3x_spare_voters) == 0 and max by (job) (n3x_voters) > 1
+        expr: max by (job) (last_over_time(n3x_spare_voters[60s])) == 0 and max by (job) (last_over_time(n3x_voters[60s])) > 1
         for: 15m
         labels:
           severity: warning
@@ -59,7 +60,7 @@ groups:
           runbook: docs/operations/alerts.md#n3xslowdisk
 
       - alert: N3xHostsUncovered
-        expr: max by (job) (n3x_hosts_uncovered) > 0
+        expr: max by (job) (last_over_time(n3x_hosts_uncovered[60s])) > 0
         for: 30m
         labels:
           severity: warning
@@ -82,7 +83,7 @@ groups:
         expr: |
           max by (job, project, vm) (n3x_vm_up) == 0
           or
-          max by (job) (n3x_vm_oldest_pending_seconds) > 60
+          max by (job) (last_over_time(n3x_vm_oldest_pending_seconds[60s])) > 60
         for: 15m
         labels:
           severity: warning
