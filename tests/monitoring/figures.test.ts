@@ -38,6 +38,8 @@ t.test('each host tells of itself, and only the leader of the cluster', async (t
     'lease_remaining_seconds',
   ];
   for (const name of [...positive, 'placements_total{result=unplaceable}']) t.ok(leader[name], name);
+  const quick = leader['raft_commit_duration_seconds_bucket{le=0.25}'];
+  t.equal(quick, leader['raft_commit_duration_seconds_count'], 'the later write of the state is no part of a commit');
   t.hasStrict(follower, { raft_is_leader: 0, raft_has_leader: 1, 'placements_total{result=placed}': 0 });
   t.notMatch(Object.keys(follower).join(), /vm=a/);
 

@@ -127,6 +127,7 @@ export class LoopMeter {
 
   /** Call it with all applied changes. Only the leader counts them, so that the sum over all hosts is right. */
   changed(changes: readonly ObjectChange[], loop: MeteredLoop): void {
+    this.commits.endThrough(loop.state.index, this.#nowMs());
     if (loop.status.role !== 'leader') return;
     for (const { object } of changes) {
       if (object?.kind !== 'event' || object.about.kind !== 'vm') continue;
@@ -137,6 +138,8 @@ export class LoopMeter {
   }
 
   #look({ status, lease }: MeteredLoop): void {
+    // Some entries change no object.
+    this.commits.endThrough(status.appliedIndex, this.#nowMs());
     if (status.leaderId !== 0 && status.term !== this.#ledTerm) {
       if (this.#ledTerm !== 0) this.counts.leaderChanges++;
       this.#ledTerm = status.term;
@@ -146,12 +149,11 @@ export class LoopMeter {
     this.#hadLease = hasLease;
   }
 
-  #writing({ token, sync, entries, applied }: StorageWrite): void {
+  #writing({ token, sync, entries }: StorageWrite): void {
     const nowMs = this.#nowMs();
     const last = entries?.at(-1);
     if (sync) this.syncs.begin(token, nowMs);
     if (last !== undefined) this.commits.begin(last.index, nowMs);
-    if (applied !== undefined) this.commits.endThrough(applied.meta.index, nowMs);
   }
 
   #beating(to: number, heartbeat: MsgHeartbeat): void {
