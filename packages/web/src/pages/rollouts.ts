@@ -44,9 +44,11 @@ const STEPS: Readonly<Record<RolloutHostView['step'], Tone>> = {
   skipped: 'warn',
 };
 
-const stateOf = ({ state }: RolloutView) => badge(ROLLOUT_STATES[state], state);
-const progress = (rollout: RolloutView) =>
-  meter(hostsThrough(rollout), rollout.total, String, ROLLOUT_STATES[rollout.state]);
+/** A rollout is also done when its last host has failed. */
+const toneOf = ({ state, steps }: RolloutView) =>
+  state === 'done' && (steps.returned || steps.failed || steps.skipped) ? 'warn' : ROLLOUT_STATES[state];
+const stateOf = (rollout: RolloutView) => badge(toneOf(rollout), rollout.state);
+const progress = (rollout: RolloutView) => meter(hostsThrough(rollout), rollout.total, String, toneOf(rollout));
 
 /** The list, newest first. */
 export function RolloutsPage(): View {
@@ -152,11 +154,7 @@ export function RolloutPage({ name }: { name: string }): View {
     },
     loaded(reading, (rollout) => [
       (rollout.message || rollout.waitsFor) &&
-        notice(
-          ROLLOUT_STATES[rollout.state],
-          `The rollout is ${rollout.state}`,
-          ...new Set([rollout.message, rollout.waitsFor]),
-        ),
+        notice(toneOf(rollout), `The rollout is ${rollout.state}`, ...new Set([rollout.message, rollout.waitsFor])),
       card(
         'Hosts',
         box('', progress(rollout), dim(' finished')),

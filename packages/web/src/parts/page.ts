@@ -48,7 +48,11 @@ const TITLES: Partial<Record<ErrorBody['code'], string>> = {
 };
 
 /** Explains why there is nothing to show. */
-export const failure = ({ code, message }: ErrorBody): View => empty(TITLES[code] ?? 'Not available', message);
+export const failure = ({ code, message }: ErrorBody): View =>
+  empty(
+    TITLES[code] ?? 'Not available',
+    message.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : h('code', null, part))),
+  );
 
 /** Draws the answer of a read, or its state. An outdated answer stays, with a remark. */
 export function loaded<T>({ data, problem }: Reading<T>, draw: (data: T) => View): View {

@@ -27,7 +27,7 @@ export function HostsPage(): View {
           { head: 'State', cell: (host) => badge(...hostState(host)), sort: (host) => hostState(host)[1] },
           { head: 'Raft', look: 'plain', cell: (host) => (host.leader ? 'leader' : host.membership) },
           { head: 'Zone', cell: zoneOf, sort: zoneOf },
-          { head: 'VMs', look: 'number', cell: (host) => host.vms, sort: (host) => host.vms },
+          { head: 'VMs', cell: (host) => host.vms, sort: (host) => host.vms },
           {
             head: 'vCPU',
             cell: ({ used, capacity }) => meter(used.vcpu, capacity.vcpu),

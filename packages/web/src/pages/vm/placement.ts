@@ -102,7 +102,7 @@ export function Placement({ vm }: { vm: VmView }): View {
     loaded(reading, (view) => [
       box(
         'stack',
-        !(vm.status.message && view.summary.includes(vm.status.message)) && h('p', null, view.summary),
+        !(vm.status.message && view.summary.includes(vm.status.message)) && h('p', null, `${vm.name} ${view.summary}`),
         h(
           'ul',
           { class: 'opinions', 'aria-label': 'Hosts' },
