@@ -2,11 +2,14 @@
  * The command line. Exit codes: 0 every run passed, 1 a rule was violated or a planted bug was missed, 2 wrong usage, 3
  * the simulator itself failed.
  */
+
+import { buffer } from 'node:stream/consumers';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { Command, CommanderError } from 'commander';
 import { runExplain } from './commands/explain.ts';
 import { type ExploreFlags, runExplore, withExploreFlags } from './commands/explore.ts';
 import { caseOf, type GivenCase, type OneRunFlags, withOneRunFlags, withRunFlags } from './commands/flags.ts';
+import { type ForecastFlags, runForecasts, withForecastFlags } from './commands/forecasts.ts';
 import { describeListing, listing } from './commands/list.ts';
 import { type MutantFlags, runMutants } from './commands/mutants.ts';
 import { needsThread, plantedBug, runPlanted } from './commands/planted.ts';
@@ -14,6 +17,7 @@ import { EXIT, type ProgramOutput } from './commands/program-output.ts';
 import { type KeepFlags, runReplay, runRun } from './commands/run.ts';
 import { runShrink, type ShrinkFlags } from './commands/shrink.ts';
 import { runSoak, type SoakFlags } from './commands/soak.ts';
+import { replyTo } from './commands/whatif.ts';
 
 function withKeepFlags(command: Command): Command {
   return command
@@ -89,6 +93,17 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
     program.command('explore').description('explore everything that can happen to a small Raft group, within bounds'),
   ).action(async (flags: ExploreFlags) => {
     code = await runExplore(flags, args, output);
+  });
+  program
+    .command('whatif')
+    .description('simulate a real cluster for `n3xctl whatif`, which sends it on standard input')
+    .action(async () => {
+      output.out(JSON.stringify(replyTo(process.stdin.isTTY ? Buffer.of() : await buffer(process.stdin))));
+    });
+  withForecastFlags(
+    program.command('forecasts').description('let a host die in many clusters, and print how often its forecast held'),
+  ).action((flags: ForecastFlags) => {
+    code = runForecasts(flags, output);
   });
   program
     .command('list')

@@ -41,6 +41,18 @@ function tightHost({ name, used, capacity }: Forecast['hosts'][number]): string[
   return parts.length === 0 ? [] : [`${name} has allocated ${parts.join(' and ')}`];
 }
 
+/** The hosts that have taken these VMs, and what is tight in `state`. */
+export function afterwards(state: ClusterState, vms: readonly Pick<VmFate, 'to'>[]): Pick<Forecast, 'hosts' | 'tight'> {
+  const targets = new Set(vms.map(({ to }) => to));
+  const hosts = [...state.hosts()]
+    .filter(({ name }) => targets.has(name))
+    .map((target) => {
+      const { vcpu, memoryMib } = state.load(target.id);
+      return { name: target.name, used: { vcpu, memoryMib }, capacity: hostCapacity(target) };
+    });
+  return { hosts, tight: [...tightVoters(state, quorumWithout(state, undefined)), ...hosts.flatMap(tightHost)] };
+}
+
 /** Without a quorum no lease is renewed. So VMs stop on the other hosts too. */
 function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps<VmFate[]> {
   const fates: VmFate[] = [];
@@ -69,14 +81,7 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
     if (vm && from && shouldRun(vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
     yield;
   }
-  const targets = new Set(vms.map(({ to }) => to));
-  const hosts = [...state.hosts()]
-    .filter(({ name }) => targets.has(name))
-    .map((target) => {
-      const { vcpu, memoryMib } = state.load(target.id);
-      return { name: target.name, used: { vcpu, memoryMib }, capacity: hostCapacity(target) };
-    });
-  return { ...about, vms, hosts, tight: [...tightVoters(state, quorum), ...hosts.flatMap(tightHost)] };
+  return { ...about, vms, ...afterwards(state, vms) };
 }
 
 /** The forecast for one host of the snapshot. */

@@ -6,7 +6,8 @@ import type { Forecast } from './forecast.ts';
 type Basis = Pick<Coverage, 'index' | 'atMs' | 'stale'>;
 type Sees = (vm: string) => boolean;
 
-const ASSUMED = ['Nothing else fails or changes meanwhile', 'Every VM builds and boots on its new host'];
+/** What every forecast takes for granted. */
+export const ASSUMED = ['Nothing else fails or changes meanwhile', 'Every VM can build and boot'];
 
 /** `1 VM` or `2 VMs`. */
 export function vmCount(count: number): string {

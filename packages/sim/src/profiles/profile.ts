@@ -64,10 +64,12 @@ export interface Profile {
   readonly driftPpm: number;
 }
 
-const SSD: DiskLatency = { minMs: 0.05, maxMs: 2, slowPermille: 5, slowMs: 50 };
+/** A fast disk. */
+export const SSD: DiskLatency = { minMs: 0.05, maxMs: 2, slowPermille: 5, slowMs: 50 };
 const CARD: DiskLatency = { minMs: 2, maxMs: 20, slowPermille: 30, slowMs: 800 };
 
-const STEADY: DriverProfile = {
+/** A driver that never fails. */
+export const STEADY: DriverProfile = {
   buildMs: [200, 3_000],
   bootMs: [300, 2_000],
   stopMs: [100, 1_500],

@@ -41,6 +41,8 @@ export interface DriverProfile {
   readonly exitPermille: number;
   /** Starts whose guest later becomes unhealthy for a while. */
   readonly illPermille: number;
+  /** Times of single VMs by name, in place of the general ones. */
+  readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
 }
 
 /** A temporary problem of a driver. */
@@ -135,6 +137,11 @@ export class SimulatedDriver {
     this.#kills = random.fork('kills');
     this.#bootMs = bootMs;
     this.#profile = profile;
+  }
+
+  /** The microVMs on its disk by name. Change them only before the first daemon starts. */
+  get vms(): Map<string, MicroVm> {
+    return this.#vms;
   }
 
   /** Changes how reliable builds and boots are from now on. */
@@ -354,7 +361,7 @@ export class SimulatedDriver {
   #duration(action: DriverAction): number {
     switch (action.type) {
       case 'build':
-        return this.#between(this.#profile.buildMs);
+        return this.#between(this.#profile.paces?.get(action.vm.name)?.buildMs ?? this.#profile.buildMs);
       case 'start':
         return this.#between([10, 100]);
       case 'stop':
@@ -451,7 +458,7 @@ export class SimulatedDriver {
     vm.lastExit = undefined;
     vm.bootedRunner = vm.runner;
     const isBad = vm.runner.endsWith('/boot');
-    this.#later(vm, this.#between(this.#profile.bootMs), () => {
+    this.#later(vm, this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs), () => {
       if (isBad) return;
       vm.ready = true;
     });

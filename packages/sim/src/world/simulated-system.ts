@@ -92,6 +92,8 @@ export class SimulatedSystem {
   #boot = 0;
   /** Increases with each activation, way back or commit. Only the last one takes effect. */
   #switch = 0;
+  /** If it is set, every new configuration works, and needs this way. */
+  sureWay: RolloutWay | undefined;
 
   constructor(
     time: { after(delayMs: number, run: () => void): unknown },
@@ -181,12 +183,12 @@ export class SimulatedSystem {
 
   #misdeed(path: string): Misdeed | undefined {
     const random = this.#of(path);
-    if (path.endsWith('-first') || random.below(10) >= BAD) return undefined;
+    if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD) return undefined;
     return MISDEEDS[random.below(MISDEEDS.length)];
   }
 
   #wayTo(path: string): RolloutWay {
-    return this.#of(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live';
+    return this.sureWay ?? (this.#of(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
   }
 
   #perform(handlers: SystemHandlers, token: number, action: SystemAction): void {

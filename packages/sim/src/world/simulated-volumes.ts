@@ -103,6 +103,8 @@ export class SimulatedVolumes {
   readonly #removed = new Set<string>();
   /** The member whose daemon runs here. */
   tenant: Tenant = NOBODY;
+  /** Whether actions fail now and then. */
+  isFlaky = true;
 
   constructor(
     time: DriverTime,
@@ -247,7 +249,7 @@ export class SimulatedVolumes {
     }
     this.#time.after(this.#between(ACTION_MS), () => {
       if (power !== this.#power) return;
-      const fails = this.#random.below(1_000) < FAIL_PERMILLE;
+      const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
       const outcome: VolumeOutcome = fails
         ? { ok: false, reason: 'DiskFull', message: 'the simulated disk is full', retriable: true }
         : this.#do(action);

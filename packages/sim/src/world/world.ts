@@ -12,7 +12,8 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
 import type { ClusterSettings } from '@n3x/core/model/cluster';
-import type { HostRole } from '@n3x/core/model/host';
+import type { Host, HostRole } from '@n3x/core/model/host';
+import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { DiskLatency } from './disk.ts';
 import { factsOf, SIMULATED_SETTINGS } from './host-facts.ts';
@@ -135,6 +136,15 @@ export class World {
     return host;
   }
 
+  /** Adds a member of an existing cluster, with that cluster's state on its disk. Its daemon is not started. */
+  resume({ id, name, settings }: Host, snapshot: StorageWrite['snapshot']): SimulatedHost {
+    const host = this.#make(settings.role, { name });
+    host.disk.reset(snapshot);
+    host.becomeMember(id, []);
+    this.#hosts.push(host);
+    return host;
+  }
+
   /** Command formats that the newest build in this world reads. New machines get this build. */
   get newestFormats(): FormatRange {
     const [lowest, highest] = this.#options.formats ?? COMMAND_FORMATS;
@@ -212,14 +222,14 @@ export class World {
     attempt();
   }
 
-  #make(role: HostRole, machine?: UsedMachine): SimulatedHost {
+  #make(role: HostRole, machine?: Partial<UsedMachine>): SimulatedHost {
     const name = machine?.name ?? `n${this.#nextName++}`;
     const label = machine === undefined ? name : `${name}/${this.#nextJoin}`;
     const { random, loop, latency, driver, stateCodec, observer, tampering, onViolation, onRefused } = this.#options;
     return new SimulatedHost({
       ...{ formats: this.newestFormats, settings: { ...SIMULATED_SETTINGS, role }, onRefused },
       ...{ name, timeline: this.timeline, network: this.network, random: random.fork(`host/${label}`) },
-      ...{ clusterId: this.#options.clusterId, ...(machine === undefined ? {} : { former: machine.former }) },
+      ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
       ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation },
       readVolume: (reader, sourceId, request) => this.#readVolume(reader, sourceId, request),
     });

@@ -2,17 +2,14 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
+import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { hostLabels } from '@n3x/core/model/host';
 import type { Call } from '../call.ts';
 import { rolloutDetail, rolloutView } from '../rollout-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 
 type SetCall = Call<'startRollout'> | Call<'pauseRollout'> | Call<'resumeRollout'> | Call<'abortRollout'>;
 type SetCommand = Extract<Command, { type: 'rolloutSet' }>;
-
-/** From this number of hosts on, one goes first unless the request says otherwise. */
-const CANARY_FROM = 3;
 
 function detail(call: Call<'getRollout'> | Call<'createRollout'> | SetCall, state: ClusterState, name: string) {
   const rollout = state.table('rollout').get(name);
@@ -36,31 +33,9 @@ async function getRollout(call: Call<'getRollout'>): Promise<RouteResult<'getRol
   return { ...detail(call, state, call.params.name), index: state.index, stale: consistency === 'stale' };
 }
 
-/** How many hosts a request selects. The log decides which ones these are. */
-function countOf(state: ClusterState, { hosts, select = {} }: Call<'createRollout'>['body']): number {
-  return [...state.hosts()].filter((host) => {
-    const labels = hostLabels(host);
-    return (
-      hosts?.includes(host.name) !== false && Object.entries(select).every(([key, value]) => labels[key] === value)
-    );
-  }).length;
-}
-
 /** `POST /v1/rollouts` */
 async function createRollout(call: Call<'createRollout'>): Promise<RouteResult<'createRollout'>> {
-  const { name, hosts, select, plan, flake, canary, lock, lockSlots, ...spec } = call.body;
-  const { changed, index, values } = await call.command({
-    ...{ type: 'rolloutCreate', plan },
-    spec: {
-      ...{ ...spec, canary: canary ?? (countOf(call.stateNow(), call.body) >= CANARY_FROM ? 1 : 0) },
-      ...(flake === undefined ? {} : { flake }),
-      ...(lock === undefined ? {} : { lock }),
-      ...(lockSlots === undefined ? {} : { lockSlots }),
-    },
-    ...(name === undefined ? {} : { name }),
-    ...(hosts === undefined ? {} : { hosts }),
-    ...(select === undefined ? {} : { select }),
-  });
+  const { changed, index, values } = await call.command(rolloutCommand(call.stateNow(), call.body));
   return { rollout: detail(call, await call.stateAt(index), String(values?.['name'])), changed, index };
 }
 

@@ -1,0 +1,56 @@
+/** `n3x-sim forecasts`: how often the forecast of a host's death holds. */
+import { RUNS_MAX } from '@n3x/core/api/whatif';
+import { type Command, Option } from 'commander';
+import { FORECAST_ERRORS, type Trial, trial } from '../whatif/trial.ts';
+import { EXIT, type ProgramOutput } from './program-output.ts';
+import { parseCount, parseSeeds } from './run-options.ts';
+
+/** Flags of the command. */
+export interface ForecastFlags {
+  readonly seeds: string;
+  readonly runs: string;
+  readonly overlook?: string;
+}
+
+/** The command fails if a forecast holds in a smaller share of the clusters. */
+const HELD_MIN = 0.95;
+const METHODS = ['scheduler', 'simulator'] as const;
+
+/** Adds the flags. */
+export function withForecastFlags(command: Command): Command {
+  return command
+    .option('--seeds <a..b>', 'the seeds of the clusters', '1..200')
+    .option('--runs <n>', 'runs of the simulator for each forecast', '10')
+    .addOption(
+      new Option('--overlook <what>', 'plant an error in the forecasts').choices(Object.keys(FORECAST_ERRORS)),
+    );
+}
+
+/** Prints every miss and the totals. Returns the exit code. */
+export function runForecasts(flags: ForecastFlags, { out }: ProgramOutput): number {
+  const [first, last] = parseSeeds(flags.seeds);
+  const runs = parseCount(flags.runs, '--runs', RUNS_MAX);
+  const trials: Trial[] = [];
+  for (let seed = first; seed <= last; seed++) {
+    const one = trial(seed, runs, FORECAST_ERRORS[flags.overlook ?? '']);
+    trials.push(one);
+    for (const method of METHODS) {
+      const misses = [...one[method].outcomes, ...one[method].hosts];
+      if (misses.length > 0) out(`seed ${seed}, ${method}: ${misses.join('; ')}`);
+    }
+  }
+  const sum = (key: keyof Trial['vms']) => trials.reduce((total, { vms }) => total + vms[key], 0);
+  const had = [...Map.groupBy(trials.flatMap((one) => one.had).sort(), (word) => word)];
+  out(`${trials.length} clusters, ${sum('interrupted')} interrupted VMs`);
+  out(`clusters by case: ${had.map(([word, { length }]) => `${word} ${length}`).join(', ')}`);
+  const held = METHODS.map((method) => {
+    const right = trials.filter((one) => one[method].outcomes.length === 0);
+    const exact = right.filter((one) => one[method].hosts.length === 0).length;
+    out(
+      `${method}: every outcome held in ${right.length} of ${trials.length} clusters, and also every host in ${exact}`,
+    );
+    return exact / trials.length;
+  });
+  out(`simulator: ${sum('inTime')} of ${sum('timed')} VMs were ready again within their range`);
+  return Math.min(...held) >= HELD_MIN ? EXIT.passed : EXIT.violated;
+}

@@ -1,0 +1,157 @@
+/** Runs a question with many seeds, and sums up the runs. */
+import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
+import type { Question, Range, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
+import { rangeText } from '@n3x/core/base/time-range';
+import { afterwards } from '@n3x/core/forecast/forecast';
+import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
+import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
+import { Violation } from '../world/observer.ts';
+import { Run, type RunFate, Unable } from './run.ts';
+import { type Ending, play, REBOOT_SECONDS, unfinishedRollouts } from './scenarios.ts';
+import type { Original } from './twin.ts';
+
+interface Result {
+  readonly ending: Ending;
+  readonly fates: readonly RunFate[];
+  readonly tight: readonly string[];
+}
+
+/** Outcomes, the worst first. */
+const OUTCOMES: readonly VmAnswer['outcome'][] = ['down', 'stays', 'moves', 'restarts'];
+/** Most sentences about what is tight. */
+const TIGHT_MAX = 16;
+
+function byOutcome(a: Pick<VmAnswer, 'outcome'>, b: Pick<VmAnswer, 'outcome'>): number {
+  return OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome);
+}
+
+function rangeOf(values: readonly number[]): Range | null {
+  return values.length === 0 ? null : [Math.floor(Math.min(...values)), Math.ceil(Math.max(...values))];
+}
+
+/** The different texts, the most frequent first. */
+function tally(texts: readonly string[]): WhatifAnswer['endings'] {
+  const groups = Map.groupBy(texts, (text) => text);
+  return [...groups].map(([text, { length }]) => ({ text, runs: length })).sort((a, b) => b.runs - a.runs);
+}
+
+/** The steps in a VM's time without service that the simulator had no duration for. */
+function unknownSteps({ state, paces }: Original, question: Question, { name, outcome }: RunFate): VmAnswer['unknown'] {
+  const [vm, pace] = [state.vm(name), paces.get(name)];
+  const failsOver = question.type === 'dies' || (question.type === 'rollout' && question.lost !== undefined);
+  const steps: VmAnswer['unknown'] = [];
+  if (failsOver && pace?.buildMs === undefined) steps.push('build');
+  if (question.type !== 'dies' && outcome === 'moves' && vm && volumesToCopy(vm, 0).length > 0) steps.push('copy');
+  if (pace?.bootMs === undefined) steps.push('boot');
+  return steps;
+}
+
+function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
+  const answers: VmAnswer[] = [];
+  for (const fates of Map.groupBy(
+    results.flatMap(({ fates }) => fates),
+    ({ name }) => name,
+  ).values()) {
+    const [worst] = fates.sort(byOutcome);
+    if (worst === undefined) continue;
+    const { to: _to, ...fate } = worst;
+    const back = fates.filter(({ to }) => to !== null);
+    answers.push({
+      ...fate,
+      runs: fates.filter(({ outcome }) => outcome === worst.outcome).length,
+      hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
+      downMs: rangeOf(back.map(({ downMs }) => downMs)),
+      unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0]),
+    });
+  }
+  return answers.sort((a, b) => byOutcome(a, b) || (a.name < b.name ? -1 : 1));
+}
+
+function runsAgain({ outcome }: VmAnswer): boolean {
+  return outcome === 'moves' || outcome === 'restarts';
+}
+
+/** The verdict names the most frequent bad ending, if there is one. */
+function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string {
+  const endings = results.map(({ ending }) => ending);
+  const bad = endings.filter(({ ok }) => !ok);
+  const [first] = tally((bad.length > 0 ? bad : endings).map(({ text }) => text));
+  if (first === undefined) return 'every run broke a rule';
+  const took = rangeOf(endings.flatMap(({ text, tookMs }) => (text === first.text ? (tookMs ?? []) : [])));
+  const share = first.runs === results.length ? '' : `in ${first.runs} of ${results.length} runs `;
+  const ending = `${share}${first.text}${took === null ? '' : ` in ${rangeText(took)}`}`;
+  if (vms.length === 0) return `${ending}; no VM is interrupted`;
+  const back = vms.filter(runsAgain);
+  const down = rangeOf(back.flatMap(({ downMs }) => downMs ?? []));
+  const unknown = [...new Set(back.flatMap((vm) => vm.unknown))];
+  const plus = unknown.length === 0 ? '' : `, plus an unknown time to ${new Intl.ListFormat('en-GB').format(unknown)}`;
+  const verb = vms.some(({ outcome }) => outcome === 'stays') ? 'move and run' : 'run';
+  return `${ending}; ${back.length} of ${vmCount(vms.length)} would ${verb} again${down === null ? '' : ` within ${rangeText(down)}`}${plus}`;
+}
+
+function assumptions({ state }: Original, question: Question): string[] {
+  const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
+  if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
+  if (question.type === 'updates') assumed.push('A new build differs from the running one');
+  if (question.type === 'rollout') {
+    assumed.push(
+      `Each new system builds in seconds and passes its checks. A reboot takes ${REBOOT_SECONDS.join(' to ')} s`,
+    );
+    if (question.request?.flake !== undefined) {
+      assumed.push(question.live ? 'No host needs a reboot' : 'Every host needs a reboot. If none does, add --live');
+    }
+    if (question.lost !== undefined)
+      assumed.push(`${question.lost} dies at another moment in each run, and never returns`);
+  }
+  if (question.type !== 'rollout' || question.request !== undefined) {
+    for (const { name } of unfinishedRollouts(state)) assumed.push(`The unfinished rollout ${name} does not go on`);
+  }
+  return [
+    ...assumed,
+    'Hosts are on one switch, with default timeouts',
+    'Not simulated: guests, disk speed, bandwidth, people',
+  ];
+}
+
+/**
+ * Runs the seeds from 1 to `runs`. `isLate` gets the number of finished runs, and ends the simulation. Throws
+ * {@link Unable} if none has finished by then, and `N3xError` if the cluster refuses the operation.
+ */
+export function answer(
+  original: Original,
+  question: Question,
+  runs: number,
+  isLate: (done: number) => boolean = () => false,
+): WhatifAnswer {
+  const results: Result[] = [];
+  const violations: WhatifAnswer['violations'] = [];
+  const late = new Unable('no run finished in time: raise --time');
+  for (let seed = 1; seed <= runs; seed++) {
+    try {
+      const run = new Run(original, seed, () => {
+        if (isLate(seed - 1)) throw late;
+      });
+      const ending = play(run, question);
+      const fates = run.fates();
+      results.push({ ending, fates, tight: run.hasLostQuorum ? [] : afterwards(run.state, fates).tight });
+    } catch (error) {
+      if (error === late && seed > 1) break;
+      if (!(error instanceof Violation)) throw error;
+      violations.push({ seed, rule: error.rule, message: error.message });
+    }
+  }
+  const vms = vmAnswers(original, question, results);
+  const tight = tally(results.flatMap((result) => result.tight)).slice(0, TIGHT_MAX);
+  return {
+    summary: summaryOf(results, vms),
+    ok: violations.length === 0 && results.every(({ ending }) => ending.ok) && vms.every(runsAgain),
+    endings: tally(results.map(({ ending }) => ending.text)),
+    vms: vms.slice(0, FORECAST_VMS_MAX),
+    tight: tight.map(({ text, runs }) =>
+      runs === results.length ? text : `${text}, in ${runs} of ${results.length} runs`,
+    ),
+    assumed: assumptions(original, question),
+    ...{ method: 'simulator', runs: results.length + violations.length, violations },
+    ...{ index: original.state.index, atMs: original.atMs },
+  };
+}

@@ -1,0 +1,44 @@
+/** How long each VM takes to build and to boot, by its own events. */
+import type { Range } from '@n3x/core/api/whatif';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmPhaseSchema } from '@n3x/core/model/vm';
+
+/** The times of one VM. A time is absent when the history does not have it. */
+export interface Pace {
+  buildMs?: Range;
+  bootMs?: Range;
+}
+
+/** A few samples understate the spread. So a range goes from half of the shortest to twice the longest. */
+const SPREAD = 2;
+
+function widened(range: Range | undefined, ms: number, mostMs = Number.POSITIVE_INFINITY): Range {
+  const [least, most] = range ?? [ms, ms];
+  const top = Math.min(mostMs, Math.max(most, ms * SPREAD));
+  return [Math.floor(Math.min(least, ms / SPREAD, top)), Math.ceil(top)];
+}
+
+/** The times by the name of the VM. */
+export function pacesOf(state: ClusterState): Map<string, Pace> {
+  const paces = new Map<string, Pace>();
+  const begun = new Map<string, { readonly step: string; readonly atMs: number }>();
+  for (const { about, reason, message, atMs } of state.events()) {
+    const vm = about.kind === 'vm' ? state.vm(about.name) : undefined;
+    if (vm === undefined || atMs < vm.createdAtMs) continue;
+    // The event of a new phase begins with that phase. The target of a move has built the VM before it is assigned.
+    const step = reason === 'Assigned' && !message.includes(', off ') ? 'building' : (message.split(':')[0] ?? '');
+    if (!vmPhaseSchema.safeParse(step).success && reason !== 'Assigned') continue;
+    const last = begun.get(vm.name);
+    begun.set(vm.name, { step, atMs });
+    // Two hosts with different clocks may have written the two events.
+    if (last === undefined || atMs < last.atMs) continue;
+    const pace = paces.get(vm.name) ?? {};
+    const ms = atMs - last.atMs;
+    if (last.step === 'building' && step === 'starting') pace.buildMs = widened(pace.buildMs, ms);
+    // A longer boot would count as a failure.
+    const mostMs = vm.spec.readyTimeoutSeconds * 900;
+    if (last.step === 'starting' && step === 'running') pace.bootMs = widened(pace.bootMs, ms, mostMs);
+    paces.set(vm.name, pace);
+  }
+  return paces;
+}

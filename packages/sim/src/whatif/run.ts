@@ -1,0 +1,202 @@
+/** One run of a question on a twin, and what becomes of the VMs in it. */
+import type { VmFate } from '@n3x/core/api/forecast-routes';
+import type { VmAnswer } from '@n3x/core/api/whatif';
+import { N3xError } from '@n3x/core/base/errors';
+import { type Random, SeededRandom } from '@n3x/core/base/random';
+import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
+import { shouldRun } from '@n3x/core/forecast/forecast';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/lease-timing';
+import { displacedBy } from '@n3x/core/model/move';
+import { isFenced, isHalted, type Vm } from '@n3x/core/model/vm';
+import type { CommandOutcome } from '@n3x/core/ports/client';
+import { ElectionSafety } from '../checkers/election-safety.ts';
+import { VmOnce } from '../checkers/vm-once.ts';
+import { type ObservedHost, Observers } from '../world/observer.ts';
+import type { World } from '../world/world.ts';
+import type { Original } from './twin.ts';
+
+/** The simulator cannot answer. The message says why. */
+export class Unable extends Error {}
+
+/** What became of one VM in one run. */
+export interface RunFate extends Omit<VmFate, 'outcome'>, Pick<VmAnswer, 'outcome'> {
+  /** Total time for which it was not ready. */
+  readonly downMs: number;
+}
+
+/** A VM that the event concerns. */
+interface Followed {
+  downSinceMs: number | undefined;
+  downMs: number;
+  preemptedFor?: string | undefined;
+}
+
+/** Time in ms without a change of a VM after which the cluster counts as settled. */
+const QUIET_MS = 2_000;
+/** Time limit in ms of an election or a command. */
+const ANSWER_MS = 30_000;
+
+/** One run. */
+export class Run {
+  readonly original: Original;
+  readonly world: World;
+  readonly random: Random;
+  /** Called when a machine loses its power or reboots. */
+  onPowerOff: (host: ObservedHost) => void = () => undefined;
+  readonly #check: () => void;
+  readonly #followed = new Map<string, Followed>();
+  readonly #dead = new Set<string>();
+  #state: ClusterState;
+  #version = -1;
+  #changedMs = 0;
+  #ledMs = 0;
+
+  /** Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run. */
+  constructor(original: Original, seed: number, check: () => void) {
+    this.original = original;
+    this.random = new SeededRandom(seed);
+    this.#state = original.state;
+    this.#check = check;
+    const names = new Map([...original.state.vms()].map(({ uid, name }) => [uid, name]));
+    const elections = new ElectionSafety();
+    const observers = new Observers([
+      new VmOnce(true),
+      {
+        vm: (_host, uid, runs) => {
+          if (!runs) this.#ended(names.get(uid) ?? '');
+        },
+        settled: (host, status) => elections.settled(host, status),
+        stopped: (host) => this.onPowerOff(host),
+      },
+    ]);
+    this.world = original.twin(this.random.fork('world'), observers);
+    if (!this.until(() => this.world.leader !== undefined, ANSWER_MS)) throw new Unable('the cluster has no quorum');
+    // The event may come at any moment between two renewals of a lease.
+    const renewMs = Math.ceil(renewEveryMs(leaseTimingOf(this.#state.cluster?.settings)));
+    this.until(() => false, 1_000 + this.random.below(renewMs));
+    this.#followed.clear();
+  }
+
+  /** The state of the leader, or of the last one. */
+  get state(): ClusterState {
+    return this.#state;
+  }
+
+  /** Virtual time in ms. */
+  get nowMs(): number {
+    return this.world.timeline.nowMs;
+  }
+
+  /** Whether there has been no leader for so long that every lease has ended, and no host is about to return. */
+  get hasLostQuorum(): boolean {
+    const waitMs = leaderLimitMs(leaseTimingOf(this.#state.cluster?.settings)) + 2 * QUIET_MS;
+    return (
+      this.nowMs - this.#ledMs > waitMs && this.world.hosts.every(({ isUp, name }) => isUp || this.#dead.has(name))
+    );
+  }
+
+  /** Advances the time until `ready` holds or `limitMs` have passed. Returns whether it holds. */
+  until(ready: () => boolean, limitMs = Number.POSITIVE_INFINITY): boolean {
+    const looked = (): boolean => {
+      this.#look();
+      return ready();
+    };
+    return this.world.runUntil(looked, limitMs, () => undefined);
+  }
+
+  /** Sends a user's command. Throws the `N3xError` with which the cluster refuses it. */
+  send(command: Command): void {
+    const outcomes: (CommandOutcome | undefined)[] = [];
+    this.world.leader?.command('whatif', command, ANSWER_MS, (outcome) => outcomes.push(outcome));
+    this.until(() => outcomes.length > 0, ANSWER_MS);
+    const [outcome] = outcomes;
+    if (outcome?.type !== 'result') throw new Unable('the simulated cluster did not take the command');
+    if (!outcome.result.ok) throw new N3xError(outcome.result.error.code, outcome.result.error.message);
+  }
+
+  /** Counts the VMs of a host as concerned, also if nothing happens to them. */
+  follow(host: string): void {
+    for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id ?? 0)) this.#entry(name);
+  }
+
+  /** A host loses its power, and never returns. */
+  kill(name: string): void {
+    this.#dead.add(name);
+    for (const vm of this.#state.vmsOnHost(this.#state.hostByName(name)?.id ?? 0)) this.#ended(vm.name);
+    this.world.host(name)?.wipe();
+  }
+
+  /** Advances the time until nothing happens to VMs any more. Returns the time of the last change. */
+  settle(isBusy: () => boolean = () => false): number {
+    this.#changedMs = this.nowMs;
+    const isQuiet = () => this.nowMs - this.#changedMs >= QUIET_MS && this.#ledMs === this.nowMs;
+    const isNoticed = () => [...this.#dead].every((name) => this.#state.hostByName(name)?.reachable !== true);
+    const isUnderWay = () => [...this.#followed.keys()].some((name) => this.#isUnderWay(name));
+    this.until(() => this.hasLostQuorum || (isQuiet() && isNoticed() && !isUnderWay() && !isBusy()));
+    return this.#changedMs;
+  }
+
+  /** The fate of every VM that the event concerned. */
+  fates(): RunFate[] {
+    const before = this.original.state;
+    return [...this.#followed].flatMap(([name, followed]) => {
+      const vm = this.#state.vm(name);
+      const from = before.host(before.vm(name)?.assignment?.hostId ?? 0)?.name;
+      if (vm === undefined || from === undefined || !shouldRun(vm)) return [];
+      return { ...this.#fateOf(vm, from, followed), downMs: followed.downMs };
+    });
+  }
+
+  #fateOf(vm: Vm, from: string, { downMs, downSinceMs, preemptedFor }: Followed): Omit<RunFate, 'downMs'> {
+    const host = this.#state.host(vm.assignment?.hostId ?? 0);
+    const isDown = downSinceMs !== undefined;
+    if (isDown && this.hasLostQuorum) return fateWithoutQuorum(vm, from);
+    const plain = { name: vm.name, from, reason: '', message: '', remedy: '' } as const;
+    if (isDown && host?.reachable === true) {
+      const why = { message: `does not start: ${vm.status.message}`, remedy: `see n3xctl vm show ${vm.name}` };
+      return { ...plain, ...why, outcome: 'down', to: null };
+    }
+    if (!isDown && downMs > 0 && host?.name === from) return { ...plain, outcome: 'restarts', to: from };
+    return fateOf(this.#state, vm, from, preemptedFor);
+  }
+
+  #isUnderWay(name: string): boolean {
+    const vm = this.#state.vm(name);
+    if (vm === undefined || vm.assignment === null) return false;
+    if (this.world.hostById(vm.assignment.hostId)?.isRetired !== false) return isFenced(vm.spec);
+    const mayStart = shouldRun(vm) && !isHalted(vm) && vm.status.phase !== 'failed';
+    return vm.moving !== undefined || (mayStart && !this.#isReady(vm));
+  }
+
+  #isReady({ name, assignment }: Vm): boolean {
+    return this.world.hostById(assignment?.hostId ?? 0)?.driver.vms.get(name)?.ready === true;
+  }
+
+  #entry(name: string): Followed {
+    const followed = this.#followed.get(name) ?? { downSinceMs: undefined, downMs: 0 };
+    this.#followed.set(name, followed);
+    return followed;
+  }
+
+  #ended(name: string): void {
+    const followed = this.#entry(name);
+    followed.downSinceMs ??= this.nowMs;
+    followed.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
+  }
+
+  #look(): void {
+    this.#check();
+    const led = this.world.leader?.loop?.state;
+    if (led !== undefined) [this.#state, this.#ledMs] = [led, this.nowMs];
+    const { version } = this.#state.table('vm');
+    if (version !== this.#version) [this.#version, this.#changedMs] = [version, this.nowMs];
+    for (const [name, followed] of this.#followed) {
+      const vm = this.#state.vm(name);
+      if (followed.downSinceMs === undefined || vm === undefined || !this.#isReady(vm)) continue;
+      followed.downMs += this.nowMs - followed.downSinceMs;
+      followed.downSinceMs = undefined;
+    }
+  }
+}

@@ -1,0 +1,140 @@
+/** Tests a forecast: makes it, lets the host die, and looks at the processes on all machines. */
+import type { Range } from '@n3x/core/api/whatif';
+import { assert } from '@n3x/core/base/assert';
+import { SeededRandom } from '@n3x/core/base/random';
+import { forecastHost } from '@n3x/core/forecast/forecast';
+import { complete, snapshotOf } from '@n3x/core/forecast/sandbox';
+import type { RecordObject } from '@n3x/core/machine/state/record-codec';
+import { ClusterState } from '@n3x/core/machine/state/state';
+import type { VmSpec } from '@n3x/core/model/vm';
+import type { World } from '../world/world.ts';
+import { answer } from './answer.ts';
+import { Original } from './twin.ts';
+import { oneOf, pass, stateOf, variedCluster } from './varied-cluster.ts';
+
+type Misreading = (object: RecordObject) => RecordObject;
+
+function inSpecs(change: Partial<VmSpec>): Misreading {
+  return (object) => (object.kind === 'vm' ? { ...object, spec: { ...object.spec, ...change } } : object);
+}
+
+/** Errors to plant: the forecast overlooks one thing in the state. */
+export const FORECAST_ERRORS: Readonly<Record<string, Misreading>> = {
+  priorities: inSpecs({ priority: 0 }),
+  rules: inSpecs({ placement: { requireLabels: {} } }),
+  grace: inSpecs({ hostLossGraceSeconds: 0 }),
+};
+
+/** Where one forecast was wrong, one line each. */
+export interface Misses {
+  /** About the quorum, or whether a VM is interrupted and runs again. */
+  readonly outcomes: string[];
+  readonly hosts: string[];
+}
+
+/** The result for one cluster. */
+export interface Trial {
+  readonly seed: number;
+  /** What the trial has exercised. */
+  readonly had: readonly string[];
+  readonly scheduler: Misses;
+  readonly simulator: Misses;
+  /** Interrupted VMs, the ones among them with a forecast time, and the ones that were within it. */
+  readonly vms: { readonly interrupted: number; readonly timed: number; readonly inTime: number };
+}
+
+/** Time in ms for which the cluster is watched after the death. */
+const WATCH_MS = 30_000;
+
+/** An interrupted VM: where it is ready in the end, and how long it was not. */
+interface Seen {
+  host: string | undefined;
+  downMs: number;
+}
+
+function readyVms(world: World): Map<string, string> {
+  return new Map(
+    world.hosts.flatMap((host) =>
+      [...host.driver.vms.values()].filter(({ ready }) => ready).map(({ name }) => [name, host.name] as const),
+    ),
+  );
+}
+
+function watchDeath(world: World, victim: string): Map<string, Seen> {
+  const before = readyVms(world);
+  const seen = new Map<string, Seen>();
+  world.host(victim)?.wipe();
+  for (let ms = 0; ms < WATCH_MS; ms += 100) {
+    pass(world, 100);
+    const now = readyVms(world);
+    for (const name of before.keys()) {
+      const [host, downMs] = [now.get(name), seen.get(name)?.downMs];
+      if (host === undefined) seen.set(name, { host, downMs: (downMs ?? 0) + 100 });
+      else if (downMs !== undefined) seen.set(name, { host, downMs });
+    }
+  }
+  return seen;
+}
+
+/** `said` has the first choice of host for each VM, or undefined for one that stays down. */
+function missesOf(
+  said: ReadonlyMap<string, string | undefined>,
+  seen: ReadonlyMap<string, Seen>,
+  isQuorumRight: boolean,
+): Misses {
+  const misses: Misses = { outcomes: isQuorumRight ? [] : ['the quorum'], hosts: [] };
+  const text = (isHit: boolean, host: string | undefined) => (isHit ? (host ?? 'down') : 'untouched');
+  for (const name of new Set([...said.keys(), ...seen.keys()])) {
+    const [wanted, found] = [said.get(name), seen.get(name)?.host];
+    const [forecast, fact] = [text(said.has(name), wanted), text(seen.has(name), found)];
+    if (forecast !== fact)
+      misses[wanted && found ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
+  }
+  return misses;
+}
+
+/** Whether a duration is within a range as users read it, in whole seconds. */
+export function isWithin([least, most]: Range, ms: number): boolean {
+  return ms >= Math.floor(least / 1000) * 1000 && ms <= (Math.floor(most / 1000) + 1) * 1000;
+}
+
+/** Tests both forecasts on the cluster of `seed`. The simulator gets so many `runs`. */
+export function trial(seed: number, runs: number, misread: Misreading = (object) => object): Trial {
+  const random = new SeededRandom(seed).fork('trial');
+  const world = variedCluster(random);
+  pass(world, random.below(1_500));
+  const state = new ClusterState();
+  for (const object of stateOf(world).objects()) state.put(misread(object));
+  state.advance(stateOf(world).index);
+  const { leader } = world;
+  assert(leader !== undefined, 'the cluster has a leader');
+  const victim = oneOf(
+    random,
+    [...state.hosts()].filter(({ reachable }) => reachable),
+  );
+  const { wallMs } = leader.clock;
+  const quick = complete(forecastHost(snapshotOf(state, wallMs), victim, 'dies'));
+  const full = answer(new Original(state, leader.name, wallMs), { type: 'dies', host: victim.name }, runs);
+  const seen = watchDeath(world, victim.name);
+  const goesOn = world.leader !== undefined;
+  const times = full.vms.flatMap(({ name, downMs, unknown }) => {
+    const fact = seen.get(name);
+    return downMs === null || unknown.length > 0 || fact?.host === undefined ? [] : isWithin(downMs, fact.downMs);
+  });
+  const had = quick.vms.flatMap(({ name, reason }) => [reason, state.vm(name)?.memberOf ? 'Set' : '']);
+  return {
+    seed,
+    had: [...new Set([...had, victim.id === leader.id ? 'Leader' : ''])].filter((word) => word !== ''),
+    scheduler: missesOf(
+      new Map(quick.vms.map(({ name, to }) => [name, to ?? undefined])),
+      seen,
+      quick.quorum.holds === goesOn,
+    ),
+    simulator: missesOf(
+      new Map(full.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]])),
+      seen,
+      full.violations.length === 0 && full.summary.startsWith('the cluster goes on') === goesOn,
+    ),
+    vms: { interrupted: seen.size, timed: times.length, inTime: times.filter(Boolean).length },
+  };
+}

@@ -1,0 +1,108 @@
+/** Builds simulated twins of a real cluster: the same hosts, with its state on their disks and its VMs running. */
+import { assert } from '@n3x/core/base/assert';
+import type { Random } from '@n3x/core/base/random';
+import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
+import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Membership } from '@n3x/core/model/host';
+import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import type { StorageWrite } from '@n3x/core/ports/storage';
+import { STEADY } from '../profiles/profile.ts';
+import { keepWraps } from '../workloads/secrets.ts';
+import { type MicroVm, unstarted } from '../world/micro-vm.ts';
+import type { WorldObserver } from '../world/observer.ts';
+import { SharedCodec } from '../world/shared-codec.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { calmWorld } from './calm-world.ts';
+import { type Pace, pacesOf } from './paces.ts';
+
+/** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
+const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set(['event', 'request', 'rollout', 'rollouthost'] as const);
+/** A step of unknown duration takes no time, and the answer says so. */
+const UNKNOWN_MS = [1, 2] as const;
+
+/** The simulator uses the value of a secret as its wrap, so it must be short. */
+function simplified(object: RecordObject): RecordObject {
+  return object.kind === 'secret' ? { ...object, sealed: { ...object.sealed, data: 'none' } } : object;
+}
+
+/** The microVM as its host last reported it. */
+function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
+  const { status, generation } = vm;
+  const runs = status.phase === 'running' || status.phase === 'unhealthy';
+  const runner = status.currentRunner ?? `/nix/store/${vm.uid}`;
+  return {
+    ...unstarted(vm.name, vm.uid, host.driver.tenant),
+    ...{ epoch: vm.assignment?.epoch ?? 0, builtGeneration: generation, startedGeneration: generation },
+    ...{ runner, bootedRunner: runner, restarts: vm.restarts, fenced: isFenced(vm.spec), ready: runs },
+    process: runs ? { pid: status.pid ?? 1, startedAtMs: host.clock.nowMs } : undefined,
+  };
+}
+
+/** A real cluster at one moment. */
+export class Original {
+  readonly state: ClusterState;
+  readonly leader: string;
+  /** Wall clock of that moment. */
+  readonly atMs: number;
+  readonly paces: ReadonlyMap<string, Pace>;
+  readonly #snapshot: StorageWrite['snapshot'];
+  readonly #codec = new SharedCodec();
+
+  constructor(state: ClusterState, leader: string, atMs: number) {
+    this.state = state;
+    this.leader = leader;
+    this.atMs = atMs;
+    this.paces = pacesOf(state);
+    const ids = (...kinds: Membership[]) =>
+      [...state.hosts()].filter((host) => kinds.includes(host.membership)).map(({ id }) => id);
+    const confState = { ...BOOTSTRAP_CONF_STATE, voters: ids('voter'), learners: ids('learner', 'leaving') };
+    const records = [...state.objects()]
+      .filter(({ kind }) => !LEFT_OUT.has(kind))
+      .map((object) => [recordKey(object), encodeRecord(simplified(object))] as const);
+    this.#snapshot = { meta: { index: state.index, term: 1, confState }, records };
+  }
+
+  /** A new twin. The daemons of the reachable hosts have just started. */
+  twin(random: Random, observer: WorldObserver): World {
+    const { state, paces } = this;
+    assert(state.cluster !== undefined, 'the state has a cluster');
+    const world = calmWorld({
+      ...{ random, observer, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
+      driver: { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces },
+      tampering: this.#asOriginal(),
+    });
+    for (const member of state.hosts()) {
+      if (!member.reachable || member.membership === 'lost' || member.membership === 'joining') continue;
+      const host = world.resume(member, this.#snapshot);
+      host.clock.jumpWall(this.atMs - host.clock.wallMs);
+      host.volumes.isFlaky = false;
+      for (const vm of state.vmsOnHost(member.id)) {
+        host.driver.vms.set(vm.name, microVmOf(vm, host));
+        if (host.driver.runs(vm.name)) observer.vm?.(host, vm.uid, true);
+      }
+    }
+    for (const volume of [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()]) {
+      const { uid, name, pool, sizeMib, fsType, writer, created, place } = volume;
+      if (created)
+        world.hostById(place?.hostId ?? 0)?.volumes.open([{ uid, name, pool, sizeMib, fsType, writer }], writer);
+    }
+    for (const host of world.hosts) host.start();
+    if (state.table('secret').size > 0) keepWraps(world, random.fork('wraps'));
+    return world;
+  }
+
+  /** Hosts keep their real facts, because they report none. The real leader wins, because the others wait for it. */
+  #asOriginal(): Tampering {
+    let hasWon = false;
+    return {
+      input: (host, input) => {
+        if (input.type === 'hostInfo') return [];
+        hasWon ||= host.loop?.status.role === 'leader';
+        return hasWon || input.type !== 'tick' || host.name === this.leader ? [input] : [];
+      },
+    };
+  }
+}
