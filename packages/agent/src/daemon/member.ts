@@ -27,6 +27,7 @@ import type { Pace } from '../drivers/volumes/pace.ts';
 import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
 import { VolumeServer } from '../drivers/volumes/volume-server.ts';
 import type { VolumeStore } from '../drivers/volumes/volume-store.ts';
+import { LossRecorder } from '../forecast/loss-recorder.ts';
 import { MemberSecrets } from '../secrets/member-secrets.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
@@ -109,6 +110,7 @@ export class Member {
   readonly #storeStreams: MemberStreams;
   readonly #joins: JoinServer;
   readonly #rekeying: Rekeying;
+  readonly #losses: LossRecorder;
   readonly #recorder: ChangeRecorder;
   readonly #exclusion: Exclusion;
   /** Its connections to the other members. */
@@ -192,6 +194,7 @@ export class Member {
       log,
       handle: (request, peerId) => components.audit.noteJoin(request.name, acceptJoin(this.shell, request, peerId)),
     });
+    this.#losses = new LossRecorder({ hostId: membership.hostId, shell: this.shell, journal });
     this.#rekeying = new Rekeying({
       ...{ hostId: membership.hostId, shell: this.shell, data: components.data, node, journal },
       rotateTls: () => components.rotateTls(),
@@ -386,6 +389,7 @@ export class Member {
   /** Ends the loop and all its connected parts. VMs are not touched. */
   async stop(): Promise<void> {
     this.shell.stop();
+    this.#losses.stop();
     await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);
     await this.secrets.stop();

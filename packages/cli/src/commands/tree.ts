@@ -22,6 +22,7 @@ import { addUi } from './ui/tree.ts';
 import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
+import { addWhatif } from './whatif/tree.ts';
 
 const NOUNS = [
   ...[
@@ -34,6 +35,7 @@ const NOUNS = [
     addHosts,
     addCluster,
     addRollouts,
+    addWhatif,
     addTokens,
     addLocks,
     addAudit,

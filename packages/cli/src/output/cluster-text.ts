@@ -53,7 +53,12 @@ function readsText({ name, reads }: ClusterStatus['local']): string {
 }
 
 /** The whole status. */
-export function clusterText(status: ClusterStatus, paint: Paint, nowMs: number, wide: boolean): string {
+export function clusterText(
+  status: ClusterStatus & { readonly coverage?: string | undefined },
+  paint: Paint,
+  nowMs: number,
+  wide: boolean,
+): string {
   const phases = Object.entries(status.vmsByPhase).filter(([, count]) => count !== undefined && count > 0);
   const total = phases.reduce((sum, [, count]) => sum + (count ?? 0), 0);
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
@@ -62,6 +67,7 @@ export function clusterText(status: ClusterStatus, paint: Paint, nowMs: number, 
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
+    ['Failover', printable(status.coverage ?? '')],
     [
       'Voters',
       `${cluster.settings.voters} wanted; one that is unreachable is replaced after ${formatSpan(cluster.settings.replaceAfterSeconds * 1000)}`,

@@ -17,6 +17,7 @@ export const EXIT_CODES = {
   unauthenticated: 9,
   forbidden: 10,
   differs: 11,
+  badForecast: 12,
   /** Beyond what most commands end with: `lock run` gives the code of its command. */
   locked: 120,
   lockLost: 121,
@@ -38,6 +39,7 @@ export const EXIT_CODE_MEANINGS: readonly (readonly [code: number, meaning: stri
   [9, 'the cluster does not accept your key'],
   [10, 'your roles or a policy do not allow it'],
   [11, '`diff` found differences'],
+  [12, '`whatif --check` found a problem'],
   [120, 'the lock is held by others'],
   [121, 'the lock was lost while it was held'],
 ];

@@ -42,3 +42,14 @@ export function pacesOf(state: ClusterState): Map<string, Pace> {
   }
   return paces;
 }
+
+/** The times for one run. The first two seeds take the two extremes, so that even a few runs show the whole range. */
+export function pacesFor(seed: number, paces: ReadonlyMap<string, Pace>): ReadonlyMap<string, Pace> {
+  if (seed > 2) return paces;
+  const end = ([least, most]: Range): Range => (seed === 1 ? [most, most] : [least, least]);
+  const extreme = ({ buildMs, bootMs }: Pace): Pace => ({
+    ...(buildMs && { buildMs: end(buildMs) }),
+    ...(bootMs && { bootMs: end(bootMs) }),
+  });
+  return new Map([...paces].map(([name, pace]) => [name, extreme(pace)]));
+}

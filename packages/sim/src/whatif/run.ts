@@ -71,7 +71,7 @@ export class Run {
         stopped: (host) => this.onPowerOff(host),
       },
     ]);
-    this.world = original.twin(this.random.fork('world'), observers);
+    this.world = original.twin(seed, observers);
     if (!this.until(() => this.world.leader !== undefined, ANSWER_MS)) throw new Unable('the cluster has no quorum');
     // The event may come at any moment between two renewals of a lease.
     const renewMs = Math.ceil(renewEveryMs(leaseTimingOf(this.#state.cluster?.settings)));

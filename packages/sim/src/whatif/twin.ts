@@ -1,6 +1,6 @@
 /** Builds simulated twins of a real cluster: the same hosts, with its state on their disks and its VMs running. */
 import { assert } from '@n3x/core/base/assert';
-import type { Random } from '@n3x/core/base/random';
+import { SeededRandom } from '@n3x/core/base/random';
 import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -16,7 +16,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
-import { type Pace, pacesOf } from './paces.ts';
+import { type Pace, pacesFor, pacesOf } from './paces.ts';
 
 /** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
 const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set(['event', 'request', 'rollout', 'rollouthost'] as const);
@@ -66,12 +66,13 @@ export class Original {
   }
 
   /** A new twin. The daemons of the reachable hosts have just started. */
-  twin(random: Random, observer: WorldObserver): World {
-    const { state, paces } = this;
+  twin(seed: number, observer: WorldObserver): World {
+    const { state } = this;
+    const random = new SeededRandom(seed).fork('world');
     assert(state.cluster !== undefined, 'the state has a cluster');
     const world = calmWorld({
       ...{ random, observer, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
-      driver: { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces },
+      driver: { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) },
       tampering: this.#asOriginal(),
     });
     for (const member of state.hosts()) {

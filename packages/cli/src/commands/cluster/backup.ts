@@ -94,7 +94,7 @@ async function destination(named: string): Promise<{ readonly path: string; read
 }
 
 /** Sends the backup to `write` and checks it on its way. Rejects with `ConnectionError` when it breaks off. */
-async function receive(
+export async function receive(
   context: Context,
   name: string,
   write: (bytes: Uint8Array) => Promise<void>,

@@ -1,8 +1,10 @@
 /** The verbs of the cluster. */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { describeError, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { parseClusterSettings } from '../../arguments/cluster-settings.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
+import { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { clusterText } from '../../output/cluster-text.ts';
 
@@ -54,6 +56,19 @@ export async function join(
   await showMembership(context, 'joined', answer);
 }
 
+/** Time in ms for which the status waits for the coverage. */
+const COVERAGE_MS = 3_000;
+
+/** What the death of a host would cost. The status must not fail for it. An older n3xd has no such route. */
+async function coverageOf({ client }: Context): Promise<string | undefined> {
+  try {
+    const query = { consistency: 'stale' } as const;
+    return (await client.call('getCoverage', { deadline: new Deadline(COVERAGE_MS), query })).summary;
+  } catch (error) {
+    return error instanceof N3xError && error.code === 'N3X_NOT_FOUND' ? undefined : `unknown: ${describeError(error)}`;
+  }
+}
+
 /** `cluster status`. */
 export async function status(context: Context): Promise<void> {
   const answer = await context.client.call('getCluster', {
@@ -62,7 +77,10 @@ export async function status(context: Context): Promise<void> {
   });
   await context.show(answer, {
     names: [answer.cluster.name],
-    text: () => clusterText(answer, context.paint, Date.now(), context.options.output === 'wide'),
+    text: async () => {
+      const coverage = answer.leader === null ? undefined : await coverageOf(context);
+      return clusterText({ ...answer, coverage }, context.paint, Date.now(), context.options.output === 'wide');
+    },
     mark: answer,
   });
 }

@@ -98,7 +98,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
 }
 
 /** Flags that describe a new rollout. */
-function withRules(command: Command): Command {
+export function withRules(command: Command): Command {
   return command
     .option('--flake <flake>', 'flake with the configurations of the hosts; each host fetches it')
     .addOption(repeated('--select <label>', 'only hosts with this label: KEY=VALUE'))

@@ -33,12 +33,20 @@ interface Change {
  * What happens to a VM when its host fails is settled when it gets a host, and the default depends on other settings. So the
  * VM keeps it when those change, and the user need not know about it. Returns the setting to add, if any.
  */
-async function keptFailover(before: VmView['spec'], spec: VmView['spec']): Promise<Pick<VmView['spec'], 'failover'>> {
+export async function keptFailover(
+  before: VmView['spec'],
+  spec: VmView['spec'],
+): Promise<Pick<VmView['spec'], 'failover'>> {
   const { vmFailover } = await import('@n3x/core/model/vm');
   const kept = vmFailover(before);
   return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === kept
     ? {}
     : { failover: kept };
+}
+
+/** The error for flags of sets on a VM. */
+export function notASet(name: string): UsageError {
+  return new UsageError(`--max-unavailable and --on-failure are for sets, and ${name} is a VM`);
 }
 
 /** Reads, changes and writes, again when somebody else has changed it meanwhile. */
@@ -69,8 +77,7 @@ async function change(
         tell();
         return await showSet(context, answer, waits ? deadlines.whole : undefined, 'update');
       }
-      if (Object.keys(limits).length > 0)
-        throw new UsageError(`--max-unavailable and --on-failure are for sets, and ${name} is a VM`);
+      if (Object.keys(limits).length > 0) throw notASet(name);
       const body = { spec, rebuild, ifGeneration: before.generation };
       const answer = await context.client.call('updateVm', {
         deadline: deadlines.request,

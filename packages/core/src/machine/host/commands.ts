@@ -3,10 +3,15 @@ import { z } from 'zod';
 import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../model/drain.ts';
 import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 const peerId = z.string().min(1).max(128);
 const addresses = z.array(z.string().max(256)).max(16);
+
+/** Most VMs that get an event when a failure is compared with its forecast. */
+export const COMPARED_MAX = 64;
+const compared = { held: z.boolean(), message: z.string().max(256) };
 
 /** The commands about hosts and their join tokens. */
 export const HOST_COMMANDS = [
@@ -82,6 +87,13 @@ export const HOST_COMMANDS = [
     index: z.int(),
     outcome: drainOutcomeSchema.optional(),
     message: z.string().max(1024),
+  }),
+  /** The leader compares the loss of a host with its forecast. This only adds events. */
+  z.strictObject({
+    type: z.literal('hostForecastNote'),
+    name: nameSchema,
+    ...compared,
+    vms: z.array(z.strictObject({ name: vmNameSchema, ...compared })).max(COMPARED_MAX),
   }),
   /** Asks a host to leave the cluster. Refused while it has VMs, and for the last host. */
   z.strictObject({ type: z.literal('hostLeave'), name: nameSchema }),

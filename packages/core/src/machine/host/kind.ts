@@ -2,6 +2,7 @@
 import { kind } from '../kind.ts';
 import { HOST_COMMANDS } from './commands.ts';
 import { applyHostDrain, applyHostDrainNote, applyHostUndrain } from './drain.ts';
+import { applyHostForecastNote } from './forecast-note.ts';
 import { applyHostJoin, applyHostReachable, applyHostReport, applyHostSet } from './host.ts';
 import { checkHosts } from './invariants.ts';
 import { applyHostJoinExpired } from './join-expired.ts';
@@ -26,6 +27,7 @@ export const HOST = kind({
     hostDrain: { since: 2, needs: 'operate', apply: applyHostDrain },
     hostUndrain: { since: 2, needs: 'operate', apply: applyHostUndrain },
     hostDrainNote: { since: 2, needs: 'server', apply: applyHostDrainNote },
+    hostForecastNote: { since: 5, needs: 'server', apply: applyHostForecastNote },
     hostLeave: { since: 1, needs: 'govern', apply: applyHostLeave },
     hostRemove: { since: 1, needs: 'govern', apply: applyHostRemove },
     hostRekeyAsk: { since: 4, needs: 'govern', apply: applyHostRekeyAsk },

@@ -1,0 +1,51 @@
+/** `whatif last [HOST]`: the events that compare a real failure with its forecast. */
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { Context } from '../../context.ts';
+import { formatAge, formatTime } from '../../output/age.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { printable, renderTable } from '../../output/table.ts';
+
+/** All events that a cluster keeps. */
+const EVENTS = 4096;
+
+/** `whatif last [HOST]`. */
+export async function last(context: Context, [name]: readonly string[]): Promise<void> {
+  const query = { ...context.consistency, limit: EVENTS };
+  const list = await context.client.call('listEvents', { deadline: context.requestDeadline(), query });
+  const notes = list.items
+    .filter(({ reason }) => reason === 'ForecastHeld' || reason === 'ForecastMissed')
+    .map(({ about, reason, message, index, atMs }) => ({
+      ...about,
+      held: reason === 'ForecastHeld',
+      message,
+      index,
+      atMs,
+    }));
+  const found = notes.findLast((note) => note.kind === 'host' && note.name === (name ?? note.name));
+  if (found === undefined) {
+    throw new CommandFailure(
+      ERROR_CODES.notFound,
+      `the events have no failure of ${name ?? 'a host'} with a forecast`,
+      {
+        hint: 'it is recorded when a host with VMs is lost and they have settled',
+      },
+    );
+  }
+  const { name: host, held, message, index, atMs } = found;
+  const vms = notes
+    .filter((note) => note.kind === 'vm' && note.index === index)
+    .map(({ name, held, message }) => ({ name, held, message }));
+  const verdict = held ? context.paint('good', 'held') : context.paint('bad', 'missed');
+  const table = renderTable<(typeof vms)[number]>(
+    [
+      { head: 'VM', cell: (vm) => vm.name },
+      { head: 'HELD', cell: (vm) => (vm.held ? 'yes' : 'no') },
+      { head: 'DETAILS', cell: (vm) => printable(vm.message) },
+    ],
+    vms,
+    false,
+  );
+  const when = `${formatTime(atMs)}, ${formatAge(atMs, Date.now())} ago`;
+  const text = () => `The forecast for the loss of ${host} ${verdict} (${when}).\n${printable(message)}\n\n${table}`;
+  await context.show({ host, held, message, vms, index, atMs }, { names: [host], text, mark: list });
+}

@@ -1,0 +1,26 @@
+/** A rollout in a file. */
+import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
+import type { RouteBody } from '@n3x/core/api/routes';
+import { describeIssues, issueLine } from '@n3x/core/model/issues';
+import { readInput } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { documentsIn, type Found } from '../collection/documents.ts';
+
+/** The request with its defaults. Throws `UsageError` with the place of the first problem. */
+export function checkedRollout({ value, place }: Found): RouteBody<'createRollout'> {
+  const { data, error } = rolloutCreateRequestSchema.safeParse(value);
+  if (error !== undefined) {
+    const first = describeIssues(error, rolloutCreateRequestSchema, value).slice(0, 1);
+    throw new UsageError(`${place(first[0]?.steps)}: ${issueLine(first)}`);
+  }
+  if ((data.flake === undefined) === (data.action === 'reboot')) return data;
+  throw new UsageError(`${place()}: a rollout needs either "flake: REF" or "action: reboot"`);
+}
+
+/** Reads YAML or JSON. Throws `UsageError` with file and line. */
+export async function readRollout(terminal: Terminal, file: string): Promise<RouteBody<'createRollout'>> {
+  const [found, other] = documentsIn(file, await readInput(terminal, file));
+  if (found !== undefined && other === undefined) return checkedRollout(found);
+  throw new UsageError(`${other?.place() ?? file}: the file must describe exactly one rollout`);
+}

@@ -1,0 +1,65 @@
+/** The questions of `whatif`. */
+import { Argument, type Command, Option } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { withRules } from '../rollout/tree.ts';
+import { verbsOf } from '../verb.ts';
+import { withRemovingChoices, withSetFlags, withSpecFlags } from '../vm/spec-flags.ts';
+
+function withSimulation(command: Command): Command {
+  return command
+    .option('--runs <n>', 'how many runs to simulate (default: 50)')
+    .option('--time <duration>', 'stop simulating after this time (default: 10s)')
+    .option('--check', 'exit with 12 unless every VM runs again and nothing gets stuck');
+}
+
+/** Adds the noun. */
+export function addWhatif(program: Command, terminal: Terminal): void {
+  const noun = program.command('whatif').description('try a failure or a change on a copy of the cluster');
+  const add = verbsOf(noun, terminal);
+  withSimulation(
+    add({
+      name: 'host',
+      description: 'show what would happen if a host died or were drained now',
+      examples: ['n3xctl whatif host n2 dies', 'n3xctl whatif host n2 drains --quick --check'],
+      notes:
+        'The simulator runs on this computer, and needs the permission for backups. Without it, the scheduler answers.',
+      load: async () => (await import('./verbs.ts')).host,
+    }),
+  )
+    .argument('<host>', 'name of the host')
+    .addArgument(new Argument('<event>', 'what happens to it').choices(['dies', 'drains']))
+    .addOption(new Option('--quick', 'ask only the scheduler, which gives no times').conflicts(['runs', 'time']));
+  const vm = add({
+    name: 'vm',
+    description: 'show what would happen if a VM or set were updated now',
+    examples: ['n3xctl whatif vm web updates', 'n3xctl whatif vm web updates --memory 4G'],
+    notes: 'It takes the options of "vm update". Without any, the VM gets a new build.',
+    load: async () => (await import('./verbs.ts')).vm,
+  })
+    .argument('<vm>', 'name of the VM or set')
+    .addArgument(new Argument('<event>', 'what happens to it').choices(['updates']))
+    .option('--rebuild', 'build again, for a flake that has changed');
+  withRemovingChoices(withSetFlags(withSpecFlags(withSimulation(vm))));
+  const rollout = add({
+    name: 'rollout',
+    description: 'show what a rollout would do, also if a host is lost during it',
+    examples: [
+      'n3xctl whatif rollout with n3 lost',
+      'n3xctl whatif rollout --flake github:me/infra --max-unavailable 2',
+    ],
+    notes: `A file or the options of "rollout start" describe the rollout. Without both, the planned rollout is meant.
+The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: github:me/infra".`,
+    load: async () => (await import('./verbs.ts')).rollout,
+  })
+    .usage('[options] [file] [with HOST lost]')
+    .argument('[file]', 'the rollout, or - for standard input')
+    .argument('[host...]', '"with HOST lost": this host dies during the rollout')
+    .option('--live', 'assume that no host needs a reboot');
+  withRules(withSimulation(rollout));
+  add({
+    name: 'last',
+    description: 'compare the last real failure of a host with its forecast',
+    examples: ['n3xctl whatif last', 'n3xctl whatif last n2'],
+    load: async () => (await import('./last.ts')).last,
+  }).argument('[host]', 'name of the host (default: any host)');
+}

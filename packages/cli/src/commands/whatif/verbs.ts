@@ -1,0 +1,131 @@
+/** The questions of `whatif`. None of them changes anything. */
+import type { HostEvent } from '@n3x/core/api/forecast-routes';
+import { type Question, RUNS_MAX, type WhatifAnswer, type WhatifRequest } from '@n3x/core/api/whatif';
+import { N3xError } from '@n3x/core/base/errors';
+import { parseDuration } from '../../arguments/duration.ts';
+import { parseWholeNumber } from '../../arguments/number.ts';
+import { type RolloutFlags, rolloutRequest } from '../../arguments/rollout-request.ts';
+import { setLimits } from '../../arguments/set-limits.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { changedSpec } from '../../arguments/vm-change.ts';
+import { checkedSpec } from '../../arguments/vm-request.ts';
+import type { Context } from '../../context.ts';
+import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
+import { leftBehind, whatifText } from '../../output/whatif-text.ts';
+import { keptFailover, notASet, type VmUpdateOptions } from '../vm/update.ts';
+import { findEither } from '../vm/vm-or-set.ts';
+import { checkedRollout, readRollout } from './rollout-file.ts';
+import { simulate } from './simulator.ts';
+
+/** Flags of all questions. */
+interface Flags {
+  readonly runs?: string;
+  readonly time?: string;
+  readonly check?: true;
+}
+
+type Limits = Pick<WhatifRequest, 'runs' | 'timeMs'>;
+
+const TIME_MAX_MS = 3_600_000;
+
+function limitsOf(runs = '50', time = '10s'): Limits {
+  const timeMs = parseDuration('--time', time);
+  if (timeMs <= 0 || timeMs > TIME_MAX_MS) throw new UsageError(`--time: "${time}" is out of range: 1ms to 1h`);
+  return { runs: parseWholeNumber('--runs', runs, 1, RUNS_MAX), timeMs };
+}
+
+/** Throws if there is no such host, with the nearest name. */
+async function checkHost(context: Context, name: string): Promise<void> {
+  await context.client.call('getHost', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    query: context.consistency,
+  });
+}
+
+async function fromScheduler(context: Context, name: string, event: HostEvent): Promise<WhatifAnswer> {
+  const { summary, verdict, vms, tight, assumed, index, atMs } = await context.client.call('getHostForecast', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    query: { ...context.consistency, event },
+  });
+  return {
+    ...{ summary, ok: verdict === 'covered', endings: [] },
+    vms: vms.map(({ to, ...fate }) => ({
+      ...fate,
+      runs: 0,
+      hosts: to === null ? [] : [to],
+      downMs: null,
+      unknown: [],
+    })),
+    ...{ tight, assumed, method: 'scheduler', runs: 0, violations: [], index, atMs },
+  };
+}
+
+/** The simulator's answer. Without one, the scheduler answers questions about hosts. */
+async function ask(context: Context, question: Question, limits: Limits): Promise<WhatifAnswer & { note?: string }> {
+  const reply = await simulate(context, { question, ...limits });
+  if ('answer' in reply) return reply.answer;
+  if ('refused' in reply)
+    throw new N3xError(reply.refused.code, `the cluster would refuse this: ${reply.refused.message}`);
+  const note = `the simulator cannot answer: ${reply.unable}`;
+  if (!('host' in question)) throw reply.code === undefined ? new Error(note) : new N3xError(reply.code, note);
+  context.warn([note]);
+  return { ...(await fromScheduler(context, question.host, question.type)), note };
+}
+
+async function show(context: Context, condition: string, answer: WhatifAnswer, check = false): Promise<void> {
+  await context.show(answer, {
+    names: leftBehind(answer).map(({ name }) => name),
+    text: () => whatifText(condition, answer, context.paint, Date.now(), context.options.output === 'wide'),
+    mark: { stale: context.options.stale === true, index: answer.index },
+  });
+  if (check && !answer.ok) throw new ExitWith(EXIT_CODES.badForecast);
+}
+
+/** `whatif host HOST dies|drains`. */
+export async function host(context: Context, args: readonly string[], flags: Flags & { quick?: true }): Promise<void> {
+  const [name = '', word] = args;
+  const type = word === 'dies' ? word : 'drains';
+  const limits = limitsOf(flags.runs, flags.time);
+  await checkHost(context, name);
+  const answer = await (flags.quick ? fromScheduler(context, name, type) : ask(context, { type, host: name }, limits));
+  await show(context, `${name} ${type}`, answer, flags.check);
+}
+
+/** `whatif vm NAME updates`. */
+export async function vm(context: Context, args: readonly string[], flags: Flags & VmUpdateOptions): Promise<void> {
+  const [name = ''] = args;
+  const { runs, time, check, maxUnavailable: _most, onFailure: _then, ...changes } = flags;
+  const [limits, ofSet] = [limitsOf(runs, time), setLimits(flags)];
+  const found = await findEither(context, name, context.requestDeadline());
+  if ('vm' in found && Object.keys(ofSet).length > 0) throw notASet(name);
+  const present = 'vm' in found ? found.vm.spec : found.set.template;
+  const asked = await checkedSpec(await changedSpec(present, name, changes, context.pathBase));
+  const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
+  const rebuild = changes.rebuild === true || Object.keys(changes).length === 0;
+  const question = { type: 'updates', name, spec: { ...asked, ...kept }, rebuild, limits: ofSet } as const;
+  await show(context, `${name} updates`, await ask(context, question, limits), check);
+}
+
+/** `whatif rollout [FILE] [with HOST lost]`. */
+export async function rollout(
+  context: Context,
+  args: readonly string[],
+  flags: Flags & RolloutFlags & { live?: true },
+): Promise<void> {
+  const { runs, time, check, live = false, ...rules } = flags;
+  const limits = limitsOf(runs, time);
+  const [file, ...words] = args[0] === 'with' ? [undefined, ...args] : args;
+  const lost = /^with (\S+) lost$/.exec(words.join(' '))?.[1];
+  if (lost === undefined && words.length > 0)
+    throw new UsageError(`expected "with HOST lost", not "${words.join(' ')}"`);
+  const hasRules = Object.keys(rules).length > 0;
+  if (hasRules && file !== undefined)
+    throw new UsageError(`describe the rollout with ${file} or with options, not with both`);
+  const byFlags = () => checkedRollout({ value: rolloutRequest([], rules, context.pathBase), place: () => 'options' });
+  const request = file !== undefined ? await readRollout(context.terminal, file) : hasRules ? byFlags() : undefined;
+  if (lost !== undefined) await checkHost(context, lost);
+  const answer = await ask(context, { type: 'rollout', request, live, lost }, limits);
+  await show(context, lost === undefined ? 'it starts now' : `${lost} is lost`, answer, check);
+}

@@ -1,0 +1,72 @@
+/** The answer of `whatif` as text for people. */
+import type { VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
+import { rangeText } from '@n3x/core/base/time-range';
+import { formatAge } from './age.ts';
+import { type Column, printable, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+/** Most VMs in one list without `-o wide`. */
+const SHOWN = 20;
+
+const COLUMNS: readonly Column<VmAnswer>[] = [
+  { head: 'VM', cell: ({ name }) => name },
+  { head: 'FROM', cell: ({ from }) => from },
+  { head: 'TO', cell: ({ hosts }) => hosts.join(' or ') },
+  {
+    head: 'DOWN FOR',
+    cell: ({ downMs, unknown }) => (downMs === null ? '' : [rangeText(downMs), ...unknown].join(' + ')),
+  },
+  { head: 'NOTE', cell: ({ message }) => message },
+];
+
+/** The VMs that would be down, or would block a drain. */
+export function leftBehind({ vms }: WhatifAnswer): VmAnswer[] {
+  return vms.filter(({ outcome }) => outcome === 'down' || outcome === 'stays');
+}
+
+function section(head: string, lines: readonly string[]): string {
+  return lines.length === 0 ? '' : `\n${head}:\n${lines.map((line) => `  ${printable(line)}\n`).join('')}`;
+}
+
+function table(vms: readonly VmAnswer[]): string[] {
+  const filled = COLUMNS.filter(({ cell }) => vms.some((vm) => cell(vm) !== ''));
+  return vms.length === 0 ? [] : renderTable(filled, vms, false).trimEnd().split('\n');
+}
+
+function basisText({ method, runs, violations, index, atMs }: WhatifAnswer, nowMs: number): string {
+  const state = `The state is from index ${index}, ${formatAge(atMs, nowMs)} ago.`;
+  if (method === 'scheduler') return `Only the scheduler has answered, so there are no times. ${state}`;
+  const few = runs < 10 ? ' So few runs may miss an outcome: raise --runs or --time.' : '';
+  return `${violations.length || 'None'} of ${runs} simulated runs broke a rule. ${state}${few}`;
+}
+
+/** The verdict, the VMs that do not run again, the others, what is tight, and what was assumed. */
+export function whatifText(
+  condition: string,
+  answer: WhatifAnswer,
+  paint: Paint,
+  nowMs: number,
+  wide: boolean,
+): string {
+  const share = (runs: number) => (runs === answer.runs ? '' : ` (${runs} of ${answer.runs} runs)`);
+  const reasons = (vms: readonly VmAnswer[]) =>
+    vms.flatMap((vm) => [`${vm.name} ${vm.message}${share(vm.runs)}`, `  remedy: ${vm.remedy}`]);
+  const list = (lines: typeof table, ...outcomes: VmAnswer['outcome'][]): string[] => {
+    const vms = answer.vms.filter(({ outcome }) => outcomes.includes(outcome));
+    return wide || vms.length <= SHOWN ? lines(vms) : [...lines(vms.slice(0, SHOWN)), 'and more: see -o wide'];
+  };
+  return [
+    `${paint(answer.ok ? 'good' : 'bad', printable(`If ${condition}, ${answer.summary}.`))}\n`,
+    section('Endings', answer.endings.length < 2 ? [] : answer.endings.map(({ text, runs }) => text + share(runs))),
+    section(
+      'Broken rules (please report this bug)',
+      answer.violations.map(({ seed, rule, message }) => `seed ${seed}: ${rule}: ${message}`),
+    ),
+    section('Down', list(reasons, 'down')),
+    section('Cannot leave', list(reasons, 'stays')),
+    section('Running again', list(table, 'moves', 'restarts')),
+    section('Tight afterwards', answer.tight),
+    section('Assumed', answer.assumed),
+    `\n${basisText(answer, nowMs)}\n`,
+  ].join('');
+}

@@ -1,0 +1,99 @@
+/** Compares the real loss of a host with the forecast from the last state before it. */
+import type { VmFate } from '../api/forecast-routes.ts';
+import { COMPARED_MAX, type HostCommand } from '../machine/host/commands.ts';
+import { recordKey } from '../machine/state/record-codec.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { clip } from '../machine/state/transaction.ts';
+import type { ClusterEvent } from '../model/event.ts';
+import type { Host } from '../model/host.ts';
+import type { ObjectChange } from '../model/object.ts';
+import { isFenced, isHalted } from '../model/vm.ts';
+import { UNPLACEABLE_REASONS } from '../scheduler/feasible.ts';
+import { type Forecast, shouldRun } from './forecast.ts';
+import { type Snapshot, snapshotOf } from './sandbox.ts';
+import { vmCount } from './views.ts';
+
+/** The first sign that a host is lost. */
+export interface Loss {
+  readonly host: Host;
+  readonly event: ClusterEvent;
+}
+
+/** The losses that begin in these changes. With a short lease, VMs fail over before their host is unreachable. */
+export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[]): Generator<Loss> {
+  let fromId = 0;
+  for (const { object: event, before } of changes) {
+    if (before?.kind === 'vm') fromId = before.assignment?.hostId ?? 0;
+    if (event?.kind !== 'event') continue;
+    const isLost = event.reason === 'HostLost' && event.about.kind === 'host';
+    const host = isLost ? state.hostByName(event.about.name) : state.host(fromId);
+    if (host !== undefined && (isLost || (event.reason === 'FailedOver' && host.reachable))) yield { host, event };
+  }
+}
+
+/** The state just before the loss. `changes` are the last ones of `state`, and include the loss. */
+export function snapshotBefore(state: ClusterState, changes: readonly ObjectChange[], { event }: Loss): Snapshot {
+  const objects = new Map(snapshotOf(state, event.atMs).objects.map((object) => [recordKey(object), object]));
+  for (const { index, kind, object, before } of changes.toReversed()) {
+    if (index < event.index || kind === 'event') continue;
+    if (before) objects.set(recordKey(before), before);
+    else if (object) objects.delete(recordKey(object));
+  }
+  return { index: event.index - 1, atMs: event.atMs, objects: [...objects.values()] };
+}
+
+/** What has become of a VM. */
+interface Fact {
+  /** The host on which it is ready. */
+  readonly on: string | null;
+  readonly text: string;
+  readonly isFinal: boolean;
+}
+
+/** Undefined for a VM that tests nothing: a user has stopped or deleted it, or its host came back in time. */
+function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Loss): Fact | undefined {
+  const vm = state.vm(name);
+  if (vm === undefined || !shouldRun(vm)) return undefined;
+  const { status, assignment } = vm;
+  const host = state.host(assignment?.hostId ?? 0);
+  if (host === undefined) {
+    return { on: null, text: `has no host (${status.reason})`, isFinal: UNPLACEABLE_REASONS.has(status.reason) };
+  }
+  if (!host.reachable) return { on: null, text: `waits for ${host.name}`, isFinal: !isFenced(vm.spec) };
+  if ((assignment?.epoch ?? 0) < event.index) {
+    if (state.host(lost.id)?.reachable === true) return undefined;
+    return { on: host.name, text: `stayed on ${host.name}`, isFinal: vm.moving === undefined };
+  }
+  if (status.phase !== 'running')
+    return { on: null, text: `is ${status.phase} on ${host.name}`, isFinal: isHalted(vm) };
+  const seconds = Math.max(0, Math.round((status.sinceMs - event.atMs) / 1000));
+  return { on: host.name, text: `runs on ${host.name}, ready ${seconds} s after the loss was noticed`, isFinal: true };
+}
+
+/** The comparison as of now, and whether every VM has settled. Undefined when there is nothing to compare. */
+export function hindsight(
+  state: ClusterState,
+  loss: Loss,
+  forecast: Forecast,
+): { readonly note: HostCommand<'hostForecastNote'>; readonly isFinal: boolean } | undefined {
+  const pairs = forecast.vms.flatMap((fate) => {
+    const fact = factOf(state, fate, loss);
+    return fact === undefined ? [] : { ...fate, ...fact };
+  });
+  if (pairs.length === 0) return undefined;
+  const vms = pairs.map(({ name, to, on, reason, text }) => ({
+    name,
+    held: to === on,
+    message: clip(`forecast: ${to === null ? `down (${reason})` : `runs on ${to}`}; in fact: ${text}`, 256),
+  }));
+  const [said, did] = [pairs.filter(({ to }) => to !== null), pairs.filter(({ on }) => on !== null)];
+  const exact = did.filter(({ to, on }) => to === on);
+  const note: HostCommand<'hostForecastNote'> = {
+    type: 'hostForecastNote',
+    name: loss.host.name,
+    held: vms.every(({ held }) => held),
+    message: `forecast from index ${loss.event.index - 1}: ${said.length} of ${vmCount(pairs.length)} would run again; in fact: ${did.length}, with ${exact.length} on the forecast host`,
+    vms: vms.sort((a, b) => Number(a.held) - Number(b.held)).slice(0, COMPARED_MAX),
+  };
+  return { note, isFinal: pairs.every(({ isFinal }) => isFinal) };
+}

@@ -1,0 +1,13 @@
+/** Records how the loss of a host compares with its forecast. */
+import type { Transaction } from '../state/transaction.ts';
+import { done, type Verdict } from '../verdict.ts';
+import type { HostCommand } from './commands.ts';
+
+/** `hostForecastNote`. Each VM has its own event, because a reader may see only some projects. */
+export function applyHostForecastNote(tx: Transaction, command: HostCommand<'hostForecastNote'>): Verdict {
+  for (const note of [...command.vms, command]) {
+    const about = { kind: note === command ? 'host' : 'vm', name: note.name } as const;
+    tx.event(about, note.held ? 'ForecastHeld' : 'ForecastMissed', note.message, note.held ? 'info' : 'warning');
+  }
+  return done();
+}
