@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
 import { LOADERS, type Settings } from '../nixos/settings.ts';
 import { runFaults } from './faults.ts';
+import { runForecasts } from './forecasts.ts';
 import type { Host } from './host.ts';
 import { bringUp, current, TWICE, takeDown, violations } from './keeping.ts';
 import type { Lab } from './lab.ts';
@@ -43,6 +44,8 @@ const HELP = `Hosts with a real systemd, each with n3xd as a service, on a netwo
                                  when it did not keep a good system or did not return from a bad one
   run.ts host-networks [--keep]  gives two new machines VLANs on a bond, pulls cables and moves a volume; exit code 1 when a
                                  host was cut off or traffic took the wrong VLAN
+  run.ts forecasts [--rounds N]  asks \`whatif\` on three new hosts, lets one die and compares, 6 times; exit code 1 when an
+                                 outcome was wrong
   run.ts units                   tells how the units of microvm.nix that hosts get differ from the real ones, for which
                                  MICROVM_NIX names its source and NIXPKGS_LIB the folder lib of nixpkgs; \`up\` uses those then
   run.ts missing [--grub]        says what this machine lacks for hosts, or to test GRUB, with exit code 1; nothing and 0 when
@@ -133,6 +136,12 @@ async function trialBoots(args: readonly string[]): Promise<void> {
   if (!(await runTrialBoots({ loaders, isKept: values.keep }))) process.exitCode = 1;
 }
 
+async function forecasts(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: { rounds: { type: 'string', default: '6' } } });
+  if (!/^[1-9]\d*$/.test(values.rounds)) throw new Misuse('--rounds takes a whole number from 1');
+  if (!(await runForecasts(Number(values.rounds), say))) process.exitCode = 1;
+}
+
 async function hostNetworks(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: { keep: { type: 'boolean', default: false } } });
   if (!(await runHostNetworks(values.keep))) process.exitCode = 1;
@@ -197,6 +206,8 @@ async function main([verb, ...args]: readonly string[]): Promise<void> {
       return trialBoots(args);
     case 'host-networks':
       return hostNetworks(args);
+    case 'forecasts':
+      return forecasts(args);
     case 'units':
       return units();
     case 'on':

@@ -51,6 +51,8 @@ t.test('n3xd finds what it loads late: Cedar, and the remote API after a reload'
   const host = cluster.host(0);
   host.program = join(installed, bin['n3xd'] ?? '');
   await cluster.form();
+  const whatif = ['--socket', host.socket, 'whatif', 'host', host.name, 'dies', '--runs', '1'];
+  t.match((await program('n3xctl', whatif)).stdout, /simulated runs/, 'n3xctl finds the simulator');
   const ui = new Session(process.execPath, [
     join(installed, bin['n3xctl'] ?? ''),
     '--socket',

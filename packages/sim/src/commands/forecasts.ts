@@ -20,7 +20,7 @@ const METHODS = ['scheduler', 'simulator'] as const;
 export function withForecastFlags(command: Command): Command {
   return command
     .option('--seeds <a..b>', 'the seeds of the clusters', '1..200')
-    .option('--runs <n>', 'runs of the simulator for each forecast', '10')
+    .option('--runs <n>', 'runs of the simulator for each forecast', '5')
     .addOption(
       new Option('--overlook <what>', 'plant an error in the forecasts').choices(Object.keys(FORECAST_ERRORS)),
     );

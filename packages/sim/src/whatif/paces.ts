@@ -11,6 +11,8 @@ export interface Pace {
 
 /** A few samples understate the spread. So a range goes from half of the shortest to twice the longest. */
 const SPREAD = 2;
+/** A longer step, in ms, is more likely a wrong clock or a wait for a person. */
+const STEP_MAX_MS = 1_800_000;
 
 function widened(range: Range | undefined, ms: number, mostMs = Number.POSITIVE_INFINITY): Range {
   const [least, most] = range ?? [ms, ms];
@@ -31,7 +33,7 @@ export function pacesOf(state: ClusterState): Map<string, Pace> {
     const last = begun.get(vm.name);
     begun.set(vm.name, { step, atMs });
     // Two hosts with different clocks may have written the two events.
-    if (last === undefined || atMs < last.atMs) continue;
+    if (last === undefined || atMs < last.atMs || atMs - last.atMs > STEP_MAX_MS) continue;
     const pace = paces.get(vm.name) ?? {};
     const ms = atMs - last.atMs;
     if (last.step === 'building' && step === 'starting') pace.buildMs = widened(pace.buildMs, ms);

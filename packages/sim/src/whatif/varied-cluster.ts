@@ -54,10 +54,11 @@ export function grownCluster(random: Random, hosts: number, voters: 3 | 5, comma
     ...{ random, driver: STEADY, observer: new VmOnce(true), tampering: {}, stateCodec: new SharedCodec() },
     ...{ cluster: { voters, replaceAfterSeconds: 60 }, clusterId: '5'.repeat(32) },
   });
-  world.found();
+  const { clock } = world.found();
   while (world.hosts.length < hosts) {
     const { length } = world.hosts;
-    world.join(() => undefined);
+    // Real hosts synchronize their wall clocks.
+    world.join((host) => host.clock.jumpWall(clock.wallMs - host.clock.wallMs));
     assert(
       world.runUntil(
         () => world.hosts.length > length,

@@ -1,0 +1,75 @@
+import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
+import type { Question, WhatifAnswer } from '@n3x/core/api/whatif';
+import { SeededRandom } from '@n3x/core/base/random';
+import { clusterWith } from '@n3x/core/forecast/test-cluster';
+import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
+import t from 'tap';
+import { answer } from './answer.ts';
+import { Original } from './twin.ts';
+import { grownCluster, stateOf } from './varied-cluster.ts';
+
+const DATA = sampleSpec({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] } });
+const world = grownCluster(new SeededRandom(1), 3, 3, [
+  { type: 'vmCreate', name: 'db', uid: 'db', spec: DATA, power: 'running' },
+  {
+    type: 'vmSetCreate',
+    name: 'web',
+    uid: 'web',
+    template: sampleSpec(),
+    replicas: 3,
+    maxUnavailable: 1,
+    onFailure: 'pause',
+  },
+]);
+const original = new Original(stateOf(world), 'n1', world.leader?.clock.wallMs ?? 0);
+const ask = (question: Question, runs = 1) => answer(original, question, runs);
+const outcomes = ({ vms }: WhatifAnswer) => vms.map(({ name, outcome }) => `${name} ${outcome}`);
+
+t.test('a death takes at least a lease, and leaves data behind', async (t) => {
+  const got = ask({ type: 'dies', host: 'n1' }, 2);
+  t.match(got.summary, /^the cluster goes on; 1 of 2 VMs would run again within \d+ to \d+ s$/);
+  t.match(got, { ok: false, runs: 2, vms: [{ name: 'db', reason: 'HasData' }, { outcome: 'moves' }] });
+  t.ok((got.vms[1]?.downMs?.[0] ?? 0) > 6_000);
+});
+
+t.test('a drain moves data, in a time that nobody knows', async (t) => {
+  t.match(ask({ type: 'drains', host: 'n1' }), { ok: true, summary: /^the drain completes .* unknown time to copy$/ });
+});
+
+t.test('an update restarts each VM of a set, and one that is too large is refused', async (t) => {
+  const update = { type: 'updates', rebuild: true, limits: {} } as const;
+  const got = ask({ ...update, name: 'web', spec: sampleSpec() });
+  t.same([got.ok, ...outcomes(got)], [true, 'web-0 restarts', 'web-1 restarts', 'web-2 restarts']);
+  t.throws(() => ask({ ...update, name: 'db', spec: { ...DATA, vcpu: 64 } }), { code: 'N3X_REFUSED' });
+});
+
+t.test('a rollout interrupts VMs only with reboots, and does not complete without a voter', async (t) => {
+  const request = rolloutCreateRequestSchema.parse({
+    flake: 'github:me/infra',
+    soakSeconds: 1,
+    timeoutSeconds: 30,
+    drainSeconds: 30,
+  });
+  const rollout = { type: 'rollout', request, live: false } as const;
+  t.match(ask({ ...rollout, live: true }).summary, /^the rollout completes in .*; no VM is interrupted$/);
+  t.match(ask(rollout), { ok: true, summary: /4 of 4 VMs would run again/ });
+  t.match(ask({ ...rollout, lost: 'n1' }), { ok: false, summary: /^the (rollout (pauses|gets stuck)|cluster loses)/ });
+  t.throws(() => ask({ type: 'rollout', live: false }), { message: /^no rollout has hosts left/ });
+});
+
+t.test('times without a history are unknown, and a single host takes the cluster along', async (t) => {
+  const dies = (hosts: number) =>
+    answer(
+      new Original(clusterWith(hosts, [['web', 1]]).state, 'n1', SAMPLE_START_MS),
+      { type: 'dies', host: 'n1' },
+      1,
+    );
+  t.match(dies(3).summary, /plus an unknown time to build and boot$/);
+  t.equal(dies(1).summary, 'the cluster loses its quorum and stops; 0 of 1 VM would run again');
+});
+
+t.test('the time limit keeps the finished runs', async (t) => {
+  const question = { type: 'dies', host: 'n2' } as const;
+  t.equal(answer(original, question, 50, (done) => done === 1).runs, 1);
+  t.throws(() => answer(original, question, 50, () => true), { message: /raise --time/ });
+});

@@ -1,0 +1,59 @@
+/** `whatif` on real daemons. Then the leader dies, and the forecast stands beside what happened. */
+import { writeFile } from 'node:fs/promises';
+import type { VmView } from '@n3x/core/api/schemas';
+import type { WhatifAnswer } from '@n3x/core/api/whatif';
+import t from 'tap';
+import { Cluster, until } from './cluster.ts';
+
+const PATIENT = { timeoutMs: 180_000 };
+const ONCE = ['--runs', '1', '--time', '1m'];
+
+const cluster = await Cluster.formed(3);
+t.teardown(() => cluster.destroy());
+const victim = await cluster.leader();
+const others = [0, 1, 2].map((at) => cluster.host(at)).filter((host) => host !== victim);
+const [witness = victim] = others;
+
+for (const { name } of others) await witness.json(['host', 'cordon', name]);
+const secret = `${witness.config}.secret`;
+await writeFile(secret, 'value');
+await witness.json(['secret', 'set', 'word', '--file', secret]);
+await witness.json(['vm', 'create', 'web', '--memory', '96M', '--ready', 'process', '--secret', 'word']);
+await until(
+  'web runs',
+  PATIENT.timeoutMs,
+  async () => (await witness.json<VmView>(['vm', 'show', 'web'])).phase === 'running',
+);
+
+await t.test('without room elsewhere, the status and --check say so', async (t) => {
+  t.match((await witness.call(['cluster', 'status'])).stdout, `VMs find no room if ${victim.name} dies\n`);
+  t.match(await witness.call(['whatif', 'host', victim.name, 'dies', '--quick', '--check']), {
+    code: 12,
+    stdout: /0 of 1 VM would run again.*remedy: uncordon n\d.*Only the scheduler/s,
+  });
+  t.match(await witness.call(['whatif', 'host', 'n4', 'dies']), { code: 3 });
+  t.match(await witness.call(['whatif', 'last']), { code: 3 });
+  for (const { name } of others) await witness.json(['host', 'uncordon', name]);
+});
+
+await t.test('the simulator tries an update, and nothing changes', async (t) => {
+  const { stdout } = await witness.ctl(['whatif', 'vm', 'web', 'updates', ...ONCE], PATIENT);
+  t.comment(stdout);
+  t.match(stdout, /^If web updates, the update completes .* 1 of 1 VM would run again within/);
+  t.equal((await witness.json<VmView>(['vm', 'show', 'web'])).generation, 1);
+});
+
+await t.test('the leader dies as forecast, and the next leader records that', async (t) => {
+  const said = await witness.json<WhatifAnswer>(['whatif', 'host', victim.name, 'dies', ...ONCE], PATIENT);
+  t.match(said, { ok: true, method: 'simulator' });
+  await victim.kill('SIGKILL');
+  const text = await until(
+    'the loss is recorded',
+    PATIENT.timeoutMs,
+    async () => (await witness.call(['whatif', 'last', victim.name])).stdout || undefined,
+  );
+  t.comment(text);
+  const to = said.vms[0]?.hosts[0];
+  t.match(text, `forecast: runs on ${to}; in fact: runs on ${to}, ready`);
+  t.match(text, `The forecast for the loss of ${victim.name} held`);
+});
