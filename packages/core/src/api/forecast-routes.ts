@@ -8,11 +8,11 @@ const hostEventSchema = z.enum(['dies', 'drains']);
 /** What happens to the host. */
 export type HostEvent = z.infer<typeof hostEventSchema>;
 
-/** What would become of a VM that should run. */
+/** What would become of a VM. */
 export const vmFateSchema = z.object({
   name: z.string(),
   from: z.string(),
-  /** `moves`: it runs again on `to`. `down`: it does not run. `stays`: it keeps running, and the drain is stuck. */
+  /** `moves`: it runs again on `to`. `down`: it does not run. `stays`: it cannot leave, and the drain is stuck. */
   outcome: z.enum(['moves', 'down', 'stays']),
   to: z.string().nullable(),
   /** Empty for a VM that just moves. */

@@ -98,3 +98,9 @@ t.test('the coverage has the same forecasts from one copy, and counts only what 
   t.equal(coverageView(all, BASIS).summary, 'VMs find no room if one of n1, n2, n3 dies; 3 VMs cannot fail over');
   t.same(coverageView(all, BASIS, (vm) => vm === 'big').uncovered, ['n2']);
 });
+
+t.test('a stopped VM counts only when it blocks a drain', async (t) => {
+  const cluster = clusterWith(3, [['pin', 2, { placement: { host: 'n2' } }]]);
+  cluster.apply({ type: 'vmSetPower', name: 'pin', power: 'stopped' });
+  t.same([fates(ask(cluster, 'n2')), fates(ask(cluster, 'n2', 'drains'))], [[], ['pin stays Pinned']]);
+});

@@ -1,6 +1,7 @@
 /** What would happen if a host died or were drained now. */
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { isDraining } from '../model/drain.ts';
 import { type Host, hostCapacity } from '../model/host.ts';
 import { isFenced, type Vm } from '../model/vm.ts';
 import { fateOf, fateWithoutQuorum } from './fates.ts';
@@ -13,9 +14,15 @@ export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 
 /** A host is tight from this share of its processors or its memory. */
 const TIGHT = 0.9;
 
-/** Whether a forecast counts the VM. */
+/** Whether the VM is meant to run. */
 export function shouldRun(vm: Vm): boolean {
   return vm.power === 'running' && !vm.deleting;
+}
+
+/** Whether a forecast counts an affected VM. A stopped one counts only if it blocks a drain. */
+export function matters(after: ClusterState, vm: Vm): boolean {
+  const host = after.host(vm.assignment?.hostId ?? 0);
+  return shouldRun(vm) || (!vm.deleting && host?.reachable === true && isDraining(host.drain));
 }
 
 function quorumWithout(state: ClusterState, dead: Host | undefined): Forecast['quorum'] {
@@ -78,7 +85,7 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   const vms: VmFate[] = [];
   for (const { name, assignment } of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const [vm, from] = [state.vm(name), state.host(assignment?.hostId ?? 0)];
-    if (vm && from && shouldRun(vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
+    if (vm && from && matters(state, vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
     yield;
   }
   return { ...about, vms, ...afterwards(state, vms) };

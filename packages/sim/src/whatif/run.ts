@@ -4,7 +4,7 @@ import type { VmAnswer } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
-import { shouldRun } from '@n3x/core/forecast/forecast';
+import { matters, shouldRun } from '@n3x/core/forecast/forecast';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/lease-timing';
@@ -144,7 +144,7 @@ export class Run {
     return [...this.#followed].flatMap(([name, followed]) => {
       const vm = this.#state.vm(name);
       const from = before.host(before.vm(name)?.assignment?.hostId ?? 0)?.name;
-      if (vm === undefined || from === undefined || !shouldRun(vm)) return [];
+      if (vm === undefined || from === undefined || !matters(this.#state, vm)) return [];
       return { ...this.#fateOf(vm, from, followed), downMs: followed.downMs };
     });
   }

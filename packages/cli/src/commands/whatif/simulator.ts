@@ -41,6 +41,7 @@ function run({ env, interrupted }: Terminal, input: Buffer, timeMs: number): Pro
       { env, timeout, signal: interrupted, maxBuffer: REPLY_BYTES_MAX },
       (error, stdout, stderr) => {
         if (error === null) return resolve(replyIn(stdout));
+        if (error.killed) return resolve({ unable: 'it did not end in time: raise --time' });
         const why = stderr.trim().split('\n')[0] || error.signal || describeError(broken ?? error);
         resolve({ unable: error.code === 'ENOENT' ? `${file} is not installed` : `it failed (${why})` });
       },
