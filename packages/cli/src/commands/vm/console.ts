@@ -32,7 +32,6 @@ export async function attach(context: Context, args: readonly string[]): Promise
   if (!context.quiet) {
     const input = readOnly ? 'the console of this VM is read-only' : `attached to vm ${name}`;
     context.note(`n3xctl: ${input}; Ctrl-] detaches`);
-    if (readOnly) context.note('n3xctl: it takes input after the next start of the VM');
     const others = opened.headers[CONSOLE_OTHERS_HEADER];
     if (others !== undefined) context.note(`n3xctl: you share this console with: ${printable(String(others))}`);
   }
