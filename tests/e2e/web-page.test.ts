@@ -89,7 +89,7 @@ await t.test('every page has its content, no barrier, and a command that works',
     t.equal(code, 0, `${line} ${stderr}`);
   }
   await show(page, '/hosts/n2?tab=doctor');
-  await shows('table[aria-label=Findings]', 'peer-port');
+  await shows('table[aria-label=Findings]', 'quorum');
   await show(page, '/vms/a;b$(c)');
   t.equal(await page.locator('.head code').textContent(), "n3xctl vm show 'a;b$(c)'");
 });
