@@ -8,12 +8,10 @@ import type { CollectionRules } from '../checkers/collections.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker } from './asker.ts';
+import { HOLD_SECONDS } from './networks.ts';
 
 /** The collections. They share a few names, and the quota of one project. */
 export const COLLECTIONS = ['red', 'blue'] as const;
-
-/** The checker of addresses expects this hold time. */
-const HOLD_SECONDS = 3;
 
 /** Files of a collection, as a user may have edited them. */
 export function randomFiles(random: Random, collection: string): PlanRequest {

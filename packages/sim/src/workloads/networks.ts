@@ -13,11 +13,13 @@ import { TRIED_PORTS } from '../checkers/guest-reach.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 
+/** The hold time of all simulated networks. The checker of addresses relies on it. */
+export const HOLD_SECONDS = 3;
 const NETWORK = 'lan';
 /** Up to 11 addresses: one for the gateway, one for each host, and the rest for VMs. */
 const SPEC = networkSpecSchema.parse({
   ipv4: { subnet: '10.0.0.0/28', gateway: '10.0.0.1', exclude: ['10.0.0.12-10.0.0.14'] },
-  holdSeconds: 3,
+  holdSeconds: HOLD_SECONDS,
   link: { vxlan: 'auto' },
 });
 /** Addresses that VMs request. The hosts have those before. */
