@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../e2e/cluster.ts';
 import { benchAccess } from './access.ts';
+import { benchApply } from './apply.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCreate } from './create.ts';
@@ -37,6 +38,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
 
 const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   access: benchAccess,
+  apply: onCluster(benchApply),
   memory: onCluster(benchMemory),
   create: onCluster(benchCreate),
   commits: benchCommits,
