@@ -1,7 +1,7 @@
 /** n3xd's entry point: flags, signals and the end of the process. */
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { checkConfig, loadConfig, underName } from './config/load.ts';
 import { Daemon } from './daemon/daemon.ts';
 import { EXIT_CONFIG, exitCode, startExitCode } from './daemon/exit-code.ts';
@@ -110,6 +110,18 @@ const program = new Command('n3xd')
   .action(async (flags: Flags) => {
     if (flags.checkConfig === true) process.exitCode = await check(flags.config);
     else await run(flags.config).catch((error: unknown) => end(error, startExitCode(error)));
+  });
+program
+  .command('doctor')
+  .description('check this host without its daemon; changes nothing, and exits with 1 if something is bad')
+  .option('--token <token>', 'also check whether it could join with this token; - reads standard input')
+  .option('--json', 'print the findings as JSON')
+  .addOption(new Option('--support').hideHelp())
+  .action(async (_: unknown, self: Command) => {
+    const { diagnose } = await import('./daemon/offline-diagnosis.ts');
+    const { output, code } = await diagnose(self.optsWithGlobals()).catch(fail);
+    // A late check may still run.
+    process.stdout.write(output, () => process.exit(code));
   });
 addOfflineVerbs(program, (work) => work.catch(fail));
 await program.parseAsync();

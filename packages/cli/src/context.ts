@@ -76,6 +76,12 @@ export class Context {
     return this.#chosen;
   }
 
+  /** The sockets on this machine that the command uses. Empty if none exists, undefined for a remote cluster. */
+  get localSockets(): readonly string[] | undefined {
+    const target = this.#target;
+    return target.type === 'remote' ? undefined : target.type === 'local' ? target.sockets : [];
+  }
+
   /** The stored context that the command uses. */
   get saved(): SavedContext | undefined {
     return this.#target.type === 'remote' ? this.#target.saved : undefined;

@@ -5,8 +5,11 @@
 
 import type { Duplex, Readable, Writable } from 'node:stream';
 import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
+import type { Examination } from '@n3x/core/api/doctor-routes';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
+import type { SupportPart } from '@n3x/core/api/support-routes';
+import type { JoinToken } from '@n3x/core/join/token';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -83,6 +86,16 @@ export interface HostAdoption {
   release(name: string, uid: string): Promise<void>;
 }
 
+/** The checks and logs of this host. `sees` says which VMs the caller may see. */
+export interface HostDiagnosis {
+  /** With a token, it also checks whether the host could join. */
+  examine(sees: (vm: string) => boolean, token?: JoinToken): Promise<Examination>;
+  /** `logs` names the VMs whose consoles are wanted. */
+  collect(sees: (vm: string) => boolean, logs: readonly string[]): Promise<SupportPart>;
+  /** Records a complete backup. Never rejects. */
+  backedUp(clusterId: string): Promise<void>;
+}
+
 /** The log of a rollout on this host. */
 export interface RolloutLogOptions extends Omit<LogOptions, 'kind'> {
   readonly createdIndex: number;
@@ -134,6 +147,7 @@ export interface ApiBackend extends AccessHost {
   /** The keys with which this member opens secrets. */
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
+  readonly diagnosis: HostDiagnosis;
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;
   readonly usage: HostMeter;

@@ -314,6 +314,12 @@ export class TestHost implements ApiBackend {
     neighbours: async () => this.neighbours,
   };
 
+  readonly diagnosis: ApiBackend['diagnosis'] = {
+    examine: async () => ({ host: this.local().name, atMs: 0, findings: [] }),
+    collect: async () => ({ host: this.local().name, files: [], missing: [], exposed: [], names: {} }),
+    backedUp: async () => undefined,
+  };
+
   readonly adoption: HostAdoption = {
     found: async () => this.foundVms,
     adoptable: async (name) => {

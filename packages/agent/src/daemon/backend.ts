@@ -31,6 +31,7 @@ import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { Tracing } from '../traces/tracing.ts';
 import { hostAdoption } from './adoption.ts';
+import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { type Member, TAKEN_OUT } from './member.ts';
@@ -38,7 +39,7 @@ import { hostSystems } from './systems.ts';
 import { N3X_VERSION } from './version.ts';
 
 /** The parts of a daemon that its API needs. */
-export interface BackendDaemon {
+export interface BackendDaemon extends Diagnosed {
   readonly config: { readonly name: string; readonly raft: { readonly reads: 'quorum' | 'lease' } };
   readonly member: Member | null;
   readonly journal: Journal;
@@ -60,9 +61,11 @@ export interface BackendDaemon {
 /** Connects the API with the daemon, whether or not it is currently a member. */
 export class DaemonBackend implements ApiBackend {
   readonly #daemon: BackendDaemon;
+  readonly diagnosis: ApiBackend['diagnosis'];
 
   constructor(daemon: BackendDaemon) {
     this.#daemon = daemon;
+    this.diagnosis = hostDiagnosis(daemon, this);
   }
 
   local(): LocalStatus {

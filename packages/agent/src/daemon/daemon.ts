@@ -27,6 +27,7 @@ import { AddressWatch } from './address-watch.ts';
 import { requireJoinable, requireNoCluster } from './already-member.ts';
 import { DaemonBackend } from './backend.ts';
 import { becomeConfiguredMember } from './configured-membership.ts';
+import { serveProbes } from './diagnosis.ts';
 import { buildOptions, createDrivers, type Drivers } from './drivers.ts';
 import { type Fencing, openFenceDirectory } from './fencing.ts';
 import { findAndJoin } from './find-and-join.ts';
@@ -136,6 +137,7 @@ export class Daemon {
       if (config.fleetlock !== null) {
         daemon.#fleetlock = await startFleetlock(new DaemonBackend(daemon), config.fleetlock, journal);
       }
+      await serveProbes(node, daemon, new DaemonBackend(daemon));
       daemon.#tryFence();
       await daemon.#becomeConfiguredMember();
       return daemon;
@@ -147,6 +149,10 @@ export class Daemon {
       await data.close();
       throw error;
     }
+  }
+
+  get loaded(): LoadedConfig {
+    return this.#loaded;
   }
 
   get config(): AgentConfig {

@@ -1,4 +1,4 @@
-/** The member's side of joining. This is the only protocol that non-members may open. */
+/** The member's side of joining. Non-members may open this protocol. */
 import { createHash } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';

@@ -1,7 +1,7 @@
 /**
  * The libp2p node of a host: TCP, noise, yamux, and a gate that decides who may connect. Members always may. Others may
- * connect only while this host accepts joins, a few at a time and for a short time. They can only use the join
- * protocol, since every other protocol refuses them.
+ * connect only while this host accepts joins, a few at a time and for a short time. They can only join or
+ * probe, since the protocols of members refuse them.
  */
 
 import { noise } from '@chainsafe/libp2p-noise';

@@ -7,6 +7,7 @@ import { addAudit } from './audit/tree.ts';
 import { addCluster } from './cluster/tree.ts';
 import { addCollections } from './collection/tree.ts';
 import { addContexts, addLogin } from './context/tree.ts';
+import { addDiagnosis } from './diagnosis/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
 import { addKeys } from './key/tree.ts';
@@ -39,6 +40,7 @@ const NOUNS = [
     addTokens,
     addLocks,
     addAudit,
+    addDiagnosis,
     addUsers,
     addKeys,
     addPolicies,

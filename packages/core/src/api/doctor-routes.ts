@@ -28,6 +28,28 @@ export type Examination = z.infer<typeof examinationSchema>;
 
 /** The routes by operation id. */
 export const DOCTOR_ROUTES = {
+  examineLocal: {
+    method: 'GET',
+    path: '/v1/local/doctor',
+    tag: 'hosts',
+    summary: 'Check the answering host for common problems, also before it joins a cluster',
+    changes: false,
+    access: { action: 'read', resource: 'host', verb: 'check' },
+    answer: { type: 'json', schema: examinationSchema },
+    errors: [],
+  },
+  examineJoin: {
+    method: 'POST',
+    path: '/v1/local/doctor',
+    tag: 'hosts',
+    summary: 'Check whether the answering host could join with a token, which stays unused',
+    changes: false,
+    access: { action: 'govern', resource: 'cluster', verb: 'join' },
+    body: z.strictObject({ token: z.string().min(1).max(4096) }),
+    privateBody: 'the body must be {"token": "..."}, with a join token',
+    answer: { type: 'json', schema: examinationSchema },
+    errors: ['N3X_TOKEN_INVALID', 'N3X_ALREADY_MEMBER'],
+  },
   examineHost: {
     method: 'GET',
     path: '/v1/hosts/:name/doctor',

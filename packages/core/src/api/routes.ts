@@ -23,6 +23,7 @@ import type { Route } from './route.ts';
 import { SECRET_ROUTES } from './secret-routes.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
+import { SUPPORT_ROUTES } from './support-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
 import { USAGE_ROUTES } from './usage-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
@@ -41,6 +42,7 @@ export const ROUTES = {
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,
   ...DOCTOR_ROUTES,
+  ...SUPPORT_ROUTES,
   ...PROJECT_ROUTES,
   ...VM_ROUTES,
   ...PLACEMENT_ROUTES,

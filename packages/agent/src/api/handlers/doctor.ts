@@ -1,21 +1,81 @@
-/** Checks of a host. */
-import type { Examination } from '@n3x/core/api/doctor-routes';
-import { votersNote } from '@n3x/core/control/voters-note';
+/** Checks of a host, and its part of a support bundle. Neither waits for a quorum. */
+import { type Examination, examinationSchema } from '@n3x/core/api/doctor-routes';
+import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { parseToken } from '@n3x/core/join/token';
+import type { z } from 'zod';
 import type { Call } from '../call.ts';
+import { pass } from '../on-host.ts';
+import { withDeadline } from '../request-options.ts';
 import { unknownObject } from '../unknown-object.ts';
 
+function sight({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
+  return (vm) => caller.sees('vm', vm);
+}
+
+/** The checked answer of another host. It cannot answer under a false name. */
+async function answerOf<T>(
+  call: Call<'examineHost'> | Call<'getSupportPart'>,
+  name: string,
+  schema: z.ZodType<T>,
+): Promise<T> {
+  const state = call.stateNow();
+  const host = state.hostByName(name);
+  if (host === undefined) throw unknownObject(state, 'host', name);
+  const details = { host: name };
+  const answer = await withDeadline(pass(call, host), call.timeoutMs, 'it', () => undefined).catch((error: unknown) => {
+    const code = error instanceof N3xError ? error.code : undefined;
+    if (code === 'N3X_NOT_FOUND')
+      throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
+    throw code === 'N3X_TIMEOUT'
+      ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
+      : error;
+  });
+  const parsed = schema.safeParse(answer);
+  if (parsed.success) return { ...parsed.data, host: name };
+  throw new N3xError('N3X_VERSION', `this n3xd cannot read the answer of host ${name}: ask that host itself`, {
+    details,
+  });
+}
+
+/** `GET /v1/local/doctor` */
+function examineLocal(call: Call<'examineLocal'>): Promise<Examination> {
+  return call.backend.diagnosis.examine(sight(call));
+}
+
+/** `POST /v1/local/doctor` */
+function examineJoin(call: Call<'examineJoin'>): Promise<Examination> {
+  const parsed = parseToken(call.body.token);
+  if (!parsed.ok) throw new N3xError('N3X_TOKEN_INVALID', parsed.message);
+  const { initialised, superseded, name } = call.backend.local();
+  if (initialised && superseded !== true) {
+    throw new N3xError(
+      'N3X_ALREADY_MEMBER',
+      `host ${name} is in a cluster already: check the token on the host that will join`,
+    );
+  }
+  return call.backend.diagnosis.examine(sight(call), parsed.token);
+}
+
 /** `GET /v1/hosts/:name/doctor` */
-async function examineHost(call: Call<'examineHost'>): Promise<Examination> {
-  const { name } = call.params;
-  const state = await call.stateFor('stale');
-  if (state.hostByName(name) === undefined) throw unknownObject(state, 'host', name);
-  const note = votersNote(state);
-  const finding =
-    note === undefined
-      ? { status: 'ok' as const, message: 'all voters are reachable', remedy: '' }
-      : { status: 'warn' as const, message: note, remedy: 'n3xctl token create' };
-  return { host: name, atMs: Date.now(), findings: [{ id: 'quorum', ...finding }] };
+function examineHost(call: Call<'examineHost'>): Promise<Examination> {
+  const { backend, params } = call;
+  return params.name === backend.local().name
+    ? backend.diagnosis.examine(sight(call))
+    : answerOf(call, params.name, examinationSchema);
+}
+
+/** `GET /v1/support` */
+async function getSupportPart(call: Call<'getSupportPart'>): Promise<SupportPart> {
+  const { backend, caller, query } = call;
+  // Root needs a bundle most when the disk is full. Everybody else gets one only with a line in the audit log.
+  await caller.record().catch((error: unknown) => {
+    if (!caller.isSocket) throw error;
+  });
+  if (query.host !== undefined && query.host !== backend.local().name)
+    return await answerOf(call, query.host, supportPartSchema);
+  return await backend.diagnosis.collect(sight(call), query.logs.split(','));
 }
 
 /** Handlers that examine hosts, by operation id. */
-export const DOCTOR_HANDLERS = { examineHost };
+export const DOCTOR_HANDLERS = { examineLocal, examineJoin, examineHost, getSupportPart };

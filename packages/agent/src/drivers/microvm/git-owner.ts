@@ -7,7 +7,7 @@ import { isMissing } from './layout.ts';
 import type { NixUser } from './nix-user.ts';
 
 /** The local repository in a reference. */
-function repositoryOf(ref: string): string | undefined {
+export function repositoryOf(ref: string): string | undefined {
   const path = /^git\+file:(?:\/\/)?(\/[^?#]*)/.exec(ref)?.[1];
   return path === undefined ? undefined : decodeURIComponent(path);
 }

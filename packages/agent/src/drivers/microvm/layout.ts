@@ -255,7 +255,7 @@ export class Layout {
   async setLink(name: string, link: LinkName, storePath: string): Promise<void> {
     await mkdir(this.#options.gcrootsDir, { recursive: true });
     const path = this.path(name, link);
-    await replaceLink(this.#rootPath(name, link), path);
+    await replaceLink(this.rootPath(name, link), path);
     await replaceLink(path, storePath);
     await this.own(path);
   }
@@ -278,7 +278,7 @@ export class Layout {
   /** Removes a link and its root. */
   async removeLink(name: string, link: LinkName): Promise<void> {
     await rm(this.path(name, link), { force: true });
-    await rm(this.#rootPath(name, link), { force: true });
+    await rm(this.rootPath(name, link), { force: true });
   }
 
   /** Removes everything that belongs to a VM. A crash in between leaves nothing that looks like a VM. */
@@ -291,7 +291,7 @@ export class Layout {
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
-    for (const link of LINKS) await rm(this.#rootPath(name, link), { force: true });
+    for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
     await rm(trash, { recursive: true, force: true });
   }
 
@@ -302,7 +302,8 @@ export class Layout {
     await lchown(path, owner.uid, owner.gid);
   }
 
-  #rootPath(name: string, link: LinkName): string {
+  /** Path of the root that protects a link from Nix's garbage collection. */
+  rootPath(name: string, link: LinkName): string {
     // VM names never begin with a dot.
     const prefix = link === 'current' ? '' : link === 'source' ? '.source-' : `${link}-`;
     return join(this.#options.gcrootsDir, `${prefix}${name}`);

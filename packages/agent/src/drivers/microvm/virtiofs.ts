@@ -64,7 +64,8 @@ export async function stopVirtiofs(runId: string): Promise<void> {
   }
 }
 
-async function readSockets(runner: string): Promise<string[]> {
+/** The sockets of a runner's shares, relative to the directory of its VM. */
+export async function readSockets(runner: string): Promise<string[]> {
   const directory = join(runner, 'share/microvm/virtiofs');
   try {
     const tags = await readdir(directory);

@@ -40,7 +40,7 @@ async function show(context: Context, view: BackupView, done: string): Promise<v
 }
 
 /** Why a file cannot be had, in words. */
-function reasonOf(cause: unknown): string {
+export function reasonOf(cause: unknown): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
   const known: Readonly<Record<string, string>> = {
     ENOENT: 'no such file or directory',
@@ -64,7 +64,7 @@ async function openForWriting(path: string, flags: 'w' | 'wx'): Promise<FileHand
 }
 
 /** The file that is written until the backup is whole, beside the one it replaces, readable by its owner only. */
-async function openBeside(path: string): Promise<{ readonly file: FileHandle; readonly path: string }> {
+export async function openBeside(path: string): Promise<{ readonly file: FileHandle; readonly path: string }> {
   const beside = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}`);
   return { file: await openForWriting(beside, 'wx'), path: beside };
 }

@@ -38,6 +38,16 @@ async function tokenFromInput(context: Context): Promise<string> {
   return text;
 }
 
+/** A well-formed join token, from standard input for `-`. Throws `UsageError`. */
+export async function readJoinToken(context: Context, given: string): Promise<string> {
+  const token = given === '-' ? await tokenFromInput(context) : given.replaceAll(/\s/g, '');
+  if (token === '') throw new UsageError('the token is empty');
+  if (token.startsWith('n3xl')) throw new UsageError('this is an invitation for a user: use it with "n3xctl login"');
+  const parsed = parseToken(token);
+  if (!parsed.ok) throw new UsageError(parsed.message);
+  return token;
+}
+
 /** `cluster join TOKEN`. A `-` reads the token from standard input, which keeps it out of process lists. */
 export async function join(
   context: Context,
@@ -45,11 +55,7 @@ export async function join(
   options: { readonly abandon?: true } = {},
 ): Promise<void> {
   context.refuseStale();
-  const token = args[0] === '-' ? await tokenFromInput(context) : (args[0] ?? '').replaceAll(/\s/g, '');
-  if (token === '') throw new UsageError('the token is empty');
-  if (token.startsWith('n3xl')) throw new UsageError('this is an invitation for a user: use it with "n3xctl login"');
-  const parsed = parseToken(token);
-  if (!parsed.ok) throw new UsageError(parsed.message);
+  const token = await readJoinToken(context, args[0] ?? '');
   const deadline = context.requestDeadline();
   const body = options.abandon === true ? { token, abandon: true } : { token };
   const answer = await context.client.call('joinCluster', { deadline, body, pinned: true });

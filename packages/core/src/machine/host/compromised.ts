@@ -29,7 +29,7 @@ export function rememberHost(
 }
 
 /** The refusal for the key of a compromised host; undefined for any other key. */
-export function bannedKey(tx: Transaction, peerId: string): Verdict | undefined {
+export function bannedKey(tx: Pick<Transaction, 'state'>, peerId: string): Verdict | undefined {
   const name = tx.state.cluster?.formerHosts?.find((one) => one.compromised && one.peerId === peerId)?.name;
   if (name === undefined) return undefined;
   const message = `this is the key of host ${name}, which was removed as compromised: reinstall the machine, and join with an empty data directory`;

@@ -1,12 +1,15 @@
 /** Hosts: joining, reports, reachability and settings. */
+
+import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Token } from '../../model/cluster.ts';
+import type { Cluster, Token } from '../../model/cluster.ts';
 import { type Host, hostLabels } from '../../model/host.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
@@ -25,13 +28,18 @@ function equalHashes(a: string, b: string): boolean {
   return difference === 0;
 }
 
+/** The parts of a join that decide whether it is accepted. */
+type Applicant = Pick<HostCommand<'hostJoin'>, 'tokenId' | 'secretHash' | 'peerId' | 'formerPeerId' | 'name'> & {
+  readonly facts: { readonly commandFormats: readonly [number, number] };
+};
+
 const MAKE_ANOTHER = 'make another with `n3xctl token create`';
 
 /** Why the token does not admit this peer; undefined when it does. */
 function tokenRefusal(
-  tx: Transaction,
+  tx: Pick<Transaction, 'state' | 'atMs'>,
   token: Token | undefined,
-  command: HostCommand<'hostJoin'>,
+  command: Applicant,
 ): Verdict | undefined {
   if (token === undefined || !equalHashes(command.secretHash, token.secretHash)) {
     return no(ERROR_CODES.tokenInvalid, `the join token is not one of this cluster, or was revoked: ${MAKE_ANOTHER}`);
@@ -70,20 +78,31 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
   );
 }
 
-/** `hostJoin`. A host that is already joining, or that was lost when the cluster was recovered, keeps its id. */
-export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>, { cluster }: Entry): Verdict {
-  const former = command.formerPeerId === undefined ? undefined : tx.state.hostByPeer(command.formerPeerId);
-  const member = tx.state.hostByPeer(command.peerId) ?? (former?.membership === 'lost' ? former : undefined);
-  const banned = bannedKey(tx, command.peerId) ?? (former && bannedKey(tx, former.peerId));
+/** The records of a joining host, by its present key and its former one. */
+function recordsOf(
+  state: ClusterState,
+  { peerId, formerPeerId }: Applicant,
+): Record<'member' | 'former', Host | undefined> {
+  const former = formerPeerId === undefined ? undefined : state.hostByPeer(formerPeerId);
+  return { former, member: state.hostByPeer(peerId) ?? (former?.membership === 'lost' ? former : undefined) };
+}
+
+/** Why a host cannot join at this wall clock; undefined when it can. */
+export function joinRefusal(
+  state: ClusterState,
+  atMs: number,
+  command: Applicant,
+  cluster: Cluster,
+): Verdict | undefined {
+  const { member, former } = recordsOf(state, command);
+  const banned = bannedKey({ state }, command.peerId) ?? (former && bannedKey({ state }, former.peerId));
   const refused = banned ?? (member === undefined ? undefined : memberRefusal(member));
   if (refused !== undefined) return refused;
-  if (member !== undefined && member.membership !== 'lost') return unchanged({ hostId: member.id });
-  const token = tx.state.table('token').get(command.tokenId);
-  const refusal = tokenRefusal(tx, token, command);
-  if (refusal !== undefined || token === undefined) {
-    return refusal ?? no(ERROR_CODES.tokenInvalid, `the join token is not one of this cluster: ${MAKE_ANOTHER}`);
-  }
-  const namesake = tx.state.hostByName(command.name);
+  if (member !== undefined && member.membership !== 'lost') return undefined;
+  const token = state.table('token').get(command.tokenId);
+  const refusal = tokenRefusal({ state, atMs }, token, command);
+  if (refusal !== undefined) return refusal;
+  const namesake = state.hostByName(command.name);
   if (member !== undefined && namesake !== member) {
     return no(
       ERROR_CODES.conflict,
@@ -113,6 +132,17 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
       { format: cluster.commandFormat, reads: [low, high] },
     );
   }
+  return undefined;
+}
+
+/** `hostJoin`. A host that is already joining, or that was lost when the cluster was recovered, keeps its id. */
+export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>, { cluster }: Entry): Verdict {
+  const refusal = joinRefusal(tx.state, tx.atMs, command, cluster);
+  if (refusal !== undefined) return refusal;
+  const { member } = recordsOf(tx.state, command);
+  if (member !== undefined && member.membership !== 'lost') return unchanged({ hostId: member.id });
+  const token = tx.state.table('token').get(command.tokenId);
+  assert(token !== undefined, 'the token was accepted');
   // A host that returns to a recovered cluster keeps its id, and so its VMs. The id has never voted in this
   // cluster.
   const id = member?.id ?? cluster.nextHostId;

@@ -1,0 +1,25 @@
+/** Reads what is usable of a broken configuration file, for diagnosis. A daemon never runs with the result. */
+import { readFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { assert } from '@n3x/core/base/assert';
+import { decodeText } from '@n3x/core/base/text-file';
+import { checkConfig, type LoadedConfig, readConfig } from './load.ts';
+
+/** The configuration without its wrong lines, and those lines. Without a readable file, it has only defaults. */
+export async function salvageConfig(file: string): Promise<LoadedConfig & { readonly dropped: readonly string[] }> {
+  const origin = { file, base: process.cwd(), hostname: hostname() };
+  let result = await checkConfig(file);
+  const wrongLine = (problems: readonly string[]) =>
+    Number(/^:(\d+):/.exec(problems[0]?.slice(file.length) ?? '')?.[1]);
+  const lines =
+    result.ok || Number.isNaN(wrongLine(result.problems)) ? [] : decodeText(await readFile(file)).split('\n');
+  const dropped: string[] = [];
+  while (!result.ok && lines.length > 0 && dropped.length < 64) {
+    dropped.push(...lines.splice(Math.min(wrongLine(result.problems), lines.length) - 1, 1));
+    result = readConfig(lines.join('\n'), origin);
+  }
+  if (result.ok) return { ...result.loaded, dropped };
+  const defaults = readConfig('', origin);
+  assert(defaults.ok, 'the defaults are valid');
+  return { ...defaults.loaded, dropped: [...dropped, ...lines] };
+}

@@ -1,0 +1,81 @@
+/** Connects a running daemon with its checks and its part of a support bundle. Both are loaded on first use. */
+import { describeError } from '@n3x/core/base/errors';
+import type { ApiBackend, HostDiagnosis } from '../api/backend.ts';
+import type { LoadedConfig } from '../config/load.ts';
+import type { Pending } from '../doctor/examine.ts';
+import { noteBackup } from '../doctor/last-backup.ts';
+import type { Subject } from '../doctor/subject.ts';
+import { exec } from '../drivers/exec.ts';
+import { asError } from '../transport/error-text.ts';
+import type { PeerNode, StreamTaker } from '../transport/node.ts';
+import { answerProbe, PROBE_PROTOCOL } from '../transport/probe.ts';
+import type { Journal } from './journal.ts';
+import type { Member } from './member.ts';
+
+/** The parts of a daemon that its diagnosis needs. */
+export interface Diagnosed {
+  readonly loaded: LoadedConfig;
+  readonly member: Member | null;
+  readonly journal: Journal;
+}
+
+type Backend = Pick<ApiBackend, 'local' | 'keyring'>;
+
+function subjectOf({ loaded, member }: Diagnosed, backend: Backend): Subject {
+  const running = {
+    local: backend.local(),
+    state: member?.view?.state,
+    hasQuorum: member?.shell.status.hasQuorum === true,
+    isConnected: (hostId: number) => member?.contacts.to(hostId).connected === true,
+  };
+  return { config: loaded.config, exec, root: '/', running };
+}
+
+/** The diagnosis of a daemon. Requests at the same time share their checks. */
+export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosis {
+  const pending: Pending = new Map();
+  const examine: HostDiagnosis['examine'] = async (sees, token) => {
+    const { examinationOf, runChecks } = await import('../doctor/examine.ts');
+    const subject = { ...subjectOf(daemon, backend), token };
+    return examinationOf(
+      subject.config.name,
+      await runChecks(subject, token === undefined ? pending : new Map()),
+      sees,
+    );
+  };
+  return {
+    examine,
+    collect: async (sees, logs) => {
+      const { collectPart } = await import('../support/collect.ts');
+      const raft = { ...backend.local(), ...daemon.member?.shell.status };
+      return await collectPart({
+        ...{
+          subject: subjectOf(daemon, backend),
+          values: daemon.loaded.values,
+          examination: examine(sees),
+          logs,
+          sees,
+        },
+        daemon: { raft, keyring: () => backend.keyring() },
+      });
+    },
+    backedUp: (clusterId) =>
+      noteBackup(daemon.loaded.config.dataDir, clusterId).catch((error: unknown) =>
+        daemon.journal.log('warn', 'backup.notRecorded', { message: describeError(error) }),
+      ),
+  };
+}
+
+/** Starts to answer the probes of other hosts. */
+export async function serveProbes(node: PeerNode, daemon: Diagnosed, backend: Backend): Promise<void> {
+  const answer = async (...[stream, connection]: Parameters<StreamTaker>): Promise<void> => {
+    await answerProbe(stream, connection, async (request) => {
+      const { probeAnswer } = await import('../doctor/peers.ts');
+      const from = node.connections(request.peerId).map(({ remoteAddr }) => remoteAddr.toString());
+      return await probeAnswer(subjectOf(daemon, backend), request, from);
+    });
+  };
+  const taker: StreamTaker = (stream, connection) =>
+    void answer(stream, connection).catch((error: unknown) => stream.abort(asError(error)));
+  await node.serve(PROBE_PROTOCOL, taker, { maxInboundStreams: 4, maxOutboundStreams: 4 });
+}

@@ -1,0 +1,44 @@
+/** `n3xd doctor`: examines this host without its daemon. n3xctl runs it when no daemon answers. */
+import { join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { examinationText, isBad } from '@n3x/core/api/doctor-text';
+import { N3xError } from '@n3x/core/base/errors';
+import { parseToken } from '@n3x/core/join/token';
+import { underName } from '../config/load.ts';
+import { salvageConfig } from '../config/salvage.ts';
+import { examinationOf, runChecks } from '../doctor/examine.ts';
+import { exec } from '../drivers/exec.ts';
+import { readIdentity } from '../store/identity.ts';
+import { collectPart } from '../support/collect.ts';
+
+/** The flags of the verb. */
+export interface DoctorFlags {
+  readonly config: string;
+  readonly token?: string;
+  readonly json?: true;
+  readonly support?: true;
+}
+
+/** The output and the exit code. */
+export async function diagnose(flags: DoctorFlags): Promise<{ output: string; code: number }> {
+  const parsed =
+    flags.token === undefined ? undefined : parseToken(flags.token === '-' ? await text(process.stdin) : flags.token);
+  if (parsed?.ok === false) throw new N3xError('N3X_INVALID', parsed.message);
+  const loaded = await salvageConfig(resolve(flags.config));
+  // The checks report an identity that cannot be read.
+  const identity = await readIdentity(join(loaded.config.dataDir, 'identity.json')).catch(() => undefined);
+  const { config, values } = underName(loaded, identity?.cluster?.name);
+  const subject = { config, exec, root: '/', token: parsed?.token };
+  const examination = runChecks(subject).then((verdicts) => examinationOf(config.name, verdicts));
+  if (flags.support === true) {
+    return {
+      output: JSON.stringify(await collectPart({ subject, values, examination, logs: [], sees: () => true })),
+      code: 0,
+    };
+  }
+  const found = await examination;
+  return {
+    output: flags.json === true ? `${JSON.stringify(found, null, 2)}\n` : examinationText(found),
+    code: isBad(found) ? 1 : 0,
+  };
+}

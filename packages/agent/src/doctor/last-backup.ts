@@ -1,0 +1,17 @@
+/** The time at which this host last delivered a complete backup. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { textOf } from './subject.ts';
+
+const FILE = 'last-backup';
+
+/** Records a backup of this cluster. */
+export async function noteBackup(dataDir: string, clusterId: string): Promise<void> {
+  await writeFile(join(dataDir, FILE), `${clusterId} ${Date.now()}\n`);
+}
+
+/** Wall clock in ms; 0 if this host knows no backup of this cluster. */
+export async function lastBackupAtMs(dataDir: string, clusterId: string): Promise<number> {
+  const [id, atMs] = ((await textOf(dataDir, FILE)) ?? '').split(' ');
+  return id === clusterId ? Number(atMs) || 0 : 0;
+}

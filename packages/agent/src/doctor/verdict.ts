@@ -1,0 +1,31 @@
+/** What checks return. */
+import type { Finding } from '@n3x/core/api/doctor-routes';
+
+/** One result of a check. The worst one becomes its finding. */
+export interface Verdict extends Omit<Finding, 'id'> {
+  /** The VMs that its texts name. */
+  readonly vms: readonly string[];
+}
+
+function having(status: Verdict['status']) {
+  return (message: string, remedy = '', ...vms: string[]): Verdict => ({ status, message, remedy, vms });
+}
+
+/** Nothing is wrong. */
+export const ok = having('ok');
+/** It works, with a risk. */
+export const warn = having('warn');
+/** Something does not work. */
+export const bad = having('bad');
+/** The check could not run. */
+export const unknown = having('unknown');
+
+/** A text as one word of a shell command. */
+export function word(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** The first few names. */
+export function some(names: readonly string[]): string {
+  return names.slice(0, 4).join(', ') + (names.length > 4 ? ` and ${names.length - 4} more` : '');
+}

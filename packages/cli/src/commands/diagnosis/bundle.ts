@@ -1,0 +1,101 @@
+/** Turns what was gathered into the files of a support bundle. */
+
+import { readFile } from 'node:fs/promises';
+import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
+import { Redactor } from '@n3x/core/base/redaction';
+import { contextsPath } from '../../contexts/file.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { ownVersion } from '../version.ts';
+import type { Gathered } from './gather.ts';
+import { StandIns } from './stand-ins.ts';
+
+/** Most bytes of all files before compression. The rest of 50 MB is for the manifest. */
+const BYTES_MAX = 48_000_000;
+/** Most bytes that the archive adds to a file. */
+const OVERHEAD = 2048;
+
+/** The table of contents. */
+export interface Manifest {
+  readonly format: 1;
+  readonly madeAtMs: number;
+  readonly n3xctl: string;
+  readonly anonymous: boolean;
+  readonly files: readonly { readonly path: string; readonly bytes: number }[];
+  readonly missing: Gathered['missing'];
+}
+
+async function redactorOf({ parts }: Gathered, env: Terminal['env']): Promise<Redactor> {
+  const redactor = new Redactor(parts.flatMap(({ names }) => Object.values(names).flat()));
+  addEnvironment(redactor, env);
+  // This also works for a damaged file. Without a readable one, this user has no stored keys.
+  const contexts = await readFile(contextsPath(env) ?? '', 'utf8').catch(() => '');
+  for (const [key, secret = ''] of `${contexts} ${env.N3X_TOKEN}`.matchAll(/n3xk_[0-9a-f]{16}_([0-9a-f]{64})\w*/g)) {
+    for (const text of [key, secret]) redactor.addSecret(text);
+  }
+  for (const text of new Set(parts.flatMap(({ exposed }) => exposed))) redactor.addSecret(text);
+  return redactor;
+}
+
+function bytesOf(content: unknown): Buffer {
+  return Buffer.from(typeof content === 'string' ? content : `${JSON.stringify(content, null, 1)}\n`);
+}
+
+/** The files by path, and their manifest, which is also the first of them. */
+export async function makeBundle(
+  gathered: Gathered,
+  env: Terminal['env'],
+  anonymous: boolean,
+  bytesMax = BYTES_MAX,
+): Promise<{ manifest: Manifest; files: Map<string, Buffer> }> {
+  const { lists, parts } = gathered;
+  const redactor = await redactorOf(gathered, env);
+  const found = [
+    ...[...lists].map(([name, list]) => ({
+      host: undefined,
+      vm: undefined,
+      name,
+      content: allowedFields(list, redactor),
+    })),
+    ...parts.flatMap(({ host, files }) => files.map((file) => ({ ...file, host }))),
+  ].map((file) => ({ ...file, content: mapTexts(file.content, (text) => redactor.clean(text)) }));
+  const standIns = anonymous ? new StandIns() : undefined;
+  for (const [kind, names] of parts.flatMap((part) => Object.entries(part.names)))
+    for (const name of names) standIns?.add(kind, name);
+  for (const { content } of found) standIns?.learn(content);
+  const shown = (text: string) => standIns?.text(redactor.clean(text)) ?? redactor.clean(text);
+  const ofHosts = parts.flatMap(({ host, missing }) =>
+    missing.map(({ what, why }) => ({ what: `host ${host}: ${what}`, why })),
+  );
+  const missing = [...gathered.missing, ...ofHosts].map(({ what, why }) => ({
+    what: shown(what).slice(0, 256),
+    why: shown(why).slice(0, 256),
+  }));
+  const files = new Map<string, Buffer>();
+  for (const { host, vm, name, content } of found) {
+    const folder = [
+      ...(host === undefined ? ['cluster'] : ['hosts', shown(host)]),
+      ...(vm === undefined ? [] : ['vms', shown(vm)]),
+    ];
+    files.set(`${folder.join('/')}/${name}`, bytesOf(standIns?.value(content) ?? content));
+  }
+  // The cluster's lists have priority, and then small files.
+  const rank = ([path, bytes]: [string, Buffer]) => bytes.length + (path.startsWith('cluster/') ? 0 : bytesMax);
+  let left = bytesMax;
+  for (const [path, { length }] of [...files].sort((a, b) => rank(a) - rank(b))) {
+    if (length + OVERHEAD <= left) left -= length + OVERHEAD;
+    else {
+      files.delete(path);
+      missing.push({ what: path, why: 'the bundle would be larger than 50 MB' });
+    }
+  }
+  const listed = [...files].map(([path, { length }]) => ({ path, bytes: length }));
+  const manifest: Manifest = {
+    format: 1,
+    madeAtMs: Date.now(),
+    n3xctl: ownVersion(),
+    anonymous,
+    files: listed,
+    missing,
+  };
+  return { manifest, files: new Map([['manifest.json', bytesOf(manifest)], ...files]) };
+}

@@ -1,0 +1,15 @@
+/** Asks many hosts, a few at a time. */
+
+/** Each of them probes the voters, and a voter accepts only eight probes at a time. */
+const PARALLEL = 5;
+
+/** The results of `ask`, in the order of `hosts`. */
+export async function eachHost<Host, T>(hosts: readonly Host[], ask: (host: Host) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  const waiting = hosts.entries();
+  const work = async () => {
+    for (const [at, host] of waiting) results[at] = await ask(host);
+  };
+  await Promise.all(Array.from({ length: PARALLEL }, work));
+  return results;
+}

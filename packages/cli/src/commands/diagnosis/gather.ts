@@ -1,0 +1,111 @@
+/** Gathers the files of a support bundle from the cluster. What cannot be had is noted, and the rest goes on. */
+
+import type { LocalStatus } from '@n3x/core/api/schemas';
+import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { Deadline, pause } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { eachHost } from './each-host.ts';
+import { runDoctor, type Silent } from './without-daemon.ts';
+
+/** Time limit of one host in ms. */
+const HOST_MS = 10_000;
+const METRICS_BYTES_MAX = 4 * 1_048_576;
+const LISTS = {
+  vms: 'listVms',
+  sets: 'listSets',
+  volumes: 'listVolumes',
+  networks: 'listNetworks',
+  projects: 'listProjects',
+  locks: 'listLocks',
+  rollouts: 'listRollouts',
+} as const;
+
+/** The raw material of a bundle. */
+export interface Gathered {
+  /** Answers of the API by file name, still with all fields. */
+  readonly lists: Map<string, unknown>;
+  readonly parts: SupportPart[];
+  readonly missing: SupportPart['missing'];
+}
+
+/** Gathers what this machine knows without its daemon. */
+export async function gatherAlone(context: Context, daemon: Silent): Promise<Gathered> {
+  const part = await runDoctor(context, daemon, ['--support'], supportPartSchema);
+  return {
+    lists: new Map(),
+    parts: [part],
+    missing: [{ what: 'the cluster, other hosts and metrics', why: daemon.why }],
+  };
+}
+
+async function readMetrics({ client, terminal }: Context, host: string, limitMs: number): Promise<string> {
+  const limit = new Deadline(limitMs).signal();
+  try {
+    const signal = AbortSignal.any([terminal.interrupted, limit.signal]);
+    let text = `# read at ${new Date().toISOString()}\n`;
+    for await (const chunk of (await client.stream('getMetrics', { query: { host }, signal, openMs: limitMs })).body) {
+      text += String(chunk);
+      if (text.length > METRICS_BYTES_MAX) throw new Error('the metrics are larger than 4 MiB');
+    }
+    return text;
+  } finally {
+    limit.stop();
+  }
+}
+
+/** Gathers the cluster's lists and the part of each host. Rejects for an unknown VM, and without the permission. */
+export async function gather(
+  context: Context,
+  local: LocalStatus,
+  logs: readonly string[],
+  intervalMs: number,
+): Promise<Gathered> {
+  const { client, timeoutMs = HOST_MS, terminal } = context;
+  const gathered: Gathered = { lists: new Map(), parts: [], missing: [] };
+  const limits = () => ({ deadline: new Deadline(timeoutMs), pinned: true, signal: terminal.interrupted });
+  const attempt = <T>(what: string, work: Promise<T>, isOwn = false) =>
+    work.catch((error: unknown) => {
+      if (terminal.interrupted.aborted || (isOwn && error instanceof N3xError && error.code === 'N3X_FORBIDDEN'))
+        throw error;
+      gathered.missing.push({ what, why: error instanceof N3xError ? error.message : describeError(error) });
+      return undefined;
+    });
+  const list = async <T>(name: string, work: Promise<T>) => {
+    const answer = await attempt(`${name}.json`, work);
+    if (answer !== undefined) gathered.lists.set(`${name}.json`, answer);
+    return answer;
+  };
+  const query = { consistency: 'stale' } as const;
+  for (const name of logs) await client.call('getVm', { ...limits(), params: { name }, query });
+  // The lists come first, so that the hosts know every secret in them.
+  const cluster = await list('cluster', client.call('getCluster', { ...limits(), query }));
+  if (cluster !== undefined) {
+    await list('events', client.call('listEvents', { ...limits(), query: { ...query, limit: 4096 } }));
+    for (const [name, operation] of Object.entries(LISTS))
+      await list(name, client.call(operation, { ...limits(), query }));
+  }
+  const hosts = cluster?.hosts.map(({ name }) => name) ?? [local.name];
+  const parts = await eachHost(hosts, (host) =>
+    attempt(
+      `host ${host}`,
+      client.call('getSupportPart', { ...limits(), query: { host, logs: logs.join() } }),
+      host === local.name,
+    ),
+  );
+  gathered.parts.push(...parts.filter((part) => part !== undefined));
+  for (const name of ['metrics-1.txt', 'metrics-2.txt']) {
+    if (name === 'metrics-2.txt') await pause(intervalMs, terminal.interrupted);
+    await eachHost(gathered.parts, async ({ host, files }) => {
+      const content = await attempt(`host ${host}: ${name}`, readMetrics(context, host, timeoutMs));
+      if (content !== undefined) files.push({ name, content });
+    });
+  }
+  for (const vm of logs) {
+    const isThere = gathered.parts.some(({ files }) =>
+      files.some((file) => file.vm === vm && file.name === 'console.log'),
+    );
+    if (!isThere) gathered.missing.push({ what: `the console of ${vm}`, why: 'no host has delivered it' });
+  }
+  return gathered;
+}

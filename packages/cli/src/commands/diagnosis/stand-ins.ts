@@ -1,0 +1,122 @@
+/** Replaces names and addresses. The same one gets the same stand-in in all files of a bundle. */
+import { isIP } from 'node:net';
+import { isRecord } from '../../client/answers.ts';
+
+/** Names that say nothing about their owner. */
+const COMMON: ReadonlySet<string> = new Set(['default', 'n3x', 'root', 'localhost', 'socket', 'zone', 'true', 'false']);
+/** The kind of name in a field, if it is not the name of an object. */
+const FIELDS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    name: 'name',
+    vm: 'vm',
+    host: 'host',
+    hostName: 'host',
+    project: 'project',
+    principal: 'user',
+    user: 'user',
+    zone: 'label',
+    attribute: 'name',
+    mountPoint: 'path',
+    names: 'host',
+  }),
+);
+const LABELS = /^(?:labels|ownLabels|requireLabels|groups)$/;
+/** Things that have a recognisable form. */
+const FORMS: readonly (readonly [kind: string, form: RegExp])[] = [
+  ['url', /\b(?:[a-z+]{2,16}:\/\/|(?:github|gitlab|sourcehut|path):)[^\s"'\\#]+/g],
+  ['path', /\/home\/[\w.-]+/g],
+  ['host', /(?<=\/dns[46]?\/)[\w.-]+/g],
+  ['peer', /\b12D3KooW\w+/g],
+  ['mac', /(?<![\w:])(?:[0-9a-f]{2}:){5}[0-9a-f]{2}(?![\w:])/gi],
+];
+const ADDRESS = /\b\d{1,3}(?:\.\d{1,3}){3}\b|(?<![\w:])[0-9a-f]{0,4}(?:::?[0-9a-f]{1,4}){1,7}(?:::)?|\b[0-9a-f]{4}::/gi;
+
+/** The stand-ins of one bundle. */
+export class StandIns {
+  readonly #known = new Map<string, string>();
+  readonly #counts = new Map<string, number>();
+  /** Most pieces of one name: its words and the signs between them. */
+  #longest = 1;
+
+  /** Gives a name its stand-in, unless it has one. */
+  add(kind: string, name: string): string {
+    const known = COMMON.has(name) || /^\d*$/.test(name) ? name : this.#known.get(name);
+    if (known !== undefined) return known;
+    const count = (this.#counts.get(kind) ?? 0) + 1;
+    this.#counts.set(kind, count);
+    this.#known.set(name, `${kind}-${count}`);
+    if (kind !== 'url') this.#longest = Math.min(32, Math.max(this.#longest, pieces(name).length));
+    // Metrics name a VM without its project.
+    if (kind === 'vm') for (const part of name.split('.')) this.add('name', part);
+    return `${kind}-${count}`;
+  }
+
+  /** Learns the names in a JSON value, or in the fields of a log. */
+  learn(value: unknown, field = ''): void {
+    if (Array.isArray(value)) for (const item of value) this.learn(item, field);
+    else if (typeof value === 'string') this.#learnText(value, field);
+    else if (isRecord(value) && LABELS.test(field))
+      for (const text of Object.entries(value).flat()) this.add('label', String(text));
+    else if (isRecord(value)) for (const [key, item] of Object.entries(value)) this.learn(item, key);
+  }
+
+  #learnText(text: string, field: string): void {
+    const kind = FIELDS.get(field);
+    if (kind !== undefined) this.add(kind, text);
+    for (const [, key = '', name = ''] of text.matchAll(
+      /\b(vm|host|name|principal|user|project)(?:":"|="?)([\w.:@-]+)/g,
+    ))
+      this.add(FIELDS.get(key) ?? '', name);
+    for (const [, host = ''] of text.matchAll(/:\/\/(?:[^\s/]{0,64}@)?([a-z][\w-]*\.[\w.-]+)/gi))
+      this.add('host', host);
+    for (const [, path = ''] of text.matchAll(/\b(?:path:|file:\/\/)(\/[\w./-]+)/g)) this.add('path', path);
+  }
+
+  /** A text with stand-ins. */
+  text(text: string): string {
+    // Marks keep the finished stand-ins from being replaced again.
+    let marked = text.replaceAll('\0', '');
+    for (const [kind, form] of FORMS) marked = marked.replaceAll(form, (found) => `\0${this.add(kind, found)}\0`);
+    marked = marked.replaceAll(ADDRESS, (found) =>
+      isIP(found) === 0 || /^(?:127\.|0\.0\.0\.0|::1$)/.test(found) ? found : `\0${this.add('ip', found)}\0`,
+    );
+    return marked
+      .split('\0')
+      .map((part, at) => (at % 2 === 0 ? this.#names(part) : part))
+      .join('');
+  }
+
+  #names(text: string): string {
+    const all = pieces(text);
+    let result = '';
+    for (let at = 0; at < all.length; ) {
+      let [name, best, next] = ['', all[at], at + 1];
+      for (
+        let end = at;
+        end < Math.min(all.length, at + this.#longest) && all[end] !== ' ' && all[end] !== '"';
+        end++
+      ) {
+        name += all[end];
+        const standIn = this.#known.get(name);
+        if (standIn !== undefined) [best, next] = [standIn, end + 1];
+      }
+      result += best;
+      at = next;
+    }
+    return result;
+  }
+
+  /** A JSON value with stand-ins. The names of fields stay, except those of labels. */
+  value(value: unknown, field = ''): unknown {
+    if (typeof value === 'string') return this.#known.get(value) ?? this.text(value);
+    if (Array.isArray(value)) return value.map((item) => this.value(item, field));
+    if (!isRecord(value)) return value;
+    return Object.fromEntries(
+      Object.entries(value).map(([key, item]) => [LABELS.test(field) ? this.text(key) : key, this.value(item, key)]),
+    );
+  }
+}
+
+function pieces(text: string): string[] {
+  return text.match(/\\n|\w+|\W/g) ?? [];
+}

@@ -1,0 +1,91 @@
+/** Examines this machine when its n3xd does not answer, by running `n3xd doctor`. */
+import { execFile } from 'node:child_process';
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import type { Examination, Finding } from '@n3x/core/api/doctor-routes';
+import type { LocalStatus } from '@n3x/core/api/schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import type { z } from 'zod';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { parseJson } from '../../client/answers.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
+import { SYSTEM_SOCKET } from '../../client/discovery.ts';
+import type { Context } from '../../context.ts';
+
+const SYSTEM_CONFIG = '/etc/n3x/n3xd.toml';
+/** Time limits in ms: for a sign of life from n3xd, and for `n3xd doctor`. */
+const ALIVE_MS = 8_000;
+const PROGRAM_MS = 60_000;
+
+/** An n3xd on this machine that does not answer. */
+export interface Silent {
+  readonly config: string;
+  readonly why: string;
+}
+
+/** The configuration that belongs to a socket. It names programs, so another user's file beside the socket does not count. */
+function configOf(socket = SYSTEM_SOCKET): string | undefined {
+  if (socket === SYSTEM_SOCKET) return existsSync(SYSTEM_CONFIG) ? SYSTEM_CONFIG : undefined;
+  const beside = join(dirname(socket), 'n3xd.toml');
+  return existsSync(beside) && [0, process.getuid?.()].includes(statSync(beside).uid) ? beside : undefined;
+}
+
+/** The status of the answering host. Rejects if none answers and this machine has no configuration of n3xd. */
+export async function reachDaemon(context: Context, named: string | undefined): Promise<LocalStatus | Silent> {
+  const given = named === undefined ? undefined : resolve(context.terminal.cwd, named);
+  if (given !== undefined && !existsSync(given)) throw new UsageError(`--config: ${given} does not exist`);
+  const sockets = context.localSockets;
+  try {
+    const deadline = sockets === undefined ? context.requestDeadline() : context.deadline(ALIVE_MS);
+    return await context.client.call('getLocal', { deadline, signal: context.terminal.interrupted });
+  } catch (error) {
+    const isSilent = error instanceof ConnectionError || (error instanceof N3xError && error.code === 'N3X_TIMEOUT');
+    if (!isSilent || sockets === undefined) throw error;
+    const config = given ?? configOf(sockets[0]);
+    if (config !== undefined) return { config, why: error.message };
+    const hint =
+      'start n3xd, or choose a cluster with --context. To check this machine without n3xd, name its configuration with --config';
+    throw new ConnectionError(error.message, { connected: false, hint });
+  }
+}
+
+/** The n3xd of this installation, or else the one on PATH. */
+function daemonCommand(): [string, ...string[]] {
+  const sibling = import.meta.dirname.replace(/^(.*\/packages)\/cli\/.*/, '$1/agent/bin/n3xd.mjs');
+  return sibling.endsWith('.mjs') && existsSync(sibling) ? [process.execPath, sibling] : ['n3xd'];
+}
+
+/** The output of `n3xd doctor` with these flags. */
+export function runDoctor<T>(
+  { terminal }: Context,
+  { config, why }: Silent,
+  flags: readonly string[],
+  schema: z.ZodType<T>,
+  input = '',
+): Promise<T> {
+  const [program, ...first] = daemonCommand();
+  const options = { env: terminal.env, timeout: PROGRAM_MS, signal: terminal.interrupted, maxBuffer: 16 * 1_048_576 };
+  return new Promise((done, fail) => {
+    const child = execFile(
+      program,
+      [...first, '--config', config, 'doctor', ...flags],
+      options,
+      (error, stdout, stderr) => {
+        const parsed = schema.safeParse(parseJson(stdout));
+        if (parsed.success) return done(parsed.data);
+        const hint = `"n3xd doctor" failed too: ${(stderr || error?.message || 'its output is unreadable').split('\n')[0]}`;
+        fail(new ConnectionError(why, { connected: false, hint }));
+      },
+    );
+    child.stdin?.on('error', () => child.stdin?.destroy()).end(input);
+  });
+}
+
+/** Corrects the finding about the socket: a daemon that hangs still accepts connections. */
+export function withSilence(examination: Examination, { why }: Silent): Examination {
+  const silence: Finding = { id: 'socket', status: 'bad', message: why, remedy: 'systemctl restart n3xd' };
+  return {
+    ...examination,
+    findings: examination.findings.map((one) => (one.id === 'socket' && one.status !== 'bad' ? silence : one)),
+  };
+}

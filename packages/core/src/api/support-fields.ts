@@ -1,0 +1,73 @@
+/** The fields that a support bundle may contain. The text of a new field is left out until it is listed here. */
+import type { Redactor } from '../base/redaction.ts';
+
+/** The text that replaces a field which is not allowed. */
+export const LEFT_OUT = '[left out]';
+
+/** Fields whose text is allowed: by name, as `parent.name`, or as `parent.*`. Numbers and booleans need no entry. */
+const ALLOWED: ReadonlySet<string> = new Set(
+  `kind type name id uid project host hostName movingTo vm set network pool lock zone memberOf principal user via action
+  state phase power reason message summary note severity cause step membership role removed verdict uncovered overQuota
+  failover strategy policy hypervisor mode protocol fsType mountPoint shape bridge link system features kernel firewall shaping
+  version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway exclude dns macs mac family
+  interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner maxUnavailable offline
+  labels.* ownLabels.* requireLabels.* pools.path
+  data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names
+  certificate_file key_file state_dir gcroots_dir binary directory level format`.split(/\s+/),
+);
+
+/** Fields with users' own texts. They are left out with all that they contain, and removed from logs and messages. */
+const PRIVATE: ReadonlySet<string> = new Set([
+  'annotations',
+  'argv',
+  'text',
+  'extra_config',
+  'headers',
+  'probe.path',
+  'readiness.path',
+  'checks.url',
+]);
+
+/** A copy of a JSON value in which `change` has replaced each string. */
+export function mapTexts(value: unknown, change: (text: string) => string): unknown {
+  if (typeof value === 'string') return change(value);
+  if (Array.isArray(value)) return value.map((item) => mapTexts(item, change));
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapTexts(item, change)]));
+}
+
+/** A copy of a JSON value with only the allowed fields. `redactor` learns the private texts and credentials in it. */
+export function allowedFields(value: unknown, redactor?: Redactor, name = '', parent = ''): unknown {
+  const isIn = (fields: ReadonlySet<string>) =>
+    fields.has(name) || fields.has(`${parent}.${name}`) || fields.has(`${parent}.*`);
+  if (isIn(PRIVATE)) {
+    mapTexts(value, (text) => {
+      // The last word of a header such as `Bearer WORD` is the secret.
+      if (name === 'headers') redactor?.addSecret(text.split(' ').at(-1) ?? '');
+      redactor?.addPrivate(text);
+      return text;
+    });
+    return LEFT_OUT;
+  }
+  if (typeof value === 'string') {
+    redactor?.addCredentials(value);
+    return value === '' || isIn(ALLOWED) ? value : LEFT_OUT;
+  }
+  if (Array.isArray(value)) return value.map((item) => allowedFields(item, redactor, name, parent));
+  if (typeof value === 'bigint' || value instanceof Uint8Array) return LEFT_OUT;
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => [key, allowedFields(item, redactor, key, name)]),
+  );
+}
+
+/** Adds the secrets in the environment of a process. */
+export function addEnvironment(redactor: Redactor, environment: Readonly<Record<string, string | undefined>>): void {
+  for (const [name, value = ''] of Object.entries(environment)) {
+    const isSecret =
+      /TOKEN|SECRET|PASS|KEY|AUTH|CREDENTIAL|HEADERS/i.test(name) && !/(?:FILE|DIRECTORY|SOCK|PATH)$/.test(name);
+    if (isSecret && value.length >= 6) redactor.addSecret(value);
+    else if (name === 'NIX_CONFIG') redactor.addPrivate(value);
+    else redactor.addCredentials(value);
+  }
+}
