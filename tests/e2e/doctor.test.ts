@@ -74,9 +74,10 @@ async function support(host: Host, ...flags: string[]) {
 await t.test('before a join, doctor says whether a token would work, and leaves it unused', async (t) => {
   process.env['DEPLOY_PASSWORD'] = plant('environment');
   await writeFile(file('netrc'), `machine example.invalid login me password ${plant('netrc')}\n`);
+  await writeFile(file('headers'), `Authorization: Bearer ${plant('header')}\n`);
   await writeFile(file('scrape'), plant('token of the metrics'));
   const nix = `access-tokens = example.invalid=${plant('token of Nix')}\nnetrc-file = ${file('netrc')}\ndownload-attempts = 1\n`;
-  const tables = `[trace]\nendpoint = "http://${nowhere}"\nheaders = { authorization = "Bearer ${plant('header')}" }
+  const tables = `[trace]\nendpoint = "http://${nowhere}"\nheaders_file = "${file('headers')}"
 [metrics]\nlisten = "127.0.0.1:${await testPort()}"\ntoken_file = "${file('scrape')}"\n`;
   second.api = `listen = ["127.0.0.1:${await testPort()}"]`;
   await second.configure();
@@ -119,7 +120,7 @@ await t.test('a bundle has none of the secrets that were planted', async (t) => 
   await ctl('user create carolina');
   for (const [line, form] of [
     ['secret recovery-key', /AGE-SECRET-KEY-\w+/],
-    ['key create pipeline --role viewer', /n3xk_\w+/],
+    ['key create pipeline --role viewer --project default', /n3xk_\w+/],
     ['user invite carolina', /n3xl1\.[\w-]+/],
   ] as const) {
     plant(line, form.exec(JSON.stringify(await ctl(line)))?.[0] ?? '');
@@ -172,13 +173,13 @@ await t.test('a bundle has none of the secrets that were planted', async (t) => 
   await until('the builds fail', WAIT_MS, async () =>
     (await ctl<{ items: VmView[] }>('vm list')).items.every(({ phase }) => phase === 'failed'),
   );
-  await appendFile(join(second.directory, 'n3xd.log'), `${everything}\n`);
+  await appendFile(join(second.directory, 'n3xd.log'), `${JSON.stringify({ vm: 'payroll', message: everything })}\n`);
   await writeFile(join(second.stateDirectory, 'chatty/console.log'), `the guest says\n${everything}\n`);
   t.match(JSON.stringify(await ctl('events')), error, 'the events have secrets');
   const stranger = first.session(['events', '-f', '--name', plant('arguments')]);
 
   const { path, text, paths } = await support(first, '--logs', 'chatty');
-  stranger.kill('SIGKILL');
+  stranger.kill();
   t.same(leaks(text), []);
   t.match(text, /denied for \[removed\] \[removed\]/, 'the rest of a message stays');
   t.match(text, 'the guest says');
@@ -196,6 +197,8 @@ await t.test('a bundle has none of the secrets that were planted', async (t) => 
   t.match(await first.call(['support', file('other'), '--logs', 'chaty']), { code: 3, stderr: /did you mean chatty/ });
   t.match(await first.call(['support', file('no/such')]), { code: 2, stderr: /cannot write to/ });
 
+  await ctl('vm delete payroll --wait');
+  await writeFile(join(second.stateDirectory, 'chatty/build.log'), '');
   const anonymous = await support(first, '--anonymous');
   t.same(leaks(anonymous.text), []);
   t.same(

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type { Examination } from '@n3x/core/api/doctor-routes';
-import { allowedFields, mapTexts } from '@n3x/core/api/support-fields';
+import { allowedFields, LEFT_OUT, mapTexts } from '@n3x/core/api/support-fields';
 import { CONSOLES_MAX, type SupportPart } from '@n3x/core/api/support-routes';
 import { describeError } from '@n3x/core/base/errors';
 import { Redactor } from '@n3x/core/base/redaction';
@@ -92,6 +92,17 @@ function vmSources(
   ];
 }
 
+/** Cuts the lines about a VM or a rollout off if its spec is unknown, because the secrets in that are unknown too. */
+function withoutUnknown(log: string, { subject, sees }: Collection): string {
+  const state = subject.running?.state;
+  return log.replaceAll(/^.*?[ "](vm|rollout)(?:":"?|=)([\w.-]+).*/gm, (line, kind: string, name: string) => {
+    const isKnown = kind === 'vm' ? state?.vm(name) !== undefined && sees(name) : state !== undefined;
+    return isKnown
+      ? line
+      : line.replace(/([ "](?:message|error|problem|output|why|detail)(?:":|=)).*/, `$1${LEFT_OUT}`);
+  });
+}
+
 async function cleaned(content: unknown, redactor: Redactor): Promise<unknown> {
   if (typeof content !== 'string') return mapTexts(content, (text) => redactor.clean(text));
   let result = '';
@@ -123,7 +134,7 @@ export async function collectPart(collection: Collection): Promise<SupportPart> 
     ['versions.json', () => versions(subject)],
     ['config.json', () => config],
     ['raft.json', () => daemon?.raft ?? Promise.reject(new Error('n3xd does not answer'))],
-    ['n3xd.log', () => journal(subject)],
+    ['n3xd.log', async () => withoutUnknown(await journal(subject), collection)],
     ['units.txt', () => units(subject)],
     ['processes.txt', () => processes(subject)],
     ...vmSources(collection, layout, missing),

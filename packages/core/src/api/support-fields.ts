@@ -13,7 +13,9 @@ const ALLOWED: ReadonlySet<string> = new Set(
   interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner maxUnavailable offline
   labels.* ownLabels.* requireLabels.* pools.path
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names
-  certificate_file key_file state_dir gcroots_dir binary directory level format`.split(/\s+/),
+  certificate_file key_file headers_file ca_file textfile state_dir gcroots_dir binary directory level format`.split(
+    /\s+/,
+  ),
 );
 
 /** Fields with users' own texts. They are left out with all that they contain, and removed from logs and messages. */
@@ -22,7 +24,6 @@ const PRIVATE: ReadonlySet<string> = new Set([
   'argv',
   'text',
   'extra_config',
-  'headers',
   'probe.path',
   'readiness.path',
   'checks.url',
@@ -42,8 +43,6 @@ export function allowedFields(value: unknown, redactor?: Redactor, name = '', pa
     fields.has(name) || fields.has(`${parent}.${name}`) || fields.has(`${parent}.*`);
   if (isIn(PRIVATE)) {
     mapTexts(value, (text) => {
-      // The last word of a header such as `Bearer WORD` is the secret.
-      if (name === 'headers') redactor?.addSecret(text.split(' ').at(-1) ?? '');
       redactor?.addPrivate(text);
       return text;
     });

@@ -1,8 +1,10 @@
 /** Gathers the files of a support bundle from the cluster. What cannot be had is noted, and the rest goes on. */
 
-import type { LocalStatus } from '@n3x/core/api/schemas';
+import type { LocalStatus, VmView } from '@n3x/core/api/schemas';
+import { LEFT_OUT } from '@n3x/core/api/support-fields';
 import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { ClusterEvent } from '@n3x/core/model/event';
 import { Deadline, pause } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { eachHost } from './each-host.ts';
@@ -12,7 +14,6 @@ import { runDoctor, type Silent } from './without-daemon.ts';
 const HOST_MS = 10_000;
 const METRICS_BYTES_MAX = 4 * 1_048_576;
 const LISTS = {
-  vms: 'listVms',
   sets: 'listSets',
   volumes: 'listVolumes',
   networks: 'listNetworks',
@@ -54,6 +55,22 @@ async function readMetrics({ client, terminal }: Context, host: string, limitMs:
   }
 }
 
+/** A message may quote a build or a probe. Only the VM's spec and its host tell which secrets to remove from it. */
+function dropUnchecked({ parts, missing }: Gathered, vms: readonly VmView[], events: readonly ClusterEvent[]): void {
+  const answered = new Set([null, ...parts.map(({ host }) => host)]);
+  const checked = new Set(vms.filter(({ hostName }) => answered.has(hostName)).map(({ name }) => name));
+  const holders = [
+    ...vms.flatMap(({ name, status, revision }) => (checked.has(name) ? [] : [status, status.halt, revision])),
+    ...events.filter(({ about }) => about.kind === 'vm' && !checked.has(about.name)),
+  ];
+  for (const holder of holders) if (holder !== undefined && 'message' in holder) holder.message = LEFT_OUT;
+  if (holders.length > 0)
+    missing.push({
+      what: 'messages about deleted VMs and VMs on missing hosts',
+      why: 'the secrets in them are unknown',
+    });
+}
+
 /** Gathers the cluster's lists and the part of each host. Rejects for an unknown VM, and without the permission. */
 export async function gather(
   context: Context,
@@ -80,11 +97,11 @@ export async function gather(
   for (const name of logs) await client.call('getVm', { ...limits(), params: { name }, query });
   // The lists come first, so that the hosts know every secret in them.
   const cluster = await list('cluster', client.call('getCluster', { ...limits(), query }));
-  if (cluster !== undefined) {
-    await list('events', client.call('listEvents', { ...limits(), query: { ...query, limit: 4096 } }));
-    for (const [name, operation] of Object.entries(LISTS))
-      await list(name, client.call(operation, { ...limits(), query }));
-  }
+  const events =
+    cluster && (await list('events', client.call('listEvents', { ...limits(), query: { ...query, limit: 4096 } })));
+  const vms = cluster && (await list('vms', client.call('listVms', { ...limits(), query })));
+  for (const [name, operation] of cluster === undefined ? [] : Object.entries(LISTS))
+    await list(name, client.call(operation, { ...limits(), query }));
   const hosts = cluster?.hosts.map(({ name }) => name) ?? [local.name];
   const parts = await eachHost(hosts, (host) =>
     attempt(
@@ -94,6 +111,7 @@ export async function gather(
     ),
   );
   gathered.parts.push(...parts.filter((part) => part !== undefined));
+  dropUnchecked(gathered, vms?.items ?? [], events?.items ?? []);
   for (const name of ['metrics-1.txt', 'metrics-2.txt']) {
     if (name === 'metrics-2.txt') await pause(intervalMs, terminal.interrupted);
     await eachHost(gathered.parts, async ({ host, files }) => {
