@@ -1,4 +1,6 @@
 /** Runs all checks on a host. */
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Examination, Finding } from '@n3x/core/api/doctor-routes';
 import { STATUSES } from '@n3x/core/api/doctor-text';
 import { describeError } from '@n3x/core/base/errors';
@@ -54,13 +56,15 @@ export async function runChecks(
   const survey = new Survey(subject);
   const late = Promise.withResolvers<Verdict[]>();
   const timer = setTimeout(() => late.resolve([unknown(`the check did not end within ${limitMs / 1000} s`)]), limitMs);
-  const verdicts = await Promise.all(
-    Object.entries(checks).map(async ([id, check]) => {
-      const work = pending.get(id) ?? attempt(check, survey).finally(() => pending.delete(id));
-      pending.set(id, work);
-      return [id, await Promise.race([work, late.promise])] as const;
-    }),
-  );
+  const started: Promise<Verdicts[number]>[] = [];
+  for (const [id, check] of Object.entries(checks)) {
+    const work = pending.get(id) ?? attempt(check, survey).finally(() => pending.delete(id));
+    pending.set(id, work);
+    started.push(Promise.race([work, late.promise]).then((verdicts) => [id, verdicts]));
+    // Starting a program holds the event loop for some milliseconds.
+    await nextTurn();
+  }
+  const verdicts = await Promise.all(started);
   clearTimeout(timer);
   return verdicts;
 }

@@ -1,8 +1,9 @@
 /** Checks of disks. */
 import type { StatsFs } from 'node:fs';
-import { constants, open, stat, statfs } from 'node:fs/promises';
+import { constants, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { exists, isFull } from '../../drivers/microvm/layout.ts';
+import { exists } from '../../drivers/microvm/layout.ts';
+import { run } from '../../drivers/network/programs.ts';
 import type { Check, Survey } from '../survey.ts';
 import { bad, ok, type Verdict, warn, word } from '../verdict.ts';
 
@@ -35,22 +36,30 @@ export function syncVerdict(times: readonly number[], electionMs: number): Verdi
   );
 }
 
-const diskSync: Check = async ({ subject: { config } }) => {
-  const directory = await nearest(config.dataDir);
-  const times: number[] = [];
-  try {
-    await using file = await open(directory, O_TMPFILE | constants.O_WRONLY | constants.O_DSYNC, 0o600);
-    for (const end = performance.now() + WRITING_MS; times.length < WRITES && performance.now() < end; ) {
-      const start = performance.now();
-      await file.write(Buffer.alloc(256, 1));
-      times.push(performance.now() - start);
-    }
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    if (!isFull(error) && !['EROFS', 'EIO'].includes(code)) throw error;
-    return [bad(`writes to ${directory} fail with ${code}`, `findmnt --df --target ${word(directory)}`)];
+/** Prints the times of the writes, or the code of their error. Within n3xd, they would include waits for its event loop. */
+const WRITER = `
+const fs = require('node:fs');
+try {
+  const file = fs.openSync(process.argv[1], ${O_TMPFILE | constants.O_WRONLY | constants.O_DSYNC}, 0o600);
+  const times = [];
+  for (const end = performance.now() + ${WRITING_MS}; times.length < ${WRITES} && performance.now() < end; ) {
+    const start = performance.now();
+    fs.writeSync(file, Buffer.alloc(256, 1));
+    times.push(performance.now() - start);
   }
-  return [syncVerdict(times, config.raft.tickMs * config.raft.electionTicks)];
+  console.log(times.join(' '));
+} catch (error) {
+  console.log(error.code);
+}`;
+
+const diskSync: Check = async ({ subject: { config, exec } }) => {
+  const directory = await nearest(config.dataDir);
+  const output = (await run(exec, [process.execPath, '--eval', WRITER, directory])).trim();
+  if (['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes(output)) {
+    return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${word(directory)}`)];
+  }
+  if (!/^\d/.test(output)) throw new Error(`cannot write to ${directory}: ${output}`);
+  return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
 };
 
 /** Judges the free space and inodes of a file system. A large disk is not short of space at a small share. */
@@ -109,7 +118,7 @@ const buildDir: Check = async (survey) => {
   const { type, bavail, bsize } = await statfs(await nearest(join(root, path)));
   const free = bavail * bsize;
   const text = `Nix builds in ${path}, ${type === TMPFS ? 'a tmpfs ' : ''}with ${sizeText(free)} free`;
-  if (free >= (type === TMPFS ? 4 * GIB : GIB)) return [ok(text)];
+  if (free >= (type === TMPFS ? 2 * GIB : GIB)) return [ok(text)];
   const remedy = type === TMPFS ? `mount -o remount,size=8G "$(stat -c %m ${word(path)})"` : 'nix-collect-garbage';
   return [(free < 64 * MIB ? bad : warn)(`${text}: large builds fail unless Nix gets a larger build-dir`, remedy)];
 };

@@ -84,9 +84,11 @@ const memoryCgroup: Check = async (survey) => {
   const { root } = survey.subject;
   if (!(await survey.hasUnits())) return [ok('VMs run without units, so they need no control group')];
   const controllers = await textOf(root, 'sys/fs/cgroup/cgroup.controllers');
-  if (controllers?.split(' ').includes('memory') === true) return [ok('the memory controller is on')];
-  const parameter = controllers === undefined ? 'systemd.unified_cgroup_hierarchy=1' : 'cgroup_enable=memory';
-  return [warn(`systemd cannot measure or limit the memory of VMs: boot with ${parameter}`, 'cat /proc/cmdline')];
+  const isOn =
+    controllers?.split(' ').includes('memory') ?? /^memory\s.*\s1$/m.test((await textOf(root, 'proc/cgroups')) ?? '');
+  if (isOn) return [ok('the memory controller is on')];
+  const message = 'systemd cannot measure the memory of VMs: add cgroup_enable=memory to boot.kernelParams, and reboot';
+  return [warn(message, 'nixos-rebuild boot')];
 };
 
 function nearLimit(what: string, used: number, limit: number, remedy: string): Verdict[] {
