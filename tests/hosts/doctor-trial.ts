@@ -73,7 +73,7 @@ const ROUNDS: readonly (readonly Fault[])[] = [
     {
       id: 'firewall',
       status: 'bad',
-      cause: `n3xctl network create lan --subnet 10.99.0.0/24 --vxlan; ${chain('other', 'forward', 'policy drop')}`,
+      cause: `n3xctl network create lan --ipv4 10.99.0.0/24 --vxlan auto; ${chain('other', 'forward', 'policy drop')}`,
     },
     {
       id: 'flake-files',
