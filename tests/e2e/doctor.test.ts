@@ -85,7 +85,9 @@ await t.test('before a join, doctor says whether a token would work, and leaves 
     second.config,
     (await readFile(second.config, 'utf8')).replace('sandbox =', `${nix}sandbox =`) + tables,
   );
-  await Promise.all([first.start(), second.start()]);
+  for (const host of [first, second]) host.spawn();
+  for (const host of [first, second])
+    await until('n3xd is ready', WAIT_MS, async () => (await host.log()).includes('daemon.ready'));
   await ctl('cluster init');
   const token = plant('join token', (await ctl<{ token: string }>('token create')).token);
   const namesake = await cluster.add(first.name);

@@ -21,6 +21,8 @@ const MESSAGE_BYTES_MAX = LARGE_BYTES + 8192;
 /** Time limits in ms. The first allows for one lost packet. */
 const KNOCK_MS = 2_000;
 const EXCHANGE_MS = 4_000;
+/** Time limit in ms for the large message, in addition to eight round trips. */
+const LARGE_MS = 1_500;
 
 const addresses = z.array(z.string().max(256)).max(16);
 const requestSchema = z.object({
@@ -147,7 +149,7 @@ export class Prober {
     return new Prober(node, { peerId, signature, join });
   }
 
-  /** Tests the way to a host. Only a host with this key gets a request. `onHello` gets its first answer. */
+  /** Tests the way to a host. Only a host with this key gets a request. Without `onHello`, the test ends after the first answer. */
   async probe(peerId: string, targets: readonly string[], onHello?: (hello: ProbeAnswer) => void): Promise<Probed> {
     const { result: port, open } = await knock(targets);
     const connections = await Promise.all(open.slice(0, 3).map((address) => this.#connect(address)));
@@ -160,11 +162,13 @@ export class Prober {
     const hello = await this.#ask(connection, { type: 'hello' });
     if (hello?.nowMs === undefined) return hello === undefined ? { port } : { port, hello };
     const aheadMs = Math.max(0, hello.nowMs - Date.now()) + Math.min(0, hello.nowMs - beforeMs);
-    onHello?.(hello);
+    if (onHello === undefined) return { port, hello, aheadMs };
+    const largeMs = LARGE_MS + 4 * (Date.now() - beforeMs);
+    onHello(hello);
     const back = (await this.#ask(connection, { type: 'back' }))?.back;
     if (back === undefined) return { port, hello, aheadMs };
     // This is last, because nothing passes a connection after a lost large packet.
-    const echo = await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(LARGE_BYTES) });
+    const echo = await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(LARGE_BYTES) }, largeMs);
     return { port, hello, aheadMs, back, passesLarge: echo?.padding?.length === LARGE_BYTES };
   }
 
@@ -178,12 +182,20 @@ export class Prober {
     return connection;
   }
 
-  async #ask(connection: Connection, what: Pick<ProbeRequest, 'type' | 'padding'>): Promise<ProbeAnswer | undefined> {
-    const timer = setTimeout(() => connection.abort(new Error('no answer in time')), EXCHANGE_MS);
+  async #ask(
+    connection: Connection,
+    what: Pick<ProbeRequest, 'type' | 'padding'>,
+    limitMs = EXCHANGE_MS,
+  ): Promise<ProbeAnswer | undefined> {
+    const late = Promise.withResolvers<undefined>();
+    const timer = setTimeout(() => late.resolve(undefined), limitMs);
     try {
-      const exchange = jsonExchange(await connection.newStream([PROBE_PROTOCOL]), MESSAGE_BYTES_MAX);
-      exchange.send({ ...this.#request, ...what });
-      return answerSchema.parse(await exchange.receive());
+      const asking = connection.newStream([PROBE_PROTOCOL]).then(async (stream) => {
+        const exchange = jsonExchange(stream, MESSAGE_BYTES_MAX);
+        exchange.send({ ...this.#request, ...what });
+        return answerSchema.parse(await exchange.receive());
+      });
+      return await Promise.race([asking, late.promise]);
     } catch {
       // The missing answer is the result of the test.
       return undefined;
