@@ -80,7 +80,7 @@ await t.test('before a join, doctor says whether a token would work, and leaves 
   const tables = `[trace]\nendpoint = "http://${nowhere}"\nheaders_file = "${file('headers')}"
 [metrics]\nlisten = "127.0.0.1:${await testPort()}"\ntoken_file = "${file('scrape')}"\n`;
   second.api = `listen = ["127.0.0.1:${await testPort()}"]`;
-  await second.configure();
+  await second.configure('capacity.vcpu = 8');
   await writeFile(
     second.config,
     (await readFile(second.config, 'utf8')).replace('sandbox =', `${nix}sandbox =`) + tables,
@@ -163,7 +163,8 @@ await t.test('a bundle has none of the secrets that were planted', async (t) => 
     `git+http://me:${plant('password in a URL')}@${nowhere}/vms?token=${plant('query')}#x`,
   );
   // This build prints every secret in every form. Its error reaches the cluster with secrets that only its host knows.
-  const everything = [...planted.values()].flatMap(encoded).join('\n');
+  // Nobody knows the replaced probe any more, so only the cluster's own messages could show it.
+  const everything = [...planted].flatMap(([where, secret]) => (where === 'probe' ? [] : encoded(secret))).join('\n');
   const error = `denied for ${planted.get('token of Nix')} ${planted.get('netrc')}`;
   await mkdir(file('flake'));
   await writeFile(file('flake/said'), everything);
@@ -178,6 +179,7 @@ await t.test('a bundle has none of the secrets that were planted', async (t) => 
   await appendFile(join(second.directory, 'n3xd.log'), `${JSON.stringify({ vm: 'payroll', message: everything })}\n`);
   await writeFile(join(second.stateDirectory, 'chatty/console.log'), `the guest says\n${everything}\n`);
   t.match(JSON.stringify(await ctl('events')), error, 'the events have secrets');
+  await appendFile(join(second.directory, 'n3xd.log'), 'a line of a long log\n'.repeat(4000));
   const stranger = first.session(['events', '-f', '--name', plant('arguments')]);
 
   const { path, text, paths } = await support(first, '--logs', 'chatty');

@@ -133,7 +133,8 @@ export async function firstAnswer(
       path,
       headers: {
         host: 'n3x',
-        connection: 'close',
+        // A server that closes resets the tunnel, which may drop the unread end of a document.
+        connection: body === undefined ? 'close' : 'keep-alive',
         ...callerOf(request.raw).forwarding(),
         [TIMEOUT_HEADER]: String(timeoutMs),
         ...(body === undefined || request.method === 'GET' ? {} : bodyHeaders(request, body)),

@@ -9,7 +9,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   `kind type name id uid project host hostName movingTo vm set network pool lock zone memberOf principal user via action
   state phase power reason message summary note severity cause step membership role removed verdict uncovered overQuota
   failover strategy policy hypervisor mode protocol fsType mountPoint shape bridge link system features kernel firewall shaping
-  version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway exclude dns macs mac family
+  version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway vxlan exclude dns macs mac family
   interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner maxUnavailable offline
   labels.* ownLabels.* requireLabels.* pools.path
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names

@@ -23,6 +23,8 @@ const FORMS: readonly RegExp[] = [
   // Nix quotes the source around an error, and n3xd quotes wrong values in its configuration.
   /((?:^|\\n) +\d+\| ).+/gm,
   /(\.toml:\d+:\d+: ).+/g,
+  // The cluster has only hashes of keys and tokens, so their encodings are known only by their length.
+  /()[A-Za-z0-9+/]{72,}/g,
   /^()[A-Za-z0-9+/]{60,}={0,2}$/gm,
 ];
 
