@@ -19,7 +19,7 @@ export function addDiagnosis(program: Command, terminal: Terminal): void {
 Run the suggested commands as root on the checked host. The exit code is 1 if a check is bad.`,
     load: async () => (await import('./doctor.ts')).doctor,
   })
-    .argument('[host]', 'the host (default: the one that answers)')
+    .argument('[host]', 'the host (default: the answering host)')
     .option('--all', 'check every host; only -o wide lists the checks that are ok')
     .option('--token <token>', 'also check whether this host could join with the token; - reads standard input')
     .option(...CONFIG);
