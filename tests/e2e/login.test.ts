@@ -93,9 +93,11 @@ async function forward(...flags: string[]) {
     text(connect(ports[port - 80] ?? 0, '127.0.0.1').end(sent));
   return { session, ports, ask };
 }
-const [bySsh, byNetwork] = await Promise.all([forward('-i', key), forward('--via', 'network')]);
+// tap ends the file when it waits between two tests.
+const forwarding = Promise.all([forward('-i', key), forward('--via', 'network')]);
 
 await t.test('port-forward', async (t) => {
+  const [bySsh, byNetwork] = await forwarding;
   await ssh(
     'httpd -p 127.0.0.1:81 -h /www; setsid nc -ll -p 82 -e wc -c </dev/null >/dev/null 2>&1 & until netstat -ltn | grep -q :82; do :; done',
   );
@@ -109,6 +111,7 @@ await t.test('port-forward', async (t) => {
 });
 
 await t.test('another boot, and a new VM of that name, raise no alarm', async (t) => {
+  const [bySsh, byNetwork] = await forwarding;
   const first = (await ssh('cat /proc/sys/kernel/random/boot_id')).stdout;
   t.equal((await n2.ctl(['vm', 'restart', 'web', ...BOOT], PATIENT)).code, 0);
   const second = await ssh('cat /proc/sys/kernel/random/boot_id');
