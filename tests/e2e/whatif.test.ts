@@ -52,7 +52,6 @@ await t.test('the leader dies as forecast, and the next leader records that', as
     PATIENT.timeoutMs,
     async () => (await witness.call(['whatif', 'last', victim.name])).stdout || undefined,
   );
-  t.comment(text);
   const to = said.vms[0]?.hosts[0];
   t.match(text, `forecast: runs on ${to}; in fact: runs on ${to}, ready`);
   t.match(text, `The forecast for the loss of ${victim.name} held`);

@@ -103,7 +103,9 @@ export async function vm(context: Context, args: readonly string[], flags: Flags
   const present = 'vm' in found ? found.vm.spec : found.set.template;
   const asked = await checkedSpec(await changedSpec(present, name, changes, context.pathBase));
   const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
-  const rebuild = changes.rebuild === true || Object.keys(changes).length === 0;
+  // Without --no-ssh, its option is true.
+  const isBare = Object.entries(changes).every(([flag, value]) => flag === 'ssh' && value === true);
+  const rebuild = changes.rebuild === true || isBare;
   const question = { type: 'updates', name, spec: { ...asked, ...kept }, rebuild, limits: ofSet } as const;
   await show(context, `${name} updates`, await ask(context, question, limits), check);
 }
