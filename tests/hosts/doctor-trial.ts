@@ -24,7 +24,7 @@ const chain = (table: string, hook: string, rules: string) =>
 const runner = (name: string, file: string, text: string) =>
   `mkdir -p /srv/${name}/share/microvm /srv/${name}/bin ${VMS}/${name}; echo ${text} > /srv/${name}/${file}; ln -s /srv/${name} ${VMS}/${name}/current`;
 const forget = (name: string) => `rm -r ${VMS}/${name} /srv/${name}`;
-const RESTORE = `cp /root/n3xd.toml ${CONFIG}`;
+const RESTORE = `cp /srv/n3xd.toml ${CONFIG}`;
 
 /** The faults of one round do not disturb each other. */
 const ROUNDS: readonly (readonly Fault[])[] = [
@@ -106,8 +106,8 @@ const ROUNDS: readonly (readonly Fault[])[] = [
     {
       ...{ id: 'clone', status: 'bad' },
       cause: `ip address add 10.77.0.33/32 dev lo; cp -a /var/lib/n3x /var/lib/copy
-        printf '%s\\n' 'data_dir = "/var/lib/copy"' 'api.socket = "/run/copy/s"' 'microvm.state_dir = "/var/lib/copy/vms"' 'listen.addresses = ["/ip4/10.77.0.33/tcp/7999"]' > /root/copy.toml
-        systemd-run -u copy /opt/n3x/bin/n3xd --config /root/copy.toml`,
+        printf '%s\\n' 'data_dir = "/var/lib/copy"' 'api.socket = "/run/copy/s"' 'microvm.state_dir = "/var/lib/copy/vms"' 'listen.addresses = ["/ip4/10.77.0.33/tcp/7999"]' > /srv/copy.toml
+        systemd-run -u copy /opt/n3x/bin/n3xd --config /srv/copy.toml`,
       undo: 'systemctl stop copy; rm -r /var/lib/copy; ip address del 10.77.0.33/32 dev lo',
     },
   ],
@@ -152,7 +152,7 @@ async function expect(faults: readonly Fault[], wanted: (fault: Fault) => string
 }
 
 const chosen = process.argv.slice(2);
-await shell(`test -e /root/n3xd.toml || cp ${CONFIG} /root/n3xd.toml`);
+await shell(`test -e /srv/n3xd.toml || cp ${CONFIG} /srv/n3xd.toml`);
 for (const round of ROUNDS) {
   const faults = round.filter(({ id }) => chosen.length === 0 || chosen.includes(id));
   if (faults.length === 0) continue;

@@ -1,4 +1,6 @@
 /** Routes of the cluster as a whole; `routes.ts` joins them with all others. */
+
+import { z } from 'zod';
 import { BACKUP_MEDIA_TYPE } from './backup-file.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import {
@@ -84,7 +86,10 @@ export const CLUSTER_ROUTES = {
       'tokens. `n3xd restore` creates a new cluster from it. A complete backup ends with a trailer, so a truncated one is detected.',
     changes: false,
     access: { action: 'reveal', resource: 'cluster', verb: 'backup' },
-    query: readQuerySchema,
+    query: readQuerySchema.extend({
+      /** Set if the client does not keep it. Doctor then does not count it as a backup. */
+      temporary: z.stringbool().default(false),
+    }),
     answer: { type: 'bytes', mediaType: BACKUP_MEDIA_TYPE },
     errors: [...READ, 'N3X_STORAGE'],
   },

@@ -37,7 +37,7 @@ export async function getBackup(call: Call<'getBackup'>): Promise<void> {
   reply.hijack();
   reply.raw.writeHead(200, { 'content-type': BACKUP_MEDIA_TYPE, 'cache-control': 'no-store' });
   await pipeline(Readable.from(pieces(header, objects), { objectMode: false, highWaterMark: 1 }), reply.raw);
-  await backend.diagnosis.backedUp(header.clusterId);
+  if (!call.query.temporary) await backend.diagnosis.backedUp(header.clusterId);
 }
 
 /** Encodes and yields one frame per turn of the event loop. */

@@ -98,6 +98,7 @@ export async function receive(
   context: Context,
   name: string,
   write: (bytes: Uint8Array) => Promise<void>,
+  query: { readonly temporary?: true } = {},
 ): Promise<Omit<BackupView, 'file'>> {
   const limit = new Deadline(context.timeoutMs ?? BACKUP_MS).signal();
   const signal = AbortSignal.any([context.terminal.interrupted, limit.signal]);
@@ -105,7 +106,7 @@ export async function receive(
   let bytes = 0;
   try {
     const { client, consistency } = context;
-    const answer = await client.stream('getBackup', { query: consistency, signal, openMs: OPEN_MS });
+    const answer = await client.stream('getBackup', { query: { ...consistency, ...query }, signal, openMs: OPEN_MS });
     try {
       for await (const chunk of answer.body) {
         reader.push(chunk);

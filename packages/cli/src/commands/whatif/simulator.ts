@@ -64,7 +64,7 @@ export async function simulate(
     const { leader } = await client.call('getCluster', { deadline: context.requestDeadline(), query: consistency });
     if (leader === null) return { unable: 'the cluster has no leader', code: ERROR_CODES.noQuorum };
     input.push(Buffer.from(`${JSON.stringify({ ...request, leader: leader.name })}\n`));
-    await receive(context, 'of the cluster', async (bytes) => void input.push(bytes));
+    await receive(context, 'of the cluster', async (bytes) => void input.push(bytes), { temporary: true });
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.forbidden) throw error;
     return { unable: 'it reads the whole state, and you lack the permission cluster.backup', code: error.code };
