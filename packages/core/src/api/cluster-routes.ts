@@ -88,7 +88,7 @@ export const CLUSTER_ROUTES = {
     access: { action: 'reveal', resource: 'cluster', verb: 'backup' },
     query: readQuerySchema.extend({
       /** Set if the client does not keep it. Doctor then does not count it as a backup. */
-      temporary: z.stringbool().default(false),
+      temporary: z.stringbool().optional(),
     }),
     answer: { type: 'bytes', mediaType: BACKUP_MEDIA_TYPE },
     errors: [...READ, 'N3X_STORAGE'],
