@@ -21,12 +21,12 @@ export function answerAsBigCluster(api: ApiDouble, listing?: () => Promise<void>
   const room = { vms: 100, capacity: { vcpu: 128, memoryMib: 65_536 }, used: { vcpu: 100, memoryMib: 51_200 } };
   const hosts = Array.from({ length: 100 }, (_, at) => makeHost({ id: at + 1, name: `n${at + 1}`, ...room }));
   api
-    .on('getVersion', () => ({ version: '0.2.0', api: 'v1', commandFormats: [1, 5] }))
-    .on('getHealth', () => ({ status: 'ok' }))
+    .on<'getVersion'>('getVersion', () => ({ version: '0.2.0', api: 'v1', commandFormats: [1, 5] }))
+    .on<'getHealth'>('getHealth', () => ({ status: 'ok' }))
     .on('getCluster', () => makeStatus({ hosts }))
     .on('listEvents', () => ({ items: [], ...LISTED }))
     .on('listRollouts', () => ({ items: [], ...LISTED }))
-    .on('listVms', async ({ response }) => {
+    .on<'listVms'>('listVms', async ({ response }): Promise<typeof ANSWERED> => {
       await listing?.();
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ items, ...LISTED }));
       return ANSWERED;
