@@ -14,7 +14,7 @@ const write = (name: string, text: string | Buffer) => writeFile(join(cwd, name)
 const vm = (name: string, more = '') =>
   `kind: vm\nname: ${name}\npower: stopped\nspec:\n  source: { kind: inline }\n${more}`;
 
-t.before(() => cluster.form());
+await cluster.form();
 
 t.test('a directory of 200 objects, twice', async (t) => {
   await mkdir(join(cwd, 'cluster/vms'), { recursive: true });

@@ -11,7 +11,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Caller } from '../access/caller.ts';
 import { callerOf } from '../access/gate.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
-import { isPast, type Moment, pastState } from './past-state.ts';
+import { isPast, type Moment, pastState, refuseFormerProjects } from './past-state.ts';
 import { abortWhenGone, requestIdOf, timeoutOf } from './request-options.ts';
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
@@ -113,6 +113,7 @@ export class Call<Id extends OperationId = OperationId> {
     if (isPast(moment)) {
       state = await pastState(this.backend, () => this.stateNow(), moment, this.signal);
       this.caller.recheck();
+      refuseFormerProjects(this.caller, state, this.stateNow());
     }
     return { items: items(state), index: state.index, stale: consistency === 'stale' };
   }

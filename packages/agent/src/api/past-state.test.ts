@@ -105,3 +105,16 @@ t.test('watches and events: brief, of one project, and without earlier versions'
   t.same([/blog\.web/.test(text), /shop|"kind":"host"/.test(text)], [true, false]);
   t.match(await root('GET', '/v1/events?project=shopp'), { status: 404, text: /did you mean/ });
 });
+
+t.test('a new project does not inherit the past of its name', async (t) => {
+  const { cluster, vm, user, root, must } = await guarded(t);
+  vm('shop.web');
+  const path = `/v1/vms?at=${cluster.state?.index}`;
+  must({ type: 'vmDelete', name: 'shop.web' });
+  must({ type: 'projectDelete', name: 'shop' });
+  cluster.nowMs = () => Date.now() + 1;
+  must({ type: 'projectCreate', name: 'shop', quotas: {} });
+  t.equal((await user('new', { role: 'viewer', project: 'shop' }).ask('GET', path)).status, 403);
+  t.equal((await user('other', { role: 'viewer', project: 'blog' }).ask('GET', path)).status, 200);
+  t.equal((await root('GET', path)).at('items.0.name'), 'shop.web');
+});

@@ -1,5 +1,6 @@
 /** Earlier states of the cluster: the current objects, with all later changes undone. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Caller } from '../access/caller.ts';
 import { N3xError } from '@n3x/core/base/errors';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange, Subject } from '@n3x/core/model/object';
@@ -95,4 +96,13 @@ export function pastState(
   // The caller gets the error. The queue must keep neither it nor the state.
   building = Promise.allSettled([built]).then(() => undefined);
   return built;
+}
+
+/** A role in a project does not reach an earlier project with the same name. Throws `N3X_FORBIDDEN`. */
+export function refuseFormerProjects(caller: Caller, past: ClusterState, now: ClusterState): void {
+  if (caller.seesIn('vm', undefined)) return;
+  for (const { name, createdAtMs } of past.table('project').all()) {
+    if (now.table('project').get(name)?.createdAtMs === createdAtMs || !caller.seesIn('vm', name)) continue;
+    throw new N3xError('N3X_FORBIDDEN', `your project ${name} did not exist yet: choose a later moment`);
+  }
 }
