@@ -25,7 +25,13 @@ const LIGHT = { jobs: 4, timeout: 600 };
 const HEAVY = { jobs: 2, timeout: 600 };
 /** Hosts that return from a bad system mostly wait for their time limits. */
 const HOSTS = { jobs: 3, timeout: 600 };
-/** Folders with tests that start several daemons or VMs. They run last, when nothing else runs. */
+/** Simulations need no real time. They get the processor while the other tests wait, so they may take long. */
+const BACKGROUND = { jobs: 2, timeout: LIMIT_MINUTES * 60, yields: true };
+/** Simulations without sockets, subprocesses and real time limits. */
+const VIRTUAL_TIME = /^tests\/simulation\/(?!(determinism|rollout-verbs|shrink)\.)/;
+/** Linux may share the processor among sessions first, so the session needs a low priority too. */
+const LOWEST_PRIORITY = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"';
+/** Folders with tests that start several daemons or VMs. They run last. */
 const HEAVY_FOLDERS = /^tests\/(e2e|integration|bench|lab|hosts)\//;
 /** Tests for `--unit`. They check decisions, start few processes and hardly use the disk. */
 const QUICK = /^packages\/(?!agent\/src\/(drivers|recovery|store|transport)\/)/;
@@ -91,12 +97,17 @@ function report(file: FileResult): void {
 /** Runs test files with tap, each in its own process. Prints a line per file, and the whole output of failed files. */
 async function tap(
   files: readonly string[],
-  { jobs, timeout }: { jobs: number; timeout: number },
+  { jobs, timeout, yields = false }: { jobs: number; timeout: number; yields?: boolean },
   env: NodeJS.ProcessEnv = environment,
 ): Promise<void> {
   if (files.length === 0 || finishing !== undefined) return;
   const args = ['--disable-coverage', '--reporter=tap', '--no-color', `--jobs=${jobs}`, `--timeout=${timeout}`];
-  const child = spawn('tap', [...args, ...files], { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('sh', ['-c', yields ? LOWEST_PRIORITY : 'exec "$@"', 'sh', 'tap', ...args, ...files], {
+    cwd: ROOT,
+    env,
+    detached: yields,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   const reader = new TapReader(report);
   let errors = '';
   child.stderr.on('data', (part: Buffer) => (errors = `${errors}${part}`.slice(-20_000)));
@@ -183,8 +194,10 @@ if (named.length === 0) {
 const cached = { ...environment, NODE_COMPILE_CACHE: join(scratch, 'cache', 'node') };
 const together = named.length > 0 ? [] : files.filter((file) => QUICK.test(file));
 if (finishing === undefined) await runTogether(together, { cwd: ROOT, env: cached, ...LIGHT, onFile: report });
+const virtual = named.length > 0 ? [] : files.filter((file) => VIRTUAL_TIME.test(file));
+const background = tap(virtual, BACKGROUND, cached);
 await tap(
-  files.filter((file) => !HEAVY_FOLDERS.test(file) && !together.includes(file)),
+  files.filter((file) => !HEAVY_FOLDERS.test(file) && !together.includes(file) && !virtual.includes(file)),
   LIGHT,
   cached,
 );
@@ -194,5 +207,6 @@ await tap(
 );
 // The longest ones are the last by name, so they begin first.
 await tap(await possible(files.filter((file) => HOSTS_FOLDER.test(file)).toReversed()), HOSTS);
+await background;
 if (files.length === 0) fail('no test file was found');
 await finish();

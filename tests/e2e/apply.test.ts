@@ -1,11 +1,11 @@
-/** A cluster in files, with two real daemons and a real guest. */
+/** A cluster in files, with three real daemons and a real guest. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCli } from '@n3x/cli/testing/run-cli';
 import t from 'tap';
 import { Cluster } from './cluster.ts';
 
-const cluster = await Cluster.create(2);
+const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2] = [cluster.host(0), cluster.host(1)];
 const cwd = cluster.directory;

@@ -5,7 +5,7 @@ import { describeStep } from '@n3x/sim/explore/node-input';
 import { SCENARIOS } from '@n3x/sim/explore/scenarios';
 import t from 'tap';
 
-t.setTimeout(500_000);
+t.setTimeout(30 * 60_000);
 
 /** Number of states per scenario, which covers about the first dozen steps. */
 const STATES = 20_000;

@@ -8,7 +8,7 @@ import { MUTATIONS } from '@n3x/sim/mutations/mutants';
 import { rewritten } from '@n3x/sim/mutations/rewrite';
 import t from 'tap';
 
-t.setTimeout(500_000);
+t.setTimeout(30 * 60_000);
 
 const [part, parts] = parsePart(process.env['N3X_PLANTED'] ?? USUAL_PART);
 

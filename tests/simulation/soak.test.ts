@@ -11,7 +11,7 @@ const WORKLOAD_NAMES = Object.keys(WORKLOADS);
 const DURATION_MS = 20_000;
 
 // A loaded machine may take several times as long.
-t.setTimeout(500_000);
+t.setTimeout(30 * 60_000);
 
 for (const profile of Object.keys(PROFILES)) {
   t.test(`profile ${profile}`, async (t) => {
