@@ -38,7 +38,6 @@ await t.test('without room elsewhere, the status and --check say so', async (t) 
 
 await t.test('the simulator tries an update, and nothing changes', async (t) => {
   const { stdout } = await witness.ctl(['whatif', 'vm', 'web', 'updates', ...ONCE], PATIENT);
-  t.comment(stdout);
   t.match(stdout, /^If web updates, the update completes .* 1 of 1 VM would run again within/);
   t.equal((await witness.json<VmView>(['vm', 'show', 'web'])).generation, 1);
 });

@@ -40,7 +40,7 @@ function basisText({ method, runs, violations, index, atMs }: WhatifAnswer, nowM
   return `${violations.length || 'None'} of ${runs} simulated runs broke a rule. ${state}${few}`;
 }
 
-/** The verdict, the VMs that do not run again, the others, what is tight, and what was assumed. */
+/** The verdict, the VMs that do not run again, the others, the tight spots, and the assumptions. */
 export function whatifText(
   condition: string,
   answer: WhatifAnswer,

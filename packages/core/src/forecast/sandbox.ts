@@ -68,7 +68,7 @@ export class Sandbox {
     const index = state.index + 1;
     const proposal = { format: state.cluster?.commandFormat ?? 0, requestId: `forecast-${index}`, atMs, command };
     const outcome = applyProposal(state, { index, term: SANDBOX_TERM }, proposal);
-    assert(outcome.type === 'applied', 'a build reads the format of its own state');
+    assert(outcome.type === 'applied', 'a build reads the format of its state');
     for (const [key, object] of outcome.changes) {
       const kind = (object ?? this.#original.get(key) ?? this.#changed.get(key))?.kind;
       if (kind !== undefined && kind !== 'event' && kind !== 'request') this.#changed.set(key, object);

@@ -53,7 +53,7 @@ t.test('a rollout interrupts VMs only with reboots, and does not complete withou
   const rollout = { type: 'rollout', request, live: false } as const;
   t.match(ask({ ...rollout, live: true }).summary, /^the rollout completes in .*; no VM is interrupted$/);
   t.match(ask(rollout), { ok: true, summary: /4 of 4 VMs would run again/ });
-  t.match(ask({ ...rollout, lost: 'n1' }), { ok: false, summary: /^the (rollout (pauses|gets stuck)|cluster loses)/ });
+  t.match(ask({ ...rollout, lost: 'n1' }), { ok: false, summary: /^the rollout (pauses|gets stuck)/ });
   t.throws(() => ask({ type: 'rollout', live: false }), { message: /^no rollout has hosts left/ });
 });
 

@@ -52,6 +52,8 @@ export class Run {
   #version = -1;
   #changedMs = 0;
   #ledMs = 0;
+  /** The last time at which a host was rebooting. Its return may bring the quorum back. */
+  #rebootedMs = 0;
 
   /** Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run. */
   constructor(original: Original, seed: number, check: () => void) {
@@ -92,9 +94,7 @@ export class Run {
   /** Whether there has been no leader for so long that every lease has ended, and no host is about to return. */
   get hasLostQuorum(): boolean {
     const waitMs = leaderLimitMs(leaseTimingOf(this.#state.cluster?.settings)) + 2 * QUIET_MS;
-    return (
-      this.nowMs - this.#ledMs > waitMs && this.world.hosts.every(({ isUp, name }) => isUp || this.#dead.has(name))
-    );
+    return this.nowMs - Math.max(this.#ledMs, this.#rebootedMs) > waitMs;
   }
 
   /** Advances the time until `ready` holds or `limitMs` have passed. Returns whether it holds. */
@@ -188,6 +188,7 @@ export class Run {
 
   #look(): void {
     this.#check();
+    if (this.world.hosts.some(({ isUp, isRetired }) => !isUp && !isRetired)) this.#rebootedMs = this.nowMs;
     const led = this.world.leader?.loop?.state;
     if (led !== undefined) [this.#state, this.#ledMs] = [led, this.nowMs];
     const { version } = this.#state.table('vm');
