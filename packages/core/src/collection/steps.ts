@@ -12,6 +12,7 @@ import { mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
 import { mayLoseData, type Vm } from '../model/vm.ts';
+import { wantedAddresses } from '../model/vm-address.ts';
 import { templateRevision } from '../model/vm-set.ts';
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
@@ -126,17 +127,29 @@ export function stepsTowards(state: ClusterState, declared: Declaration, uid: ()
   }
 }
 
-/** Whether its flake may have disks. n3x does not manage them, so it cannot keep them. */
+/** Whether its flake or its modules may have disks. n3x does not manage them, so it cannot keep them. */
 function hasOwnDisks(vm: Vm): boolean {
-  return vm.spec.source.kind === 'flake' && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
+  const { source } = vm.spec;
+  // Without volumes, only the disks of a module can be the data that `disposable: false` protects.
+  const mayHave = source.kind === 'flake' || (source.modules.length > 0 && source.volumes.length === 0);
+  return mayHave && (vm.home !== undefined || vm.assignment !== null) && !mayLoseData(vm);
+}
+
+/** Whether the future VMs of a set need the network. The state machine counts only VMs that exist. */
+function isUsedBySet(state: ClusterState, network: string): boolean {
+  return [...state.table('vmset').all()].some((set) => {
+    const template = set.deleting ? undefined : templateRevision(set, set.current)?.template;
+    return template !== undefined && wantedAddresses(template).some((one) => one.network === network);
+  });
 }
 
 /** The steps that delete an object and keep its data. */
 export function pruneSteps(state: ClusterState, object: Declarable): Step[] | string {
   const { name } = object;
+  if (object.kind === 'network' && isUsedBySet(state, name)) return 'the template of a set still uses it';
   if (object.kind === 'network' || object.kind === 'project') return [{ type: `${object.kind}Delete`, name }];
   if ((object.kind === 'vm' ? [object] : membersOf(state, object)).some(hasOwnDisks)) {
-    return `its flake may have disks, which n3x cannot keep: delete it with \`n3xctl vm delete ${name}\``;
+    return `its flake or modules may have disks, which n3x cannot keep: delete it with \`n3xctl vm delete ${name}\``;
   }
   return [{ type: object.kind === 'vm' ? 'vmDelete' : 'vmSetDelete', name, keepVolumes: true }];
 }

@@ -148,6 +148,19 @@ t.test('no apply deletes data', async (t) => {
   t.match([state.vm('db'), state.vm('own')], [{ deleting: true, volumes: [{ keep: true }] }, { deleting: false }]);
 });
 
+t.test('pruning spares the disks of modules, and the network of a new set', async (t) => {
+  const { apply, plan, cluster } = await start(t);
+  const source = { kind: 'inline', modules: [{ kind: 'text', name: 'a.nix', text: '{}' }] };
+  await apply([network('lan', 0), vm('a', { source, disposable: false }), vm('b', { source })]);
+  for (const name of ['a', 'b']) cluster.assign(name, 1);
+  const onLan = set(1, { source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'lan' }] } });
+  const { objects } = await plan([onLan], { prune: true });
+  t.strictSame(
+    objects.map(({ action }) => action),
+    ['keep', 'keep', 'delete', 'create'],
+  );
+});
+
 t.test('each change needs the permission of its own route', async (t) => {
   const hosts = await start(t);
   const deploy = hosts.user('ci', { role: 'deploy', project: 'shop' }, { role: 'viewer', project: 'blog' });

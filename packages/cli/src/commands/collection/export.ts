@@ -44,10 +44,12 @@ export async function exportObjects(
   const only = options.collection === undefined ? undefined : collectionFlag(context, options.collection);
   // A collection can reach into other projects. A file with only a part of it would prune the rest.
   const project = only === undefined ? context.chosenProject : undefined;
-  const answer = await context.client.call('exportObjects', {
-    deadline: context.requestDeadline(),
-    query: { ...context.consistency, project },
-  });
+  const read = (project?: string) =>
+    context.client.call('exportObjects', {
+      deadline: context.requestDeadline(),
+      query: { ...context.consistency, project },
+    });
+  const answer = await read(project);
   const known = [...new Set(answer.items.flatMap(({ collection }) => collection ?? []))];
   if (only !== undefined && !known.includes(only)) {
     const others = known.length === 0 ? 'leave out --collection' : `choose one of ${known.slice(0, 8).join(', ')}`;
@@ -59,11 +61,14 @@ export async function exportObjects(
   if (only === undefined && known.some((one) => one !== collection)) {
     context.tell(`some objects belong to the collections ${known.join(', ')}: --collection exports one of them`);
   }
+  const members = ({ items }: typeof answer): number => items.filter((one) => one.collection === collection).length;
+  const isPart = project !== undefined && members(await read()) > members(answer);
+  if (isPart) context.tell(`this is only a part of collection ${collection}, so the file names no collection`);
   if (objects.length > DECLARED_MAX) context.tell(`a collection has at most ${DECLARED_MAX} objects: split this file`);
   // In another project, a bare name would be read as one of that project.
   const inFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);
   const documents = [
-    { collection: inFile(collection) },
+    ...(isPart ? [] : [{ collection: inFile(collection) }]),
     ...objects.map((object) => ({
       ...Object(written(object, options.defaults === true)),
       name: object.kind === 'vm' || object.kind === 'vmset' ? inFile(object.name) : object.name,

@@ -1,5 +1,5 @@
 /** Reads the files of a collection. Every mistake is one line with its file and line number. */
-import { readdir, realpath, stat } from 'node:fs/promises';
+import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstTwins } from '@n3x/core/api/collection-routes';
 import { describeError } from '@n3x/core/base/errors';
@@ -29,6 +29,21 @@ export interface Files {
   readonly places: ReadonlyMap<string, string>;
 }
 
+/** Whether an entry is hidden, or a link that `nix build` has left. */
+async function isSkipped(directory: string, name: string): Promise<boolean> {
+  return (
+    name.startsWith('.') || (/^result(-\w+)*$/.test(name) && (await lstat(join(directory, name))).isSymbolicLink())
+  );
+}
+
+/** A failed `nix eval` prints nothing, also into a file of a directory. That must not look like a wish to prune. */
+async function readDocuments({ terminal }: Context, file: string, isNamed: boolean): Promise<Found[]> {
+  const text = await readText(terminal, file);
+  const documents = documentsIn(inputName(file), text);
+  if (isNamed ? documents.length > 0 : text.trim() !== '') return documents;
+  throw new UsageError(`${printable(inputName(file))} is empty: write [] for no objects`);
+}
+
 /** The named files, and those in the named directories at any depth, each once. Hidden entries are left out. */
 async function listFiles(cwd: string, paths: readonly string[]): Promise<string[]> {
   const seen = new Set<string>();
@@ -48,8 +63,7 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
     if (kind.isFile()) return [path];
     const found: string[] = [];
     for (const name of (await readdir(full)).sort()) {
-      // `nix build` leaves links with these names.
-      if (!/^\.|^result(-\w+)?$/.test(name)) found.push(...(await list(join(path, name), false)));
+      if (!(await isSkipped(full, name))) found.push(...(await list(join(path, name), false)));
     }
     return found;
   };
@@ -96,10 +110,7 @@ export async function readFiles(context: Context, paths: readonly string[], flag
   const places: string[] = [];
   let bytes = 0;
   for (const file of await listFiles(terminal.cwd, paths)) {
-    const documents = documentsIn(inputName(file), await readText(terminal, file));
-    // A failed `nix eval` prints nothing. That must not look like a wish to prune everything.
-    if (documents.length === 0 && paths.includes(file)) throw new UsageError(`${inputName(file)} is empty`);
-    for (const found of documents) {
+    for (const found of await readDocuments(context, file, paths.includes(file))) {
       const { kind, collection: header }: Record<string, unknown> = Object(found.value);
       if (header !== undefined) {
         if (kind !== undefined) {
