@@ -46,6 +46,21 @@ t.test('copies in both directions', async (t) => {
     'only plain files, and only in the target',
   );
 
+  sh(
+    'mkdir -p next/sub guest/app/sub guest/app/z; ln -s ../../../outside/a guest/app/sub/.a; echo 3 | tee next/sub/.a next/z',
+  );
+  t.match(await copy('next/.', 'web:app'), { code: 1, stderr: /z is a directory/ });
+  t.equal(sh('cat guest/app/sub/.a; rmdir guest/app/z'), 'mine\n', 'a conflict changes nothing');
+  await copies('next/.', 'web:app');
+  t.equal(sh('cat outside/a guest/app/sub/.a'), 'mine\n3\n', 'a link in the guest is replaced');
+
+  // The pipe is full, so tar is still reading when the file grows.
+  sh('head -c 1000000 /dev/zero >guest/log');
+  sshDoes('{ sh -c "$line"; echo $? >code; } | { head -c 512; echo >>log; cat; }; exit $(cat code)');
+  t.match(await copy('web:log', '.'), { code: 0, stderr: /changed during the copy/ });
+  t.equal(sh('wc -c <log'), '1000000\n');
+  sshDoes('exec sh -c "$line"');
+
   const before = sh('find . | sort');
   t.match(await copy('web:none', '.'), { code: 3, stderr: /no such file or directory in the guest/ });
   t.match(await copy('none', 'web:'), { code: 3, stderr: /none: no such file/ });

@@ -9,7 +9,7 @@ import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { formatBytes } from '../../output/memory.ts';
 import { printable } from '../../output/table.ts';
-import { NO_SUCH_PATH, RECEIVE, SEND } from './copy-scripts.ts';
+import { FILES_CHANGED, NO_SUCH_PATH, RECEIVE, SEND } from './copy-scripts.ts';
 import { type Amount, makePlain, place, survey } from './local-files.ts';
 import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
 import { finished, type Program, start } from './programs.ts';
@@ -92,6 +92,10 @@ async function transfer(
       ? pump(context, ssh, tar, '')
       : pump(context, tar, ssh, ` of ${formatBytes(sends.bytes)}`));
     const ofSsh = await ssh.ended;
+    if (ofSsh === FILES_CHANGED && sends === undefined && (await tar.ended) === 0) {
+      context.warn([`files changed during the copy: ${ssh.said()}`]);
+      return 0;
+    }
     const isCause = ofSsh !== 0 && !/broken pipe/i.test(ssh.said());
     if (codes.some((one) => one !== 0)) problem = (isCause && ssh.said()) || tar.said() || 'the connection broke';
     return ofSsh;
