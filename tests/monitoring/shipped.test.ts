@@ -71,6 +71,17 @@ t.test('every metric is used, and every variable is defined', async (t) => {
   }
 });
 
+t.test('a tile without data is neither blank nor green', async (t) => {
+  // Grafana gives a missing value the lowest threshold's color, and shows no `noValue` in place of a name.
+  const misleading = DASHBOARDS.flatMap(({ panels }) => panels).filter((panel) => {
+    const text = JSON.stringify(panel);
+    return (
+      text.includes('"textMode":"name"') || (text.includes('"green","value":null') && !text.includes('"match":"null"'))
+    );
+  });
+  t.same(misleading, []);
+});
+
 t.test('every alert has its runbook', async (t) => {
   const headings = found(readFileSync(page('alerts'), 'utf8'), /^## (.*)/gm);
   t.same(
