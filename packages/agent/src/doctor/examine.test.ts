@@ -84,6 +84,12 @@ t.test('checks against other hosts', async (t) => {
   t.match(await finding(host, 'mtu', { passesLarge: false }), /^bad/);
 });
 
+t.test('no remedy writes to a file that NixOS generates', async (t) => {
+  const host = await hostOf(t, { 'etc/static/n3x/n3xd.toml': '' });
+  const edit = (file: string) => new Survey({ ...host, config: { ...host.config, file } }).edit;
+  t.match(['/etc/n3x/n3xd.toml', '/etc/own.toml'].map(edit), [/^nixos-rebuild edit/, /^\$EDITOR/]);
+});
+
 t.test('thresholds of disks', async (t) => {
   const slow = (count: number) =>
     syncVerdict(

@@ -1,4 +1,5 @@
 /** Observations that several checks share. Each is made once, on first use. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Host } from '@n3x/core/model/host';
 import type { Vm } from '@n3x/core/model/vm';
@@ -55,7 +56,14 @@ export class Survey {
     this.layout = new Layout({ ...config.microvm, owner: undefined });
     this.host = running?.state?.host(running.local.hostId ?? 0);
     this.vms = [...(running?.state?.vmsOnHost(this.host?.id ?? 0) ?? [])];
-    this.edit = `$EDITOR ${word(config.file ?? '')}`;
+    this.edit = this.change(config.file ?? '', `$EDITOR ${word(config.file ?? '')}`);
+  }
+
+  /** The command that changes a file. NixOS lists its own files of /etc in /etc/static, and they are read-only. */
+  change(file: string, byHand: string): string {
+    const isGenerated =
+      file.startsWith('/etc/') && existsSync(join(this.subject.root, file.replace('/etc/', 'etc/static/')));
+    return isGenerated ? 'nixos-rebuild edit && nixos-rebuild switch' : byHand;
   }
 
   peers: () => Promise<Peers> = once(() => probePeers(this.subject));

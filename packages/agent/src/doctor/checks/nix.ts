@@ -40,7 +40,10 @@ const nixCaches: Check = async (survey) => {
       .map((one) =>
         warn(
           `the Nix daemon ignores the ${what} ${one}: add it to nix.settings.${trusted}`,
-          `echo ${word(`extra-${trusted} = ${one}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
+          survey.change(
+            '/etc/nix/nix.conf',
+            `echo ${word(`extra-${trusted} = ${one}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
+          ),
         ),
       );
   return [
