@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
@@ -19,6 +19,12 @@ t.test('the input of a console', async (t) => {
   await once(vm, 'close');
   input?.destroy();
   t.equal(await readFile(join(directory, CONSOLE_LOG), 'utf8'), 'up\n500000\n', 'more than a pipe holds arrives');
+
+  const facts = join(directory, 'booted/share/microvm');
+  await mkdir(facts, { recursive: true });
+  await writeFile(join(facts, 'hypervisor'), 'cloud-hypervisor\n');
+  t.equal(await openInput(directory), null, 'this hypervisor reads no pipe');
+  await rm(facts, { recursive: true });
 
   const path = join(directory, CONSOLE_INPUT);
   await rm(path);

@@ -11,11 +11,14 @@ import { promisify } from 'node:util';
 import { inlineScript, scriptText } from '../inline-script.ts';
 import { fileSize, readRange } from './console-log.ts';
 import { isMissing } from './layout.ts';
+import { readRunner } from './runner.ts';
 
 /** Log of a VM's console, in its state directory. The previous file has the suffix `.1`. */
 export const CONSOLE_LOG = 'console.log';
 /** The pipe that is the VM's standard input. */
 export const CONSOLE_INPUT = 'console.in';
+/** These hypervisors read their standard input only if it is a terminal. */
+const NEED_TERMINAL: ReadonlySet<string> = new Set(['cloud-hypervisor', 'kvmtool']);
 /** The pipe that is the VM's standard output. */
 const CONSOLE_OUTPUT = 'console.out';
 /** Bytes at the end of a run's console that are searched for a readiness pattern. */
@@ -50,10 +53,12 @@ export function takesInput(directory: string, pid: number): Promise<boolean> {
 }
 
 /**
- * The console's input, or null without a pipe. The VM's user owns the directory, and must not make root write elsewhere.
- * So this rejects for a symbolic link.
+ * The console's input, or null if the VM cannot get any. The VM's user owns the directory, and must not make root write
+ * elsewhere. So this rejects for a symbolic link.
  */
 export async function openInput(directory: string): Promise<Writable | null> {
+  const { hypervisor = '' } = await readRunner(join(directory, 'booted'));
+  if (NEED_TERMINAL.has(hypervisor)) return null;
   // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
   const flags = constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW;
   try {
