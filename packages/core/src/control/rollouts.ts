@@ -24,12 +24,12 @@ interface Part {
 }
 
 /** Time in ms that an updated host may be silent, for example while its n3xd restarts, before that is a failure. */
-const SILENT_MS = 60_000;
+export const SILENT_MS = 60_000;
 /**
  * Longest time in ms, beyond the time limit of the rollout, until a host that is changing can be heard again. Live, it
  * may have to activate its previous system. With a reboot it restarts twice: into the new system, and back.
  */
-const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
+export const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
 
 /** Time in ms that a host may be silent since its turn began. */
 function silenceOf({ spec }: Rollout, one: RolloutHost): number {

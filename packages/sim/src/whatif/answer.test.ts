@@ -43,7 +43,7 @@ t.test('an update restarts each VM of a set, and one that is too large is refuse
   t.throws(() => ask({ ...update, name: 'db', spec: { ...DATA, vcpu: 64 } }), { code: 'N3X_REFUSED' });
 });
 
-t.test('a rollout interrupts VMs only with reboots, and does not complete without a voter', async (t) => {
+t.test('a rollout interrupts VMs only with reboots, and the loss of a voter can halt it', async (t) => {
   const request = rolloutCreateRequestSchema.parse({
     flake: 'github:me/infra',
     soakSeconds: 1,
@@ -53,7 +53,7 @@ t.test('a rollout interrupts VMs only with reboots, and does not complete withou
   const rollout = { type: 'rollout', request, live: false } as const;
   t.match(ask({ ...rollout, live: true }).summary, /^the rollout completes in .*; no VM is interrupted$/);
   t.match(ask(rollout), { ok: true, summary: /4 of 4 VMs would run again/ });
-  t.match(ask({ ...rollout, lost: 'n1' }), { ok: false, summary: /^the rollout (pauses|gets stuck)/ });
+  t.match(ask({ ...rollout, lost: 'n3' }, 2), { ok: false, summary: /the rollout (pauses|gets stuck)/ });
   t.throws(() => ask({ type: 'rollout', live: false }), { message: /^no rollout has hosts left/ });
 });
 

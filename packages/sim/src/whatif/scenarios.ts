@@ -1,10 +1,11 @@
 /** What happens in a run for each kind of question. */
 import type { Question } from '@n3x/core/api/whatif';
-import { nextTurn } from '@n3x/core/machine/rollout/turns';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { RETURN_MS, SILENT_MS } from '@n3x/core/control/rollouts';
 import { hostNames } from '@n3x/core/control/voters-note';
 import { shouldRun } from '@n3x/core/forecast/forecast';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
+import { nextTurn } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DRAIN_PARALLEL, isDraining } from '@n3x/core/model/drain';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout';
@@ -119,7 +120,8 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
     if (next !== steps) [steps, steppedMs] = [next, run.nowMs];
     // It is stuck when every timer that could move it has run out.
     const replaceSeconds = run.state.cluster?.settings.replaceAfterSeconds ?? 0;
-    const turnSeconds = parts().some(isTaken) ? request.timeoutSeconds + request.drainSeconds : 0;
+    const silentSeconds = request.timeoutSeconds + (SILENT_MS + RETURN_MS.reboot) / 1000;
+    const turnSeconds = parts().some(isTaken) ? silentSeconds + request.drainSeconds : 0;
     const patienceMs = (request.soakSeconds + replaceSeconds + turnSeconds + REBOOT_SECONDS[1]) * 1000;
     return run.hasLostQuorum || now()?.state !== 'running' || run.nowMs - steppedMs > patienceMs;
   };
