@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { promisify } from 'node:util';
 import type { VmCreateRequest } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { vmSpecSchema } from '@n3x/core/model/vm';
@@ -214,5 +216,17 @@ t.test('a tunnel on standard input and output', async (t) => {
   t.match(await runCli(['vm', 'tunnel', 'web', 'ssh', '--socket', api.socket]), {
     code: 2,
     stderr: 'n3xctl: port: "ssh" is not a whole number from 1 to 65535\n',
+  });
+});
+
+t.test('output that cannot be written is no success', async (t) => {
+  const api = (await ApiDouble.start(t)).on('getVm', () => makeVm());
+  api.onTunnel = (stream) => void stream.on('error', () => stream.destroy()).write('SSH-2.0-x\n');
+  const { env, directory } = home(t, { ssh: 'seq 1000000 2>/dev/null; exit 0' });
+  const n3xctl = [process.execPath, join(import.meta.dirname, '../../../bin/n3xctl.mjs'), '--socket', api.socket];
+  const script = '"$@" vm exec web -- a >/dev/full; echo $? >&2; { "$@" vm ssh web -- a; echo $? >&2; } | head -1';
+  t.same(await promisify(execFile)('sh', ['-c', script, 'sh', ...n3xctl], { env: { ...env, TMPDIR: directory } }), {
+    stdout: '1\n',
+    stderr: 'n3xctl: cannot write the output: no space left on the device\n1\n141\n',
   });
 });

@@ -2,6 +2,7 @@
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
+import { signalExitCode } from '../lock/child.ts';
 import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
 import { finished, start } from './programs.ts';
 import { scriptLine, shellWord } from './shell-text.ts';
@@ -22,9 +23,19 @@ async function onTerminal(
 ): Promise<void> {
   const { terminal } = context;
   const exitCode = await withLogin(context, name, options, async (login) => {
-    const [code = 1] = await finished(terminal, [
-      start(terminal, 'ssh', login.argumentsFor(flags, command), { stdio: 'inherit' }),
-    ]);
+    // ssh ignores output that it cannot write: a dump to a full disk would end with 0. So n3xctl writes it.
+    const output = terminal.stdout.isTTY === true ? 'inherit' : 'pipe';
+    const program = start(terminal, 'ssh', login.argumentsFor(flags, command), {
+      stdio: ['inherit', output, 'inherit'],
+    });
+    program.child.stdout?.pipe(terminal.stdout, { end: false });
+    // A failed write ends n3xctl at once. The command has not finished then, so that is no success.
+    const cutOff = () => {
+      program.child.kill();
+      process.exitCode ||= signalExitCode('SIGPIPE');
+    };
+    process.once('exit', cutOff);
+    const [code = 1] = await finished(terminal, [program]).finally(() => process.off('exit', cutOff));
     return code;
   });
   throw new ExitWith(exitCode);
