@@ -9,3 +9,9 @@ t.test('text stays text for every parser of YAML', async (t) => {
   t.match(text, 'zone: a\n');
   t.same(parse(text), { labels });
 });
+
+t.test('keys and long lines stay as they are', async (t) => {
+  t.strictSame(parse('1.10: a'), { '1.10': 'a' });
+  const key = `ssh-ed25519 ${'A'.repeat(68)} me@laptop`;
+  t.equal(stringify([key]), `- ${key}\n`);
+});

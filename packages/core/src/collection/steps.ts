@@ -7,11 +7,12 @@ import { findProject } from '../machine/project/find.ts';
 import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { FAMILIES } from '../model/ip.ts';
 import { mtuOf, type NetworkChanges, type NetworkSpec, vxlanOf } from '../model/network.ts';
 import { VXLAN_MAX } from '../model/network-limits.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
-import { mayLoseData, type Vm } from '../model/vm.ts';
+import { mayLoseData, type Vm, type VmSpec } from '../model/vm.ts';
 import { wantedAddresses } from '../model/vm-address.ts';
 import { templateRevision } from '../model/vm-set.ts';
 
@@ -36,6 +37,11 @@ function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
   ];
 }
 
+/** The other parts. An empty list of addresses is the same as none, but an empty list of rules is not. */
+function changeableParts({ ipv4, ipv6, dns = [], link: _link, ...rest }: NetworkSpec): unknown {
+  return [rest, dns, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
+}
+
 function networkSteps(state: ClusterState, { name, spec: given }: Declared<'network'>): Step[] | string {
   const network = state.table('network').get(name);
   if (network === undefined) return [{ type: 'networkCreate', name, spec: withVxlan(state, given) }];
@@ -44,6 +50,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   if (!same(fixedParts(network.spec, auto), fixedParts(spec, auto))) {
     return 'the subnets and the link of a network cannot change: declare a network with another name';
   }
+  if (same(changeableParts(network.spec), changeableParts(spec))) return [];
   const changes: NetworkChanges = {
     gateways: FAMILIES.flatMap((family) => spec[family]?.gateway ?? []),
     exclude: FAMILIES.flatMap((family) => spec[family]?.exclude ?? []),
@@ -80,6 +87,14 @@ function projectSteps(state: ClusterState, { name, quotas, strategy, approved }:
   return [{ type: 'projectCreate', name, quotas, ...(strategy && { strategy }) }, ...(approve ? [set] : [])];
 }
 
+/** The order of volumes is the order of the guest's disks. The state machine refuses another one without naming that. */
+function orderRefusal(before: VmSpec, after: VmSpec): string | undefined {
+  const names = (spec: VmSpec) => volumeSpecs(spec).map(({ name }) => name);
+  const [old, next] = [names(before), names(after)];
+  if (same(old, next) || !same(old.toSorted(), next.toSorted())) return undefined;
+  return `the order of volumes cannot change: list them as ${old.join(', ')}`;
+}
+
 function vmSteps(state: ClusterState, { name, spec, power }: Declared<'vm'>, uid: () => string): Step[] | string {
   const vm = state.vm(name);
   if (vm === undefined) return [{ type: 'vmCreate', name, uid: uid(), spec, power: power ?? 'running' }];
@@ -87,7 +102,7 @@ function vmSteps(state: ClusterState, { name, spec, power }: Declared<'vm'>, uid
   const steps: Step[] = [];
   if (!same(vm.spec, spec)) steps.push({ type: 'vmUpdate', name, spec, rebuild: false });
   if (power !== undefined && power !== vm.power) steps.push({ type: 'vmSetPower', name, power });
-  return steps;
+  return orderRefusal(vm.spec, spec) ?? steps;
 }
 
 function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => string): Step[] | string {
@@ -100,7 +115,7 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
   const leaving = membersOf(state, set).filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= replicas);
   const withData = leaving.find((vm) => hasOwnDisks(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)));
   if (replicas < set.replicas && withData !== undefined) {
-    return `fewer replicas would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} ${replicas}\` first`;
+    return `fewer replicas would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} --replicas ${replicas}\` first`;
   }
   const steps: Step[] = [];
   const now = [templateRevision(set, set.current)?.template, set.maxUnavailable, set.onFailure];

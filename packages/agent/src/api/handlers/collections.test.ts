@@ -202,3 +202,20 @@ t.test('a retry gets the first answer', async (t) => {
   t.strictSame((await send('a')).json, first.json);
   t.equal((await send('b')).status, 409);
 });
+
+t.test('empty lists of addresses are no difference', async (t) => {
+  const { apply } = await start(t);
+  const link = { vxlan: 'auto' };
+  const empty = network('lan', 0, { link, dns: [], ipv4: { subnet: '10.9.0.0/24', exclude: [] } });
+  t.match(await apply([empty]), { json: { changed: true } });
+  for (const one of [empty, network('lan', 0, { link })]) t.match(await apply([one]), { json: { changed: false } });
+  t.match(await apply([network('lan', 0, { link, rules: [] })]), { json: { changed: true } });
+});
+
+t.test('a refusal names the order of volumes', async (t) => {
+  const { apply, plan } = await start(t);
+  const db = (...names: string[]) =>
+    vm('db', { source: { kind: 'inline', volumes: names.map((name) => ({ name, sizeMib: 64 })) } });
+  await apply([db('b', 'a')]);
+  t.match(JSON.stringify(await plan([db('a', 'b')])), 'list them as b, a');
+});

@@ -27,6 +27,7 @@ export interface Found {
 const PROBLEMS: { readonly [Code in YAMLError['code']]?: string } = {
   TAB_AS_INDENT: 'this line is indented with a tab, which YAML does not allow: use spaces',
   DUPLICATE_KEY: 'this key appears twice: remove one, or put a line with --- between two objects',
+  NON_STRING_KEY: 'a key must be plain text: if this is a template with {{ }}, fill it in first',
   BLOCK_AS_IMPLICIT_KEY:
     'this is not valid YAML: check the indentation of the next line, and put text with ": " in quotes',
 };
@@ -48,7 +49,7 @@ function offsetOf(document: Document.Parsed, steps: readonly (string | number)[]
 export function documentsIn(file: string, text: string): Found[] {
   const lineCounter = new LineCounter();
   const at = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
-  const options = { lineCounter, merge: true, prettyErrors: false, logLevel: 'error' } as const;
+  const options = { lineCounter, merge: true, stringKeys: true, prettyErrors: false, logLevel: 'error' } as const;
   return parseAllDocuments(text, options).flatMap((document) => {
     const problems = [...document.errors, ...document.warnings];
     const problem = problems.find(({ code }) => code === 'TAB_AS_INDENT') ?? problems[0];

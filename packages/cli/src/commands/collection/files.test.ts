@@ -5,6 +5,7 @@ import { declarationSchema } from '@n3x/core/api/collection-routes';
 import t from 'tap';
 import { ApiDouble, scratchDirectory } from '../../testing/api-double.ts';
 import { runCli } from '../../testing/run-cli.ts';
+import { documentsIn } from './documents.ts';
 
 t.test('a directory loses no file', async (t) => {
   const cwd = scratchDirectory(t);
@@ -30,4 +31,23 @@ t.test('a part of a collection does not get its name', async (t) => {
   t.match(await exported(), { stdout: /^kind: vm/, stderr: /only a part of collection cluster/ });
   items.pop();
   t.match(await exported(), { stdout: /^collection: cluster/ });
+});
+
+t.test('keys stay as written, and still merge', async (t) => {
+  const [, merged] = documentsIn('a.yaml', '- &a { 1.10: a }\n- { <<: *a, 010: b }');
+  t.strictSame(merged?.value, { '1.10': 'a', '010': 'b' });
+});
+
+t.test('-f takes several files, and a value of the wrong type gets advice', async (t) => {
+  const cwd = scratchDirectory(t);
+  const env = { N3X_SOCKET: join(cwd, 'none') };
+  writeFileSync(join(cwd, 'a.yaml'), 'collection: a');
+  for (const [field, stderr] of [
+    ['labels: { rev: 1234 }', /b.yaml:1: .* put it in quotes/],
+    ['disposable: yes', /true or false/],
+    ['memoryMib: 2G', /or a unit/],
+  ]) {
+    writeFileSync(join(cwd, 'b.yaml'), `{ kind: vm, name: a, spec: { source: { kind: inline }, ${field} } }`);
+    t.match(await runCli(['diff', '-f', 'a.yaml', 'b.yaml'], { cwd, env }), { code: 2, stderr });
+  }
 });

@@ -19,6 +19,13 @@ const ENTRIES_MAX = 10_000;
 const BYTES_MAX = 1_048_000;
 const OURS = /\.(ya?ml|json)$/i;
 
+/** Advice for values that YAML reads as another type than their author meant. */
+const WAYS_OUT = [
+  [/^must be a string \(got (-?\d|true|false|Infinity)/, 'put it in quotes'],
+  [/^must be a boolean/, 'write true or false'],
+  [/^must be a (whole )?number \(got "\d/, 'write it without quotes or a unit'],
+] as const;
+
 const headerSchema = z.strictObject({ collection: collectionNameSchema });
 
 /** The content of the files. */
@@ -85,7 +92,9 @@ function checked<Schema extends z.ZodType>(schema: Schema, { value, place }: Fou
   const issues = describeIssues(parsed.error, schema, value);
   // A mistyped field is also a missing one, but the typo says more.
   const [first] = [...issues.filter(({ message }) => message.startsWith('unknown field')), ...issues];
-  throw new UsageError(`${place(first?.steps)}: ${printable(issueLine(first === undefined ? [] : [first]))}`);
+  const line = printable(issueLine(first === undefined ? [] : [first]));
+  const wayOut = WAYS_OUT.find(([message]) => message.test(first?.message ?? ''))?.[1];
+  throw new UsageError(`${place(first?.steps)}: ${line}${wayOut === undefined ? '' : `: ${wayOut}`}`);
 }
 
 /** The same object with the selected project in one of its names. */
