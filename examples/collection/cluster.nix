@@ -1,5 +1,5 @@
 # Two small VMs in a project:
-#   nix eval --json --file examples/collection/cluster.nix | n3xctl apply -f -
+#   nix-instantiate --eval --strict --json examples/collection/cluster.nix | n3xctl apply -f -
 let
   vm = name: {
     kind = "vm";

@@ -1,9 +1,9 @@
 /** Text from a file or from standard input. */
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
-import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import type { Terminal } from '../output/terminal.ts';
+import { reasonOf } from './file-error.ts';
 import { UsageError } from './usage-error.ts';
 
 /** The API takes no larger body. */
@@ -39,7 +39,7 @@ export async function readText({ stdin, stderr, cwd }: Terminal, file: string, p
       if (length > BYTES_MAX || (asks && bytes.includes('\n'))) break;
     }
   } catch (error) {
-    throw new UsageError(`cannot read ${where}: ${describeError(error)}`);
+    throw new UsageError(`cannot read ${where}: ${reasonOf(error)}`);
   }
   if (length > BYTES_MAX) throw new UsageError(`${where} is larger than 1 MiB`);
   return decodeText(Buffer.concat(chunks));

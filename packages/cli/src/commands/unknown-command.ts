@@ -57,6 +57,9 @@ function suggestion(parent: Command, word: string): string | undefined {
 /** Verbs of n3xd: they work on the data of a host while n3xd is stopped there. */
 const OF_N3XD: readonly string[] = ['restore', 'recover'];
 
+/** The error lists the verbs of a noun that has at most this many. */
+const LISTED_MAX = 4;
+
 /** The error for `word`, which is no command of `parent`. */
 export function unknownCommand(parent: Command, word: string): UsageError {
   if (OF_N3XD.includes(word)) {
@@ -64,5 +67,9 @@ export function unknownCommand(parent: Command, word: string): UsageError {
     return new UsageError(`unknown command '${word}'`, hint);
   }
   const near = suggestion(parent, word);
-  return new UsageError(`unknown command '${word}'${near === undefined ? '' : ` (did you mean ${near}?)`}`);
+  if (near !== undefined) return new UsageError(`unknown command '${word}' (did you mean ${near}?)`);
+  const verbs = parent.commands.map((command) => command.name());
+  return new UsageError(
+    `unknown command '${word}'${verbs.length > LISTED_MAX ? '' : `: use one of ${verbs.join(', ')}`}`,
+  );
 }

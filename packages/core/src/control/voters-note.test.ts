@@ -19,7 +19,7 @@ t.test('what is amiss with the voters is said, with a way out', async (t) => {
   lose(lab, 3);
   t.equal(note(lab), 'n3 is unreachable: n4 can take over after 60 s');
   lose(lab, 4);
-  t.equal(note(lab), 'n3 is unreachable, and no other host may vote: bring it back, join another');
+  t.equal(note(lab), 'n3 is unreachable, and no other host may vote: bring it back, or join another');
   t.match(
     note(new MembershipLab([auto, auto, auto], conf([1], [2, 3]))),
     /^3 hosts should vote, but only 1 do: others/,

@@ -36,7 +36,7 @@ export function votersNote(state: ClusterState): string | undefined {
   if (silent.length > 0) {
     const what = `${hostNames(silent)} ${is(silent)} unreachable`;
     if (here.length > 0) return `${what}: ${hostNames(here)} can take over after ${settings.replaceAfterSeconds} s`;
-    return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, join another${letAgent}`;
+    return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, or join another${letAgent}`;
   }
   const total = voters.length + spare.length;
   if (total < settings.voters) {

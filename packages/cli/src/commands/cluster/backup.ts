@@ -5,7 +5,8 @@ import { createReadStream } from 'node:fs';
 import { type FileHandle, open, readlink, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type BackupHeader, BackupReader } from '@n3x/core/api/backup-file';
-import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { reasonOf } from '../../arguments/file-error.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import { throwIfRevoked } from '../../client/revocation.ts';
@@ -37,21 +38,6 @@ async function show(context: Context, view: BackupView, done: string): Promise<v
     ['State', done],
   ]);
   await context.show(view, { names: [view.file], text: () => fields });
-}
-
-/** Why a file cannot be had, in words. */
-export function reasonOf(cause: unknown): string {
-  const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
-  const known: Readonly<Record<string, string>> = {
-    ENOENT: 'no such file or directory',
-    EISDIR: 'it is a directory',
-    ENOTDIR: 'its path goes through a file',
-    EACCES: 'permission denied',
-    EPERM: 'permission denied',
-    EROFS: 'the file system is read-only',
-    ENOSPC: 'the disk is full',
-  };
-  return known[code] ?? describeError(cause);
 }
 
 async function openForWriting(path: string, flags: 'w' | 'wx'): Promise<FileHandle> {

@@ -2,10 +2,10 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstTwins } from '@n3x/core/api/collection-routes';
-import { describeError } from '@n3x/core/base/errors';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
+import { reasonOf } from '../../arguments/file-error.ts';
 import { vmNameIn } from '../../arguments/project-name.ts';
 import { inputName, readText } from '../../arguments/text-input.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -79,7 +79,7 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
     try {
       files.push(...(await list(path, true)));
     } catch (error) {
-      throw error instanceof UsageError ? error : new UsageError(`cannot read ${path}: ${describeError(error)}`);
+      throw error instanceof UsageError ? error : new UsageError(`cannot read ${path}: ${reasonOf(error)}`);
     }
   }
   if (files.length === 0) throw new UsageError(`${paths.join(', ')} has no .yaml, .yml or .json file`);

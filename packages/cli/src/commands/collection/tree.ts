@@ -12,6 +12,7 @@ const FORMAT = `Files are YAML or JSON. One document names the collection, and e
 
 function withFiles(verb: Command): Command {
   return verb
+    .usage('-f <path> [options]')
     .addOption(repeated('-f, --file <path...>', 'files, directories with files, or - for standard input'))
     .option('--collection <collection>', 'the collection, if the files name none')
     .option('--prune', 'delete objects of the collection that no file names; their volumes are kept')

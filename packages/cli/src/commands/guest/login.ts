@@ -118,6 +118,10 @@ export async function runningVm(context: Context, name: string): Promise<VmView>
   const wanted = vm.power === 'running' && !vm.deleting;
   if (wanted && UP.has(vm.phase)) return vm;
   if (wanted && ON_ITS_WAY.has(vm.phase)) {
+    // A VM may never get a host, and only a terminal has a progress line.
+    if (vm.phase === 'pending' && context.terminal.stderr.isTTY !== true) {
+      context.tell(`waiting for vm ${name}, which is ${stateText(vm)}`);
+    }
     return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
   }
   throw new CommandFailure(ERROR_CODES.refused, `vm ${name} is not running: ${stateText(vm)}`, {

@@ -230,3 +230,12 @@ t.test('output that cannot be written is no success', async (t) => {
     stderr: 'n3xctl: cannot write the output: no space left on the device\n1\n141\n',
   });
 });
+
+t.test('a script learns why it waits for a pending VM', async (t) => {
+  const api = (await ApiDouble.start(t)).on('getVm', () => makeVm({ phase: 'pending' }));
+  const stop = new AbortController();
+  const run = startCli(['vm', 'exec', 'web', '--socket', api.socket, '--', 'id'], { interrupted: stop.signal });
+  await until(() => run.output().stderr !== '');
+  stop.abort();
+  t.match(await run.result, { stdout: '', stderr: /^note: waiting for vm web, which is pending/ });
+});

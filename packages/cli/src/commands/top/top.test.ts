@@ -42,6 +42,8 @@ db   n1      10%      2    900M     1G      0B     1.5K      -      -
   await top('--host', 'n1', '--project', 'shop');
   t.match(api.seen('getUsage').at(-1)?.query, { host: 'n1', project: 'shop' });
   t.match(await top('--interval', '10ms'), { code: 2, stderr: /1s to 1h/ });
+  api.on('getVm', () => makeVm({ phase: 'pending' }));
+  t.match(await top('big'), { code: 0, stderr: /^note: vm big is pending\n/ });
 });
 
 t.test('on a terminal it takes keys, outlasts errors, and restores the terminal', async (t) => {

@@ -18,10 +18,14 @@ export interface TopOptions {
   readonly once?: true;
 }
 
-/** Whether a VM is one of `names`, or belongs to a set among them. Rejects for an unknown name. */
+/** Whether a VM is one of `names`, or belongs to a set among them. Notes VMs that do not run, and rejects unknown names. */
 async function filterOf(context: Context, names: readonly string[]): Promise<(vm: string) => boolean> {
   const sets = new Set<string>();
-  for (const name of names) if ('set' in (await findEither(context, name, context.requestDeadline()))) sets.add(name);
+  for (const name of names) {
+    const found = await findEither(context, name, context.requestDeadline());
+    if ('set' in found) sets.add(name);
+    else if (found.vm.phase !== 'running') context.tell(`vm ${name} is ${found.vm.phase}`);
+  }
   return (vm) => names.length === 0 || names.includes(vm) || sets.has(vm.replace(/-\d+$/, ''));
 }
 
