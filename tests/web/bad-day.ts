@@ -1,4 +1,6 @@
 /** A cluster on a bad day: a host has died, a VM fails to build, another is pending, and a host has returned from a rollout. */
+
+import { join } from 'node:path';
 import { until } from '../e2e/until.ts';
 import { Container } from '../hosts/container.ts';
 import type { Lab } from '../hosts/lab.ts';
@@ -51,5 +53,5 @@ export async function stageBadDay(lab: Lab): Promise<string> {
   );
   await lab.host('n4').crash();
   await reaches('mail', 'lost');
-  return `/proc/${await new Container('n1', lab.place).process()}/root/run/n3x/n3xd.sock`;
+  return join('/proc', String(await new Container('n1', lab.place).process()), 'root', 'run/n3x/n3xd.sock');
 }

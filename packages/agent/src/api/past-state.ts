@@ -1,11 +1,11 @@
 /** Earlier states of the cluster: the current objects, with all later changes undone. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Caller } from '../access/caller.ts';
 import { N3xError } from '@n3x/core/base/errors';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange, Subject } from '@n3x/core/model/object';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import type { Caller } from '../access/caller.ts';
 import type { ApiBackend } from './backend.ts';
 
 /** Objects that are handled per turn of the event loop. */

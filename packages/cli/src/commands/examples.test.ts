@@ -53,6 +53,8 @@ t.test('the examples of every verb are right', async (t) => {
   const cwd = scratchDirectory(t);
   mkdirSync(join(cwd, 'home'));
   mkdirSync(join(cwd, 'site'));
+  mkdirSync(join(cwd, 'cluster'));
+  writeFileSync(join(cwd, 'cluster/all.yaml'), 'collection: shop\n');
   writeFileSync(join(cwd, 'postgres.nix'), '{ }\n');
   writeFileSync(join(cwd, 'rules.cedar'), 'permit(principal, action, resource);\n');
   writeFileSync(join(cwd, 'project.json'), '{"name": "shop"}\n');

@@ -89,7 +89,7 @@ t.test('the quorum in words', async (t) => {
 t.test('exit codes', async (t) => {
   t.same(
     EXIT_CODE_MEANINGS.map(([code]) => code),
-    [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 120, 121],
+    [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 120, 121],
   );
   t.equal(exitCodeOf(new UsageError('x')), EXIT_CODES.usage);
   t.equal(exitCodeOf(new ConnectionError('x', { connected: false })), EXIT_CODES.unreachable);

@@ -9,6 +9,7 @@ import { COMMAND_FORMATS } from './command.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
+import { arbitraryPlan } from './test-arbitrary-collections.ts';
 import { hostKeyCommands } from './test-arbitrary-host-keys.ts';
 import { arbitraryMove } from './test-arbitrary-moves.ts';
 import { arbitraryRollout } from './test-arbitrary-rollouts.ts';
@@ -134,6 +135,7 @@ const always = fc.oneof(
     format: fc.integer({ min: 2, max: COMMAND_FORMATS[1] }),
   }),
   fc.record({ type: fc.constant('vmRestart' as const), name: vmName, ifModifiedIndex: fc.nat(30) }),
+  fc.boolean().map((held): Command => ({ type: 'hostForecastNote', name: 'n2', held, message: 'a forecast', vms: [] })),
   fc.record({ type: fc.constant('hostLeave' as const), name: fc.constantFrom(...HOST_NAMES) }),
   fc.record({ type: fc.constant('hostRemove' as const), name: fc.constantFrom(...HOST_NAMES), force: fc.boolean() }),
   hostKeyCommands(HOST_NAMES, hostId),
@@ -470,6 +472,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 3, arbitrary: lock },
           { weight: 2, arbitrary: arbitraryUserCommand.map((command) => (): Command => command) },
           { weight: 3, arbitrary: arbitrarySecretCommand },
+          { weight: 1, arbitrary: arbitraryPlan(vmName, spec) },
           { weight: 6, arbitrary: arbitraryMove },
           { weight: 3, arbitrary: network },
           { weight: 4, arbitrary: arbitraryRollout },
