@@ -16,7 +16,7 @@ t.test('long work lets other work run, and ends when its client is gone', async 
     setImmediate(() => gone.abort());
     for (;;) yield;
   }
-  await t.rejects(inSlices(endless(), gone.signal), { name: 'AbortError' });
+  await t.rejects(inSlices(endless(), gone.signal), { code: 'N3X_TIMEOUT' });
 });
 
 t.test('a forecast leaves out the projects that a policy hides', async (t) => {

@@ -1,37 +1,18 @@
 /** Computes forecasts on request, in slices, and keeps the last one about all hosts. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
 import { type Forecast, forecastDeaths } from '@n3x/core/forecast/forecast';
-import { type Steps, snapshotOf } from '@n3x/core/forecast/sandbox';
+import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { coverageView } from '@n3x/core/forecast/views';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { slicedQueue } from '../slices/sliced-queue.ts';
 
-/** Time in ms after which other work gets its turn. */
-const SLICE_MS = 1;
 /** Up to this many VMs, every change of the state gives a new coverage. */
 const SMALL_VMS = 100;
 /** Time in ms per VM for which a larger cluster keeps its coverage: a minute for 10,000 VMs. */
 const KEPT_MS_PER_VM = 6;
 
-/** The end of the last computation. They run one after the other, so there is only one copy of the state. */
-let queue: Promise<unknown> = Promise.resolve();
-
-/** Does the steps without blocking the event loop. Rejects when `signal` aborts. */
-export function inSlices<T>(steps: Steps<T>, signal?: AbortSignal): Promise<T> {
-  const result = queue.then(async () => {
-    for (;;) {
-      await nextTurn();
-      signal?.throwIfAborted();
-      const endMs = performance.now() + SLICE_MS;
-      do {
-        const step = steps.next();
-        if (step.done) return step.value;
-      } while (performance.now() < endMs);
-    }
-  });
-  queue = Promise.allSettled([result]).then(() => undefined);
-  return result;
-}
+/** The queue of all forecasts. */
+export const inSlices = slicedQueue();
 
 interface Kept {
   readonly index: number;

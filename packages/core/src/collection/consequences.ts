@@ -1,5 +1,6 @@
 /** What the steps of a plan mean for guests and their data. */
 import type { Planned } from '../api/collection-routes.ts';
+import type { Steps } from '../base/steps.ts';
 import { type Declarable, declarationOf, findDeclarable } from '../machine/collection/members.ts';
 import { setQuotaExcess } from '../machine/project/quota.ts';
 import { same } from '../machine/state/difference.ts';
@@ -97,14 +98,17 @@ function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlie
 }
 
 /** Adds the likely hosts of about the first {@link DECLARED_MAX} VMs. `state` is the state after the plan. */
-export function addPlacements(state: ClusterState, plan: readonly Planned[]): void {
+export function* addPlacements(state: ClusterState, plan: readonly Planned[]): Steps<void> {
+  let unplaced = 0;
   const waiting: { vm: Vm; planned: Planned }[] = [];
   for (const planned of plan) {
-    if (!['create', 'change'].includes(planned.action) || waiting.length >= DECLARED_MAX) continue;
+    if (!['create', 'change'].includes(planned.action) || waiting.length + unplaced >= DECLARED_MAX) continue;
     const object = findDeclarable(state, planned);
     if (object?.kind === 'vm' && waitsForHost(object)) waiting.push({ vm: object, planned });
     if (object?.kind !== 'vmset') continue;
     for (const vm of comingMembers(state, object, planned, waiting.length)) waiting.push({ vm, planned });
+    unplaced += planned.placements.length;
+    yield;
   }
   waiting.sort((a, b) => vmPriority(b.vm) - vmPriority(a.vm));
   const placed = placeTogether(

@@ -4,6 +4,7 @@
  */
 import type { Declaration, Planned, PlanRequest, PlanView } from '../api/collection-routes.ts';
 import { ERROR_CODES } from '../base/errors.ts';
+import { mapInSteps, type Steps } from '../base/steps.ts';
 import { applyItem } from '../machine/collection/collection.ts';
 import type { CollectionApply, Item, Step } from '../machine/collection/commands.ts';
 import {
@@ -92,10 +93,7 @@ class Trial {
   constructor(state: ClusterState, collection: string, context: PlanContext) {
     this.#collection = collection;
     this.#context = context;
-    this.state = new ClusterState(state.limits);
-    for (const object of state.objects())
-      if (object.kind !== 'event' && object.kind !== 'request') this.state.put(object);
-    this.state.advance(state.index + 1);
+    this.state = state;
   }
 
   /** Applies an item, or returns why not. With `ifChanged`, any change is refused for that reason. */
@@ -155,8 +153,35 @@ export function requestDigest(collection: string, { objects, prune, take }: Plan
   return recordHash(collection, { objects: objects.toSorted(byKindAndName), prune, take });
 }
 
-/** Plans the way from `state` to the declared objects. It does not change `state`. */
-export function planCollection(state: ClusterState, name: string, request: PlanRequest, context: PlanContext): Plan {
+/** Plans the way to the declared objects. It reads `state` immediately, and never changes it. */
+export function planCollection(
+  state: ClusterState,
+  name: string,
+  request: PlanRequest,
+  context: PlanContext,
+): Steps<Plan> {
+  const { index, limits } = state;
+  const records = [...state.objects()].filter(({ kind }) => kind !== 'event' && kind !== 'request');
+  return (function* () {
+    const copy = new ClusterState(limits);
+    for (const record of records) {
+      copy.put(record);
+      yield;
+    }
+    return yield* planOn(copy, index, name, request, context);
+  })();
+}
+
+function* planOn(
+  state: ClusterState,
+  index: number,
+  name: string,
+  request: PlanRequest,
+  context: PlanContext,
+): Steps<Plan> {
+  state.advance(index + 1);
+  const hashes = { request: requestDigest(name, request), base: baseOf(state, name, request.objects) };
+  yield;
   const trial = new Trial(state, name, context);
   const named = new Set(request.objects.map(referenceText));
   const left = membersOf(state, name)
@@ -164,28 +189,36 @@ export function planCollection(state: ClusterState, name: string, request: PlanR
     .reverse();
   const pruned = left.splice(0, request.prune ? DECLARED_MAX : 0);
   // Deletions come first, because they free names, addresses and quotas. What the files still use must stay.
-  const outcomes = pruned.filter((one) => 'uid' in one).map((one) => trial.prune(one));
+  const outcomes = yield* mapInSteps(
+    pruned.filter((one) => 'uid' in one),
+    (one) => trial.prune(one),
+  );
   const later: Declaration[] = [];
   for (const declared of request.objects.toSorted(byKindAndName)) {
     const first = trial.declare(declared, request.take);
     if (first.planned.action === 'refuse') later.push(declared);
     else outcomes.push(first);
+    yield;
   }
-  for (const object of pruned) if (!('uid' in object)) outcomes.push(trial.prune(object));
+  outcomes.push(
+    ...(yield* mapInSteps(
+      pruned.filter((one) => !('uid' in one)),
+      (one) => trial.prune(one),
+    )),
+  );
   // Other objects may have made room: a quota can fall only after its VMs have shrunk.
-  for (const declared of later) outcomes.push(trial.declare(declared, request.take));
+  outcomes.push(...(yield* mapInSteps(later, (one) => trial.declare(one, request.take))));
   const wayOut = request.prune ? 'apply again to delete it' : '--prune deletes it';
   const kept = left.map((one) => outcome(one, 'keep', { notes: [`no file names it: ${wayOut}`] }));
   const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);
-  addPlacements(trial.state, objects);
+  yield* addPlacements(trial.state, objects);
   const items = outcomes.map(({ item }) => item);
-  const hashes = { request: requestDigest(name, request), base: baseOf(state, name, items) };
   const actions = objects.map(({ action, restarts }) => [action, restarts]);
   const id = recordHash(state.cluster?.id ?? '', { ...hashes, actions })
     .toString(16)
     .padStart(14, '0');
   return {
-    view: { collection: name, id, index: state.index, objects },
+    view: { collection: name, id, index, objects },
     command: { type: 'collectionApply', name, ...hashes, items },
     writes: trial.writes,
     after: trial.state,

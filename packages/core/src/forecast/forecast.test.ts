@@ -1,10 +1,11 @@
 import t from 'tap';
 import type { HostEvent, HostForecast } from '../api/forecast-routes.ts';
 import { assert } from '../base/assert.ts';
+import { complete } from '../base/steps.ts';
 import { SAMPLE_START_MS, type SampleCluster } from '../machine/sample.ts';
 import type { VmSpecInput } from '../model/vm.ts';
 import { forecastDeaths, forecastHost } from './forecast.ts';
-import { complete, snapshotOf } from './sandbox.ts';
+import { snapshotOf } from './sandbox.ts';
 import { clusterWith } from './test-cluster.ts';
 import { coverageView, forecastView } from './views.ts';
 

@@ -1,12 +1,13 @@
 /** What would happen if a host died or were drained now. */
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
+import type { Steps } from '../base/steps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isDraining } from '../model/drain.ts';
 import { type Host, hostCapacity } from '../model/host.ts';
 import { isFenced, type Vm } from '../model/vm.ts';
 import { fateOf, fateWithoutQuorum } from './fates.ts';
 import { Play } from './play.ts';
-import { Sandbox, type Snapshot, type Steps } from './sandbox.ts';
+import { Sandbox, type Snapshot } from './sandbox.ts';
 
 /** A forecast with the VMs of all projects. `views.ts` makes answers from it. */
 export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'hosts' | 'tight'>;

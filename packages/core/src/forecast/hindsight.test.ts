@@ -1,8 +1,8 @@
 import t from 'tap';
 import { assert } from '../base/assert.ts';
+import { complete } from '../base/steps.ts';
 import { forecastHost } from './forecast.ts';
 import { hindsight, lossesIn, snapshotBefore } from './hindsight.ts';
-import { complete } from './sandbox.ts';
 import { clusterWith } from './test-cluster.ts';
 
 function losing(first: 'hostReachable' | 'vmFailover') {

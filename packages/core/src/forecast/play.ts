@@ -2,6 +2,8 @@
  * Plays the death or the drain of a host in a sandbox. The leader's own controllers decide. The other hosts do their
  * part immediately, and never fail.
  */
+
+import type { Steps } from '../base/steps.ts';
 import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -10,7 +12,7 @@ import type { Host } from '../model/host.ts';
 import { isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { SCHEDULE_LIMITS, schedule } from '../scheduler/schedule.ts';
-import { SANDBOX_TERM, type Sandbox, type Steps } from './sandbox.ts';
+import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
 /** A pass of the scheduler is one step, so it must be short. Reasons are only needed at the end. */
 const LIMITS = { ...SCHEDULE_LIMITS, assignments: 128, explanations: 0 };

@@ -1,22 +1,12 @@
 /** A private copy of the state. A forecast applies real commands to it, and takes them back afterwards. */
 import { assert } from '../base/assert.ts';
+import type { Steps } from '../base/steps.ts';
 import { applyProposal } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm.ts';
-
-/** Long work in short steps. The caller may do other things between any two of them. */
-export type Steps<T> = Generator<void, T, void>;
-
-/** Does all steps now. */
-export function complete<T>(steps: Steps<T>): T {
-  for (;;) {
-    const step = steps.next();
-    if (step.done) return step.value;
-  }
-}
 
 /** The objects of a state at one index, without its history. They stay valid when the state moves on. */
 export interface Snapshot {

@@ -2,8 +2,9 @@
 import type { Range } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
+import { complete } from '@n3x/core/base/steps';
 import { forecastHost } from '@n3x/core/forecast/forecast';
-import { complete, snapshotOf } from '@n3x/core/forecast/sandbox';
+import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { VmSpec } from '@n3x/core/model/vm';

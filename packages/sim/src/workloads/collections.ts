@@ -1,6 +1,7 @@
 /** Users who apply files at the same time, through hosts whose state may be old, while others make changes by hand. */
 import { declarationSchema, type PlanRequest } from '@n3x/core/api/collection-routes';
 import type { Random } from '@n3x/core/base/random';
+import { complete } from '@n3x/core/base/steps';
 import { planCollection } from '@n3x/core/collection/plan';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -51,7 +52,7 @@ export function collectionUsers(world: World, random: Random, trace: Trace, rule
   const applying = (state: ClusterState): Asked[] => {
     const collection = COLLECTIONS[random.below(2)] ?? 'red';
     const request = randomFiles(random, collection);
-    const plan = planCollection(state, collection, request, context);
+    const plan = complete(planCollection(state, collection, request, context));
     if (plan.view.objects.some(({ action }) => action === 'refuse')) return [];
     rules.planned(request, plan, state);
     return [plan.command];

@@ -12,12 +12,15 @@ import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { USER_NETWORKING } from '@n3x/core/model/role';
 import type { VmSpec } from '@n3x/core/model/vm';
+import { slicedQueue } from '../../slices/sliced-queue.ts';
 import type { Call } from '../call.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
 import { refuseLargePackets } from './networks.ts';
 
 type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
+
+const inSlices = slicedQueue();
 
 function specOf(declared: Declaration | undefined): VmSpec | undefined {
   if (declared?.kind === 'vm') return declared.spec;
@@ -50,13 +53,14 @@ function requireReading(call: PlanCall): void {
   }
 }
 
-function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMap<Declaration, string>): Plan {
+async function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMap<Declaration, string>): Promise<Plan> {
   const { caller, params } = call;
-  const plan = makePlan(state, params.name, call.body, {
+  const steps = makePlan(state, params.name, call.body, {
     uid: randomUUID,
     sees: ({ kind, name }) => caller.sees(kind, name),
     refusal: (declared) => refusals.get(declared),
   });
+  const plan = await inSlices(steps, call.signal);
   if (caller.seesAllVms) return plan;
   // The result of a step can tell of volumes, networks and quotas outside the caller's projects.
   const needs = [
@@ -71,7 +75,7 @@ function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMap<Decl
 async function planCollection(call: Call<'planCollection'>): Promise<RouteResult<'planCollection'>> {
   requireReading(call);
   const refusals = await earlyRefusals(call, await call.stateFor('linearizable'));
-  const { view, after } = planFor(call, call.stateNow(), refusals);
+  const { view, after } = await planFor(call, call.stateNow(), refusals);
   for (const planned of view.objects) {
     const object = planned.action === 'create' || planned.restarts ? findDeclarable(after, planned) : undefined;
     const spec = specOf(object && declarationOf(object));
@@ -92,7 +96,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
     const { changed, index } = await call.command({ type: 'collectionApply', name, request, base: 0, items: [] });
     return { changed, index };
   }
-  const { view, command, writes } = planFor(call, state, refusals);
+  const { view, command, writes } = await planFor(call, state, refusals);
   if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
   const refused = view.objects.find(({ action }) => action === 'refuse');
   if (refused !== undefined) {
