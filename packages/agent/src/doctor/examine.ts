@@ -33,7 +33,7 @@ const TEXT_MAX = 1000;
 /** The verdicts of each check. */
 export type Verdicts = readonly (readonly [id: string, verdicts: readonly Verdict[]])[];
 
-/** Checks that still run. One that hangs on a dead disk must not start again, because each run would take a thread. */
+/** Checks that still run. A check that hangs on a dead disk must not start again, because each run would take a thread. */
 export type Pending = Map<string, Promise<Verdict[]>>;
 
 async function attempt(check: Check, survey: Survey): Promise<Verdict[]> {

@@ -37,7 +37,7 @@ type Log = Pick<JournalPort, 'log'>;
 
 /**
  * A measurement that may fail or hang, such as one of a pool on a dead disk. Its series are then left out. It never runs
- * twice at once, so that it cannot take all the threads that the store needs.
+ * twice at the same time, so that it cannot take all the threads that the store needs.
  */
 class Measurement<T> {
   readonly #journal: Log;

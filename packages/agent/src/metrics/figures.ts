@@ -135,7 +135,7 @@ function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter
   return Number(phase === 'running' && !meter.isFenced(name));
 }
 
-/** The figures of this host's VMs, as far as `sees` allows. Without `usage`, there are only those that alerts need. */
+/** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
 export function* vmFigures(
   { hostId, loop, meter }: MeteredMember,
   sees: (vm: string) => boolean,

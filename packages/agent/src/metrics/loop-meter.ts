@@ -1,4 +1,4 @@
-/** Counts and times what passes between a loop and its ports. It has no clock of its own, so it also runs in the simulator. */
+/** Counts and times what passes between a loop and its ports. The caller provides the clock, so it also runs in the simulator. */
 import type { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -9,7 +9,7 @@ import type { MsgHeartbeat, MsgHeartbeatResp } from '@n3x/core/raft/types';
 import { UNPLACEABLE_REASONS } from '@n3x/core/scheduler/feasible';
 import { Histogram, LONG } from './histogram.ts';
 
-/** Most writes that are timed at once. */
+/** Most writes that are timed at the same time. */
 const TIMED_MAX = 1024;
 /** Time in ms after which a heartbeat counts as lost. */
 const LOST_MS = 10_000;

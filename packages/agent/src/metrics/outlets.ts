@@ -10,7 +10,7 @@ const FRESH_MS = 500;
 
 type Wanted = Omit<MetricsConfig, 'vmUsage'>;
 
-/** The ways in which metrics leave a host, besides its API. */
+/** The ways in which metrics leave a host, other than its API. */
 export class MetricsOutlets {
   readonly #exporter: Pick<HostMetrics, 'text'>;
   readonly #host: ListenerHost;

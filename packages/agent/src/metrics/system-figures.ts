@@ -17,7 +17,7 @@ export async function directoryBytes(path: string): Promise<number> {
   return bytes;
 }
 
-/** Open file descriptors of this process, without the one that lists them. */
+/** Open file descriptors of this process. The descriptor for listing them does not count. */
 export async function openFiles(): Promise<number> {
   return (await readdir('/proc/self/fd')).length - 1;
 }

@@ -66,7 +66,7 @@ export async function processes({ root }: Subject): Promise<string> {
   const fields = ['Pid', 'PPid', 'Uid', 'State', 'VmRSS', 'Threads', 'Name'];
   const lines = [fields.join('\t')];
   for (const pid of (await readdir(join(root, 'proc'))).filter((name) => /^\d+$/.test(name)).slice(-PROCESSES_MAX)) {
-    // It may have ended by now. Threads of the kernel have no memory of their own.
+    // It may have ended by now. Threads of the kernel report no memory.
     const status = await readFile(join(root, 'proc', pid, 'status'), 'utf8').catch(() => '');
     if (status.includes('VmRSS:'))
       lines.push(fields.map((field) => new RegExp(`^${field}:\\s+([^\\s@]+)`, 'm').exec(status)?.[1]).join('\t'));

@@ -1,4 +1,4 @@
-/** The spans of this host's work on VMs and volumes. Work outside a VM's trace has a trace of its own. */
+/** The spans of this host's work on VMs and volumes. Work outside a VM's trace gets a separate trace. */
 import { randomUUID } from 'node:crypto';
 import type { DriverAction, DriverOutcome, ObservedVm } from '@n3x/core/ports/driver';
 import type { VolumeAction } from '@n3x/core/ports/volumes';

@@ -106,7 +106,7 @@ export const COLLECTION_ROUTES = {
     tag: 'collections',
     summary: 'Bring a collection to these objects, completely or not at all',
     description:
-      'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the permission of its own route.',
+      'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the same permission as by hand.',
     changes: true,
     access: { action: 'write', resource: 'vm', verb: 'apply' },
     params,

@@ -63,7 +63,7 @@ export const SERVICE_ROUTES = {
     tag: 'service',
     summary: 'Show the metrics of one host, in the text format of Prometheus',
     description:
-      'Without `host`, they are those of the host that answers. A role in a project shows only the VMs of that project.',
+      'Without `host`, they describe the host that answers. A role in a project shows only the VMs of that project.',
     changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'metrics', anywhere: true },
     query: z.strictObject({ host: nameSchema.optional() }),

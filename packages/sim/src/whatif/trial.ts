@@ -40,7 +40,7 @@ export interface Trial {
   readonly had: readonly string[];
   readonly scheduler: Misses;
   readonly simulator: Misses;
-  /** Interrupted VMs, the ones among them with a forecast time, and the ones that were within it. */
+  /** Interrupted VMs, how many had a forecast time, and how many kept it. */
   readonly vms: { readonly interrupted: number; readonly timed: number; readonly inTime: number };
 }
 
@@ -77,7 +77,7 @@ function watchDeath(world: World, victim: string): Map<string, Seen> {
   return seen;
 }
 
-/** `said` has the first choice of host for each VM, or undefined for one that stays down. */
+/** `said` has the first choice of host for each VM, or undefined if the VM stays down. */
 function missesOf(
   said: ReadonlyMap<string, string | undefined>,
   seen: ReadonlyMap<string, Seen>,

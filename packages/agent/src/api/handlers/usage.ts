@@ -19,7 +19,7 @@ type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;
 
 const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.local().hostId;
 
-/** The usage of this host, and of those of `vms` that run. */
+/** The usage of this host, and of the running VMs in `vms`. */
 async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<RouteResult<'getHostUsage'>> {
   const interval = await call.backend.usage.interval();
   const items = vms.flatMap((vm) => {

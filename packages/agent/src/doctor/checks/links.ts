@@ -70,9 +70,8 @@ const mtu: Check = (survey) =>
   compared(survey, (peers) => {
     const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
     if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`)];
-    const { host } = endpointOf(ownAddresses(survey.subject)[0] ?? '');
-    const link = machineNetwork().addresses.find(({ address }) => address === host)?.interface;
-    const remedy = link === undefined ? 'sysctl -w net.ipv4.tcp_mtu_probing=1' : `ip link set ${word(link)} mtu 1280`;
+    // A smaller MTU here could break the guests' VXLANs, so the command only finds the narrow link.
+    const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
     return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
   });
 

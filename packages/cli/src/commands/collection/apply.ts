@@ -1,4 +1,4 @@
-/** `diff` and `apply`. The server makes the plan, and `apply` binds itself to the one that it has shown. */
+/** `diff` and `apply`. The server makes the plan, and `apply` carries out only the plan that it has shown. */
 import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';

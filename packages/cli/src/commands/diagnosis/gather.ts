@@ -1,4 +1,4 @@
-/** Gathers the files of a support bundle from the cluster. What cannot be had is noted, and the rest goes on. */
+/** Gathers the files of a support bundle from the cluster. It notes each missing file, and continues. */
 
 import type { LocalStatus, VmView } from '@n3x/core/api/schemas';
 import { LEFT_OUT } from '@n3x/core/api/support-fields';

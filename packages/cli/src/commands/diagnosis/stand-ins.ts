@@ -106,7 +106,7 @@ export class StandIns {
     return result;
   }
 
-  /** A JSON value with stand-ins. The names of fields stay, except those of labels. */
+  /** A JSON value with stand-ins. The names of fields stay, but keys of labels change. */
   value(value: unknown, field = ''): unknown {
     if (typeof value === 'string') return this.#known.get(value) ?? this.text(value);
     if (Array.isArray(value)) return value.map((item) => this.value(item, field));

@@ -58,7 +58,7 @@ async function listen(server: Server, address: string, { localPort, guestPort }:
   return typeof bound === 'object' && bound !== null ? bound.port : localPort;
 }
 
-/** Carries bytes both ways. Each direction ends by itself, and a closed side first lets the other finish writing. */
+/** Carries bytes both ways. Each direction ends separately, and a closed side first lets the other finish writing. */
 function splice(socket: Socket, guest: Duplex): void {
   guest.on('error', () => guest.destroy());
   guest.once('close', () => socket.destroySoon());

@@ -29,7 +29,7 @@ async function onTerminal(
       stdio: ['inherit', output, 'inherit'],
     });
     program.child.stdout?.pipe(terminal.stdout, { end: false });
-    // A failed write ends n3xctl at once. The command has not finished then, so that is no success.
+    // A failed write ends n3xctl immediately. The command has not finished then, so that is no success.
     const cutOff = () => {
       program.child.kill();
       process.exitCode ||= signalExitCode('SIGPIPE');

@@ -61,5 +61,5 @@ The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: 
     description: 'compare the last real failure of a host with its forecast',
     examples: ['n3xctl whatif last', 'n3xctl whatif last n2'],
     load: async () => (await import('./last.ts')).last,
-  }).argument('[host]', 'name of the host (default: the last one that was lost)');
+  }).argument('[host]', 'name of the host (default: the last lost host)');
 }

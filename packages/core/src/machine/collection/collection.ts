@@ -1,4 +1,4 @@
-/** Carries out a plan in one log entry. Each step follows the rule of its own command. */
+/** Carries out a plan in one log entry. Each step follows the rule of its command. */
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { NEW_VOLUMES_MAX } from '../../model/volume.ts';
