@@ -19,7 +19,7 @@ const LISTS: readonly { readonly file: string; readonly to: string; readonly add
     file: 'packages/core/src/model/object-kinds.ts',
     ...{ to: '  lock: named(', add: '  gadget: named(gadgetSchema),\n', from: './gadget.ts' },
   },
-  { file: 'packages/core/src/machine/kinds.ts', to: 'LOCK, ', add: 'GADGET, ', from: './gadget/kind.ts' },
+  { file: 'packages/core/src/machine/kinds.ts', to: 'LOCK,', add: 'GADGET, ', from: './gadget/kind.ts' },
   {
     file: 'packages/core/src/api/routes.ts',
     ...{ to: '  ...LOCK_ROUTES,', add: '  ...GADGET_ROUTES,\n', from: './gadget-routes.ts' },
@@ -68,7 +68,8 @@ t.test('the sources with it are right, and it can be used', async (t) => {
     extends: join(ROOT, 'tsconfig.json'),
     compilerOptions: { noEmit: true },
     include: ['packages/*/src/**/*.ts'],
-    exclude: ['**/*.test.ts'],
+    // The page needs the types of a browser.
+    exclude: ['**/*.test.ts', 'packages/web'],
   };
   await writeFile(join(copy, 'tsconfig.json'), JSON.stringify(configuration));
   const types = await run('tsc', ['-p', join(copy, 'tsconfig.json')], options).catch(
