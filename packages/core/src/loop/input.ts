@@ -5,6 +5,7 @@ import type { HostFacts, HostSettings } from '../model/host.ts';
 import type { DriverOutcome, ObservedVm } from '../ports/driver.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { NetworkFacts, ObservedNetwork } from '../ports/networks.ts';
+import type { ObservedSnapshot } from '../ports/snapshots.ts';
 import type { StorageOutcome } from '../ports/storage.ts';
 import type { ObservedSystem, SystemOutcome } from '../ports/system.ts';
 import type { ObservedCopy, ObservedVolume, VolumeOutcome } from '../ports/volumes.ts';
@@ -69,6 +70,9 @@ export type LoopInput =
       readonly volumes: readonly ObservedVolume[];
       readonly copies: readonly ObservedCopy[];
     }
+  | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
+  /** All snapshots in the host's pools. */
+  | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
   /** The networks that n3x connects on this host, and what the host has found out about itself. */
   | { readonly type: 'networksObserved'; readonly networks: readonly ObservedNetwork[]; readonly facts: NetworkFacts }
   | { readonly type: 'systemDone'; readonly token: number; readonly outcome: SystemOutcome }

@@ -11,6 +11,7 @@ import { projectSchema } from './project.ts';
 import { rolloutSchema } from './rollout.ts';
 import { rolloutHostName, rolloutHostSchema } from './rollout-host.ts';
 import { secretSchema } from './secret.ts';
+import { snapshotSchema } from './snapshot.ts';
 import { keySchema, policySchema, userSchema } from './user.ts';
 import { vmSchema } from './vm.ts';
 import { vmSetSchema } from './vm-set.ts';
@@ -49,6 +50,7 @@ export const OBJECT_KINDS = {
   project: named(projectSchema),
   rollout: named(rolloutSchema),
   rollouthost: { schema: rolloutHostSchema, nameOf: rolloutHostName } satisfies ObjectKind<typeof rolloutHostSchema>,
+  snapshot: { schema: snapshotSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof snapshotSchema>,
   volume: { schema: storedVolumeSchema, nameOf: ({ uid }) => uid } satisfies ObjectKind<typeof storedVolumeSchema>,
 } as const;
 

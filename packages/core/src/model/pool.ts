@@ -1,6 +1,7 @@
 /** Pools: the directories of a host that hold volumes, and how much of each may be used. */
 import { z } from 'zod';
 import { nameSchema } from './names.ts';
+import { intervalSecondsSchema, replicaCountSchema } from './protection.ts';
 import { DEFAULT_POOL } from './volume.ts';
 
 /** Factor by which a pool may be overcommitted. Images are sparse. */
@@ -20,15 +21,35 @@ export const poolSettingsSchema = z.strictObject({
   reserveMib: z.int().min(0),
   /** 1 when absent. */
   overcommit: poolOvercommitSchema.optional(),
+  /** Seconds between two replicas of its volumes, unless a volume has its own setting. Absent: no replicas. */
+  replicateSeconds: intervalSecondsSchema.optional(),
+  /** Number of other hosts that hold a replica. 1 when absent. */
+  replicas: replicaCountSchema.optional(),
 });
 /** Settings of a pool from the host's configuration file. */
 export type PoolSettings = z.infer<typeof poolSettingsSchema>;
+
+/** What a pool can do. Its host finds that out by trying. */
+export const poolAbilitiesSchema = z.strictObject({
+  /** What stores the images, for display: `xfs`, `ext4`, `zfs`, `lvm-thin`. */
+  backend: z.string().min(1).max(32),
+  /** `instant`: also of a running VM. `copy`: as a full copy, and only while no guest runs. */
+  snapshots: z.enum(['instant', 'copy', 'none']),
+  /** Whether it knows what has changed since a snapshot without reading the data. */
+  changes: z.boolean(),
+  /** Why it can do less than others, or nothing at all. */
+  note: z.string().max(256).optional(),
+});
+/** What a pool can do. */
+export type PoolAbilities = z.infer<typeof poolAbilitiesSchema>;
 
 /** Facts that the host detected about a pool. */
 export const poolFactsSchema = z.strictObject({
   name: nameSchema,
   /** Size of its file system in MiB. */
   sizeMib: z.int().min(0),
+  /** Absent when the host has not tried yet. */
+  can: poolAbilitiesSchema.optional(),
 });
 /** Facts that the host detected about a pool. */
 export type PoolFacts = z.infer<typeof poolFactsSchema>;
@@ -52,4 +73,9 @@ export function poolCapacity({ settings, facts }: Pools, pool: string): number |
 /** Names of a host's pools, in the order of its configuration file. */
 export function poolNames({ settings }: Pools): string[] {
   return settings.pools?.map(({ name }) => name) ?? [DEFAULT_POOL];
+}
+
+/** What a pool of a host can do; undefined when the host has not reported that. */
+export function poolAbilities({ facts }: Pools, pool: string): PoolAbilities | undefined {
+  return facts?.pools?.find(({ name }) => name === pool)?.can;
 }

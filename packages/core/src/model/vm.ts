@@ -9,6 +9,7 @@ import { SHAPES } from './link-profile.ts';
 import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, labelsSchema, nameSchema } from './names.ts';
 import { placementSchema } from './placement.ts';
+import { maxLossSecondsSchema, REPLICAS_MAX } from './protection.ts';
 import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { vmSecretsSchema } from './secret.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
@@ -207,6 +208,8 @@ export const vmSpecSchema = z
      * Seconds that it waits for a lost host after the lease has ended, before it is restarted elsewhere. 0 when absent.
      */
     hostLossGraceSeconds: z.int().min(0).max(86_400).optional(),
+    /** With `failover: restart`: it fails over by itself if its newest replica is at most this many seconds old. */
+    maxLossSeconds: maxLossSecondsSchema.optional(),
     /** How n3x detects that the guest has booted. */
     readiness: probeSchema.default(DEFAULT_READINESS),
     /**
@@ -371,6 +374,10 @@ export const vmSchema = z.strictObject({
   assignment: assignmentSchema.nullable(),
   /** Its volumes, in the order of the spec; absent when n3x manages none for it. */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
+  /** The hosts that get its replicas, and why there are too few. Absent when it is not replicated. */
+  replication: z
+    .strictObject({ hostIds: z.array(z.int().min(1)).max(REPLICAS_MAX), problem: z.string().max(256).optional() })
+    .optional(),
   /** The host that may have data of it that n3x does not manage. Only for VMs with the user's own flake. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */

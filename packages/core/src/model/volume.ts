@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { moveFailureSchema } from './move.ts';
 import { nameSchema } from './names.ts';
+import { protectionSchema } from './protection.ts';
 import { vmNameSchema } from './vm-name.ts';
 
 /** The pool that every host has: a directory next to the state of its VMs. */
@@ -23,6 +24,19 @@ export const NEW_VOLUMES_MAX = 10_000;
 
 /** Unique id of a volume: `v`, the Raft index that created it, and its number at that index. */
 export const volumeUidSchema = z.string().regex(/^v\d{1,16}-\d{1,4}$/, 'the uid of a volume is like v1042-0');
+
+/** Unique id of a snapshot: `s` and the Raft index that requested it. */
+export const snapshotIdSchema = z.string().regex(/^s\d{1,16}$/, 'the id of a snapshot is like s1042');
+
+/** Where a volume gets its first data from. */
+export const volumeOriginSchema = z.discriminatedUnion('type', [
+  /** `uid` is the volume's uid in the snapshot. */
+  z.strictObject({ type: z.literal('snapshot'), snapshot: snapshotIdSchema, uid: volumeUidSchema }),
+  /** A backup or a file. Whoever reads that creates the image, and the host only waits for it. */
+  z.strictObject({ type: z.literal('outside') }),
+]);
+/** Where a volume gets its first data from. */
+export type VolumeOrigin = z.infer<typeof volumeOriginSchema>;
 
 /** Where the data of a volume is. */
 export const volumePlaceSchema = z.strictObject({
@@ -60,6 +74,12 @@ const fields = {
   writer: z.int().min(0),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().min(0).optional(),
+  /** See {@link lineOf}. Absent when that is its uid. */
+  line: volumeUidSchema.optional(),
+  /** Set until its host has reported the image of a restored volume. It counts as created, but no VM starts with it. */
+  origin: volumeOriginSchema.optional(),
+  /** Absent when all settings have their default. */
+  protection: protectionSchema.optional(),
 };
 
 /** A volume of a VM. */
@@ -104,6 +124,15 @@ export const storedVolumeSchema = z.strictObject({
   moving: volumeMoveSchema.optional(),
   /** Why its last move failed. Cleared when it moves again. */
   moveFailure: moveFailureSchema.optional(),
+  /** Set when a failover or a restore replaced it with a snapshot. It has what was written after that snapshot. */
+  replaced: z
+    .strictObject({
+      by: z.enum(['failover', 'restore']),
+      snapshot: snapshotIdSchema,
+      /** Wall clock of that snapshot. */
+      afterMs: z.number(),
+    })
+    .optional(),
 });
 /** A volume without a VM. */
 export type StoredVolume = z.infer<typeof storedVolumeSchema>;
@@ -152,6 +181,14 @@ export function tooSmall({
 export function renamed(volume: VmVolume, name: string): VmVolume {
   const { madeAs = volume.name, ...rest } = volume;
   return { ...rest, name, ...(madeAs === name ? {} : { madeAs }) };
+}
+
+/**
+ * The identity of a volume's history. A restore or a failover gives a VM a new volume with a new uid. The new volume
+ * continues the line of the old one, and so has its snapshots. Each line has at most one volume.
+ */
+export function lineOf({ uid, line }: Pick<VmVolume, 'uid' | 'line'>): string {
+  return line ?? uid;
 }
 
 /** The uid of the `number`-th volume that the entry at `index` creates. */

@@ -6,6 +6,7 @@ import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
 import type { JournalPort } from './journal.ts';
 import type { NetworkPort } from './networks.ts';
+import type { SnapshotPort } from './snapshots.ts';
 import type { StoragePort } from './storage.ts';
 import type { SystemPort } from './system.ts';
 import type { TracePort } from './trace.ts';
@@ -19,6 +20,8 @@ export interface Ports {
   readonly driver: DriverPort;
   readonly fence: FencePort;
   readonly volumes: VolumePort;
+  /** Without it, the host's pools must not report that they can take snapshots. */
+  readonly snapshots?: SnapshotPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

@@ -7,19 +7,34 @@ import type { HostVolume } from '../model/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';
+import type { PartRef } from './snapshots.ts';
 
 /** One action on one volume. Each volume has at most one in progress. */
 export type VolumeAction =
   /** Create an empty image with its file system, stamped as never written. Never overwrites anything. */
   | { readonly type: 'create'; readonly volume: HostVolume }
-  /** Delete the image, its stamp and any partial copy. */
+  /**
+   * Create the image from a whole snapshot on this host, stamped as never written. Never overwrites anything. The image
+   * may be smaller than `volume.sizeMib`.
+   */
+  | { readonly type: 'restore'; readonly volume: HostVolume; readonly from: PartRef }
+  /** Enlarge the image to `volume.sizeMib`, and tell a running guest if its hypervisor can. Never shrinks it. */
+  | { readonly type: 'grow'; readonly volume: HostVolume; readonly vm?: string }
+  /** Delete the image, its stamp and any partial copy. Its snapshots stay. */
   | { readonly type: 'remove'; readonly volume: Pick<HostVolume, 'uid' | 'pool'> }
   /**
    * Copy the volume from `sourceId`, for the move that began at Raft index `move`. An interrupted copy for the same
    * move is resumed; a copy for another move is deleted first. The copy does not count as a volume until it is
    * accepted. Done once the whole copy, with the stamp of the source, is durable and every byte was compared.
+   * `base` is a snapshot of the volume that both hosts should have. Then only the difference is sent and compared.
    */
-  | { readonly type: 'copy'; readonly volume: HostVolume; readonly move: number; readonly sourceId: NodeId }
+  | {
+      readonly type: 'copy';
+      readonly volume: HostVolume;
+      readonly move: number;
+      readonly sourceId: NodeId;
+      readonly base?: PartRef;
+    }
   /**
    * Turn the complete copy for this move into the volume, replacing an older one. Does nothing if that has already
    * happened.
@@ -36,6 +51,8 @@ export interface ObservedVolume {
   readonly epoch: number;
   /** Disk space used by the image. Less than its size while it is sparse. */
   readonly usedBytes: number;
+  /** Size of the image. Absent when unknown. */
+  readonly sizeMib?: number;
   /** Who created it. Several clusters or hosts may have left volumes with the same uid. Absent when unknown. */
   readonly mark?: Mark;
 }

@@ -1,9 +1,10 @@
 /** Commands about volumes. */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
+import { protectionChangesSchema } from '../../model/protection.ts';
 import { volumeSchema } from '../../model/vm.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
-import { volumeUidSchema } from '../../model/volume.ts';
+import { volumeSizeSchema, volumeUidSchema } from '../../model/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 /** Commands about volumes. */
@@ -90,6 +91,12 @@ export const VOLUME_COMMANDS = [
     epoch: z.int().min(0),
     failure: z.string().max(256).optional(),
   }),
+  /** A user enlarges a volume. Its VM may be running. */
+  z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),
+  /** A user changes the replicas or the scheduled snapshots of a volume. */
+  z.strictObject({ type: z.literal('volumeSet'), uid: volumeUidSchema, changes: protectionChangesSchema }),
+  /** The host has the image of a volume with an `origin`. A VM may start with it only after this. */
+  z.strictObject({ type: z.literal('volumeRestored'), hostId, uid: volumeUidSchema }),
 ] as const;
 
 type Any = z.infer<(typeof VOLUME_COMMANDS)[number]>;

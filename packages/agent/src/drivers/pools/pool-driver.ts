@@ -1,0 +1,60 @@
+/**
+ * What stores the images of one pool. Every image has a directory of its own under the pool's path, and is `volume.img`
+ * in it: a file, or a link to a block device. Callers create that directory, put stamps and marks into it, and may rename
+ * it at any time. So a driver keeps what it must know about an image in the directory, and never in the directory's name.
+ *
+ * Every method can be repeated after a crash, and its effect is durable when it resolves. It rejects with a
+ * `DriverFailure`, with the reason `DiskFull` when the pool has no room.
+ */
+import type { PoolAbilities } from '@n3x/core/model/pool';
+
+/** Name of the image in its directory. */
+export const IMAGE_FILE = 'volume.img';
+
+/** Bytes of an image. Lists of ranges are sorted, and their ranges do not overlap. */
+export interface ByteRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The directory of an existing image, and the empty directory for a new one. */
+export interface ImagePair {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** What stores the images of one pool. */
+export interface PoolDriver {
+  /** Finds out what the pool can do. Never rejects: a pool that does not work says so in `note`. */
+  abilities(): Promise<PoolAbilities>;
+  /** The size of the pool, and its free space. */
+  room(): Promise<{ readonly sizeBytes: number; readonly freeBytes: number }>;
+  /** Creates a writable image that reads as zeros. */
+  create(directory: string, bytes: number): Promise<void>;
+  /**
+   * Takes a snapshot of each image. With `instant` snapshots, each is one moment even while a guest writes. The caller
+   * pauses the guest if several must have the same moment. A snapshot stays when its image is removed.
+   */
+  snapshot(pairs: readonly ImagePair[]): Promise<void>;
+  /** Estimates in ms how long {@link snapshot} would make the writers of an image wait. */
+  snapshotMs(directory: string): Promise<number>;
+  /** Creates a writable image with the data of a snapshot. It stays when the snapshot is removed. */
+  clone(pair: ImagePair): Promise<void>;
+  /** Turns a writable image into a snapshot. Nobody writes to it afterwards. */
+  seal(directory: string): Promise<void>;
+  /** Makes an image or a snapshot ready to be opened, also after a reboot, and returns its path. */
+  open(directory: string): Promise<string>;
+  /** The size of an image, and the space that it takes. Undefined when it does not exist. */
+  size(directory: string): Promise<{ readonly bytes: number; readonly usedBytes: number } | undefined>;
+  /** Enlarges a writable image. Never shrinks it. */
+  grow(directory: string, bytes: number): Promise<void>;
+  /** Frees an image or a snapshot, also one that is half made. Call it before the directory is deleted. */
+  remove(directory: string): Promise<void>;
+  /** The ranges that may hold data. Everything else reads as zeros. Nobody may be writing to the image. */
+  data(directory: string): Promise<readonly ByteRange[]>;
+  /**
+   * The ranges in which an image or a snapshot may differ from the snapshot `base`. It may name too many, but never too
+   * few. Undefined when the pool cannot tell. Nobody may be writing to the image.
+   */
+  changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined>;
+}

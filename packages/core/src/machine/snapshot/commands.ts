@@ -1,0 +1,85 @@
+/** Commands about snapshots and replicas. */
+import { z } from 'zod';
+import { nameSchema } from '../../model/names.ts';
+import { REPLICAS_MAX } from '../../model/protection.ts';
+import { momentSchema } from '../../model/snapshot.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { snapshotIdSchema, volumeUidSchema } from '../../model/volume.ts';
+import { hostId, uid } from '../command-fields.ts';
+
+const id = snapshotIdSchema;
+const asked = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
+
+/** Commands about snapshots and replicas. */
+export const SNAPSHOT_COMMANDS = [
+  /** A user asks for a snapshot of one volume. `as` is its name. The result has its `id`. */
+  z.strictObject({ type: z.literal('volumeSnapshot'), uid: volumeUidSchema, ...asked }),
+  /** A user asks for a snapshot of all volumes of a VM. The result has its `id`. */
+  z.strictObject({ type: z.literal('vmSnapshot'), name: vmNameSchema, ...asked }),
+  /** A user deletes a snapshot. */
+  z.strictObject({ type: z.literal('snapshotDelete'), id }),
+  /**
+   * A user restores a volume. A new volume with the data of the snapshot takes its place, and the old one stays as a
+   * volume without a VM. With `as`, the new one gets that name and no VM instead. The result has the new `uid`.
+   */
+  z.strictObject({ type: z.literal('volumeRestore'), uid: volumeUidSchema, snapshot: id, as: nameSchema.optional() }),
+  /** A user restores all volumes of a VM. `withBuild`: it also goes back to the build that it had then. */
+  z.strictObject({
+    type: z.literal('vmRestore'),
+    name: vmNameSchema,
+    snapshot: id,
+    withBuild: z.literal(true).optional(),
+  }),
+  /**
+   * A VM continues on another host, with the data of its newest replica. `snapshot` must name that replica. Unless the
+   * loss is accepted, the replica must be within the VM's `maxLossSeconds`. Without `host`, it goes to the first holder
+   * that it fits on. The result has `hostId` and `lossMs`.
+   */
+  z.strictObject({
+    type: z.literal('vmUseReplica'),
+    name: vmNameSchema,
+    snapshot: id,
+    host: nameSchema.optional(),
+    acceptLoss: z.literal(true).optional(),
+  }),
+  /** The leader chooses the hosts for the replicas of a VM. `problem` says why there are fewer than it should have. */
+  z.strictObject({
+    type: z.literal('vmReplicate'),
+    name: vmNameSchema,
+    uid,
+    hostIds: z.array(hostId).max(REPLICAS_MAX),
+    problem: z.string().max(256).optional(),
+  }),
+  /**
+   * The leader asks for a replica or a snapshot for the move of this volume's VM, or for a scheduled snapshot of the
+   * volume. Void if one of that purpose was requested after the index `after`.
+   */
+  z.strictObject({
+    type: z.literal('snapshotDue'),
+    purpose: z.enum(['replica', 'move', 'schedule']),
+    uid: volumeUidSchema,
+    after: z.int().min(0),
+  }),
+  /** The leader deletes a snapshot that is no longer needed. Void if it still is. */
+  z.strictObject({ type: z.literal('snapshotExpire'), id }),
+  /** The leader updates the targets of a snapshot, and releases the holders that no longer need it. */
+  z.strictObject({ type: z.literal('snapshotSpread'), id }),
+  /** The host has taken a snapshot. */
+  z.strictObject({ type: z.literal('snapshotTaken'), hostId, id, moment: momentSchema }),
+  /** The host cannot take a snapshot. */
+  z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
+  /** A target has the whole snapshot, or says with `problem` why it has not. `since` is that of the target. */
+  z.strictObject({
+    type: z.literal('snapshotFetched'),
+    hostId,
+    id,
+    since: z.int().min(1),
+    problem: z.string().max(256).optional(),
+  }),
+  /** A holder has lost sight of a snapshot, or has found it again. */
+  z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),
+] as const;
+
+type Any = z.infer<(typeof SNAPSHOT_COMMANDS)[number]>;
+/** Any of these commands, or the one with the given type. */
+export type SnapshotCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;

@@ -1,0 +1,51 @@
+/** How the data of a volume is protected: by replicas on other hosts, and by snapshots on a schedule. */
+import { z } from 'zod';
+import { retentionSchema } from './retention.ts';
+
+/** Shortest time between two replicas or scheduled snapshots, in seconds. */
+export const INTERVAL_MIN_SECONDS = 5;
+
+/** Seconds between two replicas or scheduled snapshots. */
+export const intervalSecondsSchema = z
+  .int()
+  .min(INTERVAL_MIN_SECONDS)
+  .max(366 * 86_400);
+
+/** Most other hosts that hold replicas of one VM. */
+export const REPLICAS_MAX = 4;
+
+/** Number of other hosts that hold a replica. */
+export const replicaCountSchema = z.int().min(1).max(REPLICAS_MAX);
+
+/** Seconds of data that a VM may lose when it fails over by itself. Replicas are made three times as often. */
+export const maxLossSecondsSchema = z
+  .int()
+  .min(3 * INTERVAL_MIN_SECONDS)
+  .max(366 * 86_400);
+
+/** The settings of one volume. An absent field takes its default. */
+export const protectionSchema = z.strictObject({
+  /** Seconds between two replicas, or 0 for none. Default: the setting of its pool. */
+  replicateSeconds: z.union([z.literal(0), intervalSecondsSchema]).optional(),
+  /** Default: the setting of its pool, or 1. */
+  replicas: replicaCountSchema.optional(),
+  /** Seconds between two scheduled snapshots. Default: none. */
+  snapshotSeconds: intervalSecondsSchema.optional(),
+  /** Which scheduled snapshots are kept. Default: {@link DEFAULT_RETENTION}. */
+  retention: retentionSchema.optional(),
+});
+/** The settings of one volume. */
+export type Protection = z.infer<typeof protectionSchema>;
+
+/** Changes of these settings. Null restores the default. */
+export const protectionChangesSchema = z.strictObject({
+  replicateSeconds: protectionSchema.shape.replicateSeconds.nullable(),
+  replicas: protectionSchema.shape.replicas.nullable(),
+  snapshotSeconds: protectionSchema.shape.snapshotSeconds.nullable(),
+  retention: protectionSchema.shape.retention.nullable(),
+});
+/** Changes of these settings. */
+export type ProtectionChanges = z.infer<typeof protectionChangesSchema>;
+
+/** Scheduled snapshots that are kept unless the user says otherwise. */
+export const DEFAULT_RETENTION = { last: 24 } as const;

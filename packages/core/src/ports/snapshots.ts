@@ -1,0 +1,63 @@
+/**
+ * The snapshots on one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop
+ * as a `snapshotDone` input, after a `snapshotsObserved` input that shows the effect. Every action is idempotent.
+ * Snapshots outlive their volumes.
+ */
+import type { Moment } from '../model/snapshot.ts';
+import type { HostVolume } from '../model/volume.ts';
+import type { NodeId } from '../raft/types.ts';
+import type { Mark } from './mark.ts';
+
+/** One volume in one snapshot. */
+export interface PartRef {
+  readonly snapshot: string;
+  /** The uid that the volume had then. */
+  readonly uid: string;
+}
+
+/** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow a `fetch`. */
+export type SnapshotAction =
+  /**
+   * Take a snapshot of volumes of this host. No guest writes between two of them, also not one that is starting. It
+   * fails unless every volume is here, with a stamp of at least `writer`. A whole snapshot with this id stays as it is;
+   * the rest of an interrupted attempt is deleted first. The guest continues whatever happens, even if n3xd dies.
+   */
+  | {
+      readonly type: 'take';
+      readonly id: string;
+      readonly volumes: readonly (HostVolume & { readonly writer: number })[];
+      /** The VM that may be writing to them. */
+      readonly vm?: string;
+      readonly quiesce?: true;
+    }
+  /**
+   * Copy a snapshot from `sourceId`. An interrupted attempt is resumed. `base` is an older state of the volume that both
+   * hosts should have, so that only the difference is sent. Without it on either host, everything is sent.
+   */
+  | {
+      readonly type: 'fetch';
+      readonly id: string;
+      readonly volumes: readonly (HostVolume & { readonly base?: PartRef })[];
+      readonly sourceId: NodeId;
+    }
+  /** Delete a snapshot, whole or not. It first aborts a `fetch` of it. Volumes that were made from it stay. */
+  | { readonly type: 'drop'; readonly id: string };
+
+/** A snapshot as found on the host. It is read from disk, never from memory alone. */
+export interface ObservedSnapshot {
+  readonly id: string;
+  /** Whether all its volumes are here, complete and durable. */
+  readonly isWhole: boolean;
+  /** Bytes of an unfinished fetch that are durable. It only has to grow while a fetch makes progress. */
+  readonly copiedBytes: number;
+  /** Present when it is whole and this host took it. */
+  readonly moment?: Moment;
+  /** Who put it there. Several clusters may have left snapshots with the same id. */
+  readonly mark?: Mark;
+}
+
+/** What the host must implement to manage snapshots. */
+export interface SnapshotPort {
+  /** The `snapshotDone` input repeats `token`. */
+  perform(token: number, action: SnapshotAction): void;
+}
