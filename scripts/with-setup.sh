@@ -74,6 +74,8 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container
   have nft || need 'nftables' nftables
   have dnsmasq || need 'dnsmasq' dnsmasq-base
+  have mkfs.xfs || need 'xfsprogs' xfsprogs
+  have mkfs.btrfs || need 'btrfs-progs' btrfs-progs
   have conntrack || need 'conntrack' conntrack
   have arping || need 'arping' iputils-arping
   have ping || need 'ping' iputils-ping

@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { HostSettings } from '@n3x/core/model/host';
 import type { PoolSettings } from '@n3x/core/model/pool';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { PoolKeys } from './pool-keys.ts';
 import type { AddressRange } from './remote-keys.ts';
 import type { ConfigFile } from './schema.ts';
 
@@ -63,6 +64,8 @@ export interface AgentConfig {
   readonly dataDir: string;
   /** Role, labels, capacity and reserve, in the form the cluster keeps. */
   readonly settings: HostSettings;
+  /** The pools of `settings`, with the keys that only this host needs. */
+  readonly pools: readonly (PoolSettings & { readonly keys?: PoolKeys })[];
   /** How a host that belongs to no cluster joins or creates one automatically. */
   readonly cluster: {
     /** File with a join token. */
@@ -151,6 +154,7 @@ export function toAgentConfig(
   const base = origin.file === null ? origin.base : dirname(resolve(origin.base, origin.file));
   const { vcpu, memory } = read.overcommit;
   const place = (path: string): string => resolve(base, path);
+  const pools = poolsOf(read.pools, join(place(read.microvm.state_dir), '.volumes'), place);
   return {
     file: origin.file,
     name: read.name ?? nameFromHostname(origin.hostname),
@@ -164,9 +168,13 @@ export function toAgentConfig(
       },
       reserve: { vcpu: read.reserve.vcpu, memoryMib: read.reserve.memory },
       ...(vcpu === 1 && memory === 1 ? {} : { overcommit: { vcpu, memory } }),
-      pools: poolsOf(read.pools, join(place(read.microvm.state_dir), '.volumes'), place),
+      pools,
       ...(read.cost === 0 ? {} : { cost: read.cost }),
     },
+    pools: pools.map((pool) => {
+      const keys = read.pools.find(({ name }) => name === pool.name);
+      return keys === undefined ? pool : { ...pool, keys };
+    }),
     cluster: {
       tokenFile: read.cluster.token_file === undefined ? null : place(read.cluster.token_file),
       init: read.cluster.init,
@@ -269,13 +277,16 @@ const POOL_RESERVE_MIB = 1024;
 
 /** The pools of the file. The default pool comes first, unless the file configures it. */
 function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, place: (path: string) => string): PoolSettings[] {
-  const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [{ name: DEFAULT_POOL }, ...pools];
-  return all.map(({ name, path, capacity, reserve, overcommit }: ConfigFile['pools'][number]) => ({
+  const plain: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
+  const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [plain, ...pools];
+  return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas }) => ({
     name,
     path: path === undefined ? fallbackPath : place(path),
     ...(capacity === undefined ? {} : { capacityMib: capacity }),
     reserveMib: reserve ?? POOL_RESERVE_MIB,
     ...(overcommit === undefined ? {} : { overcommit }),
+    ...(replicate === undefined ? {} : { replicateSeconds: replicate }),
+    ...(replicas === undefined ? {} : { replicas }),
   }));
 }
 

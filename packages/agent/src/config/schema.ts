@@ -6,12 +6,14 @@ import { lockSlotsSchema } from '@n3x/core/model/lock';
 import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
 import { flakeRefSchema, labelsSchema, nameSchema } from '@n3x/core/model/names';
 import { POOLS_MAX, poolOvercommitSchema } from '@n3x/core/model/pool';
+import { INTERVAL_MIN_SECONDS, replicaCountSchema } from '@n3x/core/model/protection';
 import { parseSizeMib } from '@n3x/core/model/quantity';
 import { userNameSchema } from '@n3x/core/model/user';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { parseHostAddress, parseSocketAddress, refuseAddress } from './address.ts';
 import { parseDurationSeconds } from './duration.ts';
+import { poolTable } from './pool-keys.ts';
 import { apiName, apiUrl, proxyRange } from './remote-keys.ts';
 
 /** Longest path of a Unix socket: `sun_path` of Linux holds 108 bytes with its end mark (unix(7)). */
@@ -72,6 +74,10 @@ function durationUpTo(hoursMax: number | undefined) {
 }
 
 const duration = durationUpTo(undefined);
+const replicaInterval = durationUpTo(366 * 24).refine(
+  (seconds) => seconds >= INTERVAL_MIN_SECONDS,
+  `replicas need at least ${INTERVAL_MIN_SECONDS}s between them: write for example "5m"`,
+);
 /** Longest and default lifetime of a claim of FleetLock, in hours, like for every claim on a lock. */
 const CLAIM_HOURS_MAX = LOCK_TTL_MS_RANGE[1] / 3_600_000;
 
@@ -208,18 +214,18 @@ export const fileSchema = z.strictObject({
     .prefault({}),
   pools: z
     .array(
-      z
-        .strictObject({
-          name: nameSchema,
-          path: path.optional(),
-          capacity: size.optional(),
-          reserve: size.optional(),
-          overcommit: poolOvercommitSchema.optional(),
-        })
-        .refine((pool) => pool.path !== undefined || pool.name === DEFAULT_POOL, {
-          path: ['path'],
-          message: `a pool needs a path; only ${DEFAULT_POOL} has a default`,
-        }),
+      poolTable({
+        name: nameSchema,
+        path: path.optional(),
+        capacity: size.optional(),
+        reserve: size.optional(),
+        overcommit: poolOvercommitSchema.optional(),
+        replicate: replicaInterval.optional(),
+        replicas: replicaCountSchema.optional(),
+      }).refine((pool) => pool.path !== undefined || pool.name === DEFAULT_POOL, {
+        path: ['path'],
+        message: `a pool needs a path; only ${DEFAULT_POOL} has a default`,
+      }),
     )
     .max(POOLS_MAX - 1)
     .refine((pools) => new Set(pools.map(({ name }) => name)).size === pools.length, 'two pools have the same name')

@@ -64,7 +64,7 @@ export async function createDrivers(
   });
   journal.log('info', 'daemon.kvm', { ...kvm });
   const fence = await openFenceDirectory(config, isMember);
-  const pools = config.settings.pools ?? [];
+  const { pools } = config;
   const owner = await findOwner();
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));

@@ -69,6 +69,14 @@ export function childEnvironment(variables: Readonly<Record<string, string>> = {
   return { ...environment, ...variables };
 }
 
+/** Directories with tools that are not on every PATH. */
+const TOOL_PATH = '/usr/sbin:/sbin:/run/current-system/sw/bin';
+
+/** The environment for tools of the system whose output n3x reads. */
+export function toolEnvironment(): NodeJS.ProcessEnv {
+  return childEnvironment({ PATH: `${process.env['PATH'] ?? ''}:${TOOL_PATH}`, LC_ALL: 'C' });
+}
+
 /** Runs a program until it ends. Never rejects: errors are in the result. */
 export const exec: Exec = (argv, options) => {
   const keep = options.keepBytes ?? KEEP_BYTES;

@@ -2,7 +2,7 @@
  * MicroVMs and volumes that another cluster or host left on this host's disks. n3x shows them and deletes them only by
  * name.
  */
-import { readdir, readlink, rm } from 'node:fs/promises';
+import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
 import { DriverFailure } from './microvm/failure.ts';
@@ -55,7 +55,7 @@ export async function cleanLeft(layout: Layout, store: VolumeStore, what: string
       const message = `the microVM ${volume.usedBy} uses it: delete that microVM first, by its name, or adopt it with its volumes`;
       throw new DriverFailure('Collision', message, false);
     }
-    await rm(volume.path, { recursive: true, force: true });
+    await store.erase(volume.pool, volume.path);
     return { kind: 'image', what, why: `was left by ${volume.leftBy}`, ours: true };
   }
   if (!(await layout.names()).includes(what)) throw unknown(what);

@@ -1,10 +1,8 @@
 /** Creates the file system of a new image with the host's tools, like a runner of microvm.nix. */
 import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume';
-import { childEnvironment, type Exec } from '../exec.ts';
+import { type Exec, toolEnvironment } from '../exec.ts';
 import { DriverFailure } from '../microvm/failure.ts';
 
-/** Directories with tools that are not on every PATH. */
-const TOOL_PATH = '/usr/sbin:/sbin:/run/current-system/sw/bin';
 const MKFS_TIMEOUT_MS = 600_000;
 
 /** Options for unattended use, and the option for the label (mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8), mkfs.fat(8)). */
@@ -23,7 +21,7 @@ export async function makeFileSystem(exec: Exec, image: string, fsType: FileSyst
   const { quiet, label } = ARGUMENTS[fsType];
   const text = fileSystemLabel(name, fsType);
   const named = text === undefined ? [] : [label, text];
-  const env = childEnvironment({ PATH: `${process.env['PATH'] ?? ''}:${TOOL_PATH}` });
+  const env = toolEnvironment();
   const result = await exec([tool, ...quiet, ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
   if (result.spawnError !== undefined) {
     const message = `cannot run ${tool} (${result.spawnError}): install it on this host, in the PATH of n3xd`;

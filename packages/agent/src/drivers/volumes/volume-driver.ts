@@ -99,7 +99,9 @@ export class VolumeDriver implements VolumePort {
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
       if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
-      if (found !== undefined) await this.store.link(linkOf(`${volume.name}.img`), found.image);
+      if (found === undefined) continue;
+      await this.store.openForRunner(found);
+      await this.store.link(linkOf(`${volume.name}.img`), found.image);
     }
     for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
     if (volumes.length > 0) void this.observe();

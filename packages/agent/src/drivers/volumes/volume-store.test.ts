@@ -143,6 +143,6 @@ t.test('pools are measured, and a missing pool has size 0', async (t) => {
   ];
   const [own, fast] = await measurePools(pools, journal);
   t.ok((own?.sizeMib ?? 0) > 0);
-  t.same(fast, { name: 'fast', sizeMib: 0 });
+  t.match(fast, { name: 'fast', sizeMib: 0, can: { snapshots: 'none', note: 'its directory does not exist' } });
   t.same(lines, ['volume.poolMissing']);
 });

@@ -1,7 +1,7 @@
 /**
  * The volumes in the pools of a host:
  *
- *     <pool>/<uid>/volume.img   the image, sparse
+ *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
  *     <pool>/<uid>/stamp.json   which volume it is, and its last writer
  *     <pool>/.<uid>.new/        a volume being created
  *     <pool>/.<uid>.copy/       a copy from another host (copy-store.ts)
@@ -15,19 +15,22 @@
  * it either
  * exists completely or not at all. A runner reaches the image through a link in the VM's state directory.
  */
-import { lstat, mkdir, open, readlink, rename, rm, rmdir, stat, statfs, symlink } from 'node:fs/promises';
+import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
 import type { Mark } from '@n3x/core/ports/mark';
 import type { ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../store/atomic-file.ts';
-import { CLOSED_MODE, closeToOthers } from '../close-file.ts';
+import { closeToOthers } from '../close-file.ts';
 import type { Exec } from '../exec.ts';
 import { type MemberView, readMark } from '../mark.ts';
 import { DriverFailure } from '../microvm/failure.ts';
 import { KeyedQueue } from '../microvm/keyed-queue.ts';
 import { exists, isMissing } from '../microvm/layout.ts';
-import { COPY_FILE, CopyImage, IMAGE_FILE, observedCopy, readCopy } from './copy-store.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import { poolDriver } from '../pools/pool-types.ts';
+import { COPY_FILE, CopyImage, observedCopy, readCopy } from './copy-store.ts';
 import { makeFileSystem } from './file-system.ts';
 import type { Pool } from './pool.ts';
 import type { PoolMarks } from './pool-marks.ts';
@@ -36,8 +39,6 @@ import { type PlaceKind, VolumePlaces } from './volume-places.ts';
 
 const VOLUME_DIRECTORY = /^v\d{1,16}-\d{1,4}$/;
 const MIB = 1_048_576;
-/** Unit of `st_blocks`, independent of the file system's block size (stat(2)). */
-const BLOCK_BYTES = 512;
 
 /** Options of a store. */
 export interface VolumeStoreOptions {
@@ -56,12 +57,17 @@ export interface FoundVolume extends ObservedVolume {
   readonly image: string;
   readonly directory: string;
   readonly stamp: Stamp;
+  readonly driver: PoolDriver;
+  /** Size of the image. */
+  readonly bytes: number;
+  readonly sizeMib: number;
 }
 
 /** A volume that another cluster or host left. */
 export interface LeftVolume {
   /** Its pool and the name of its directory there. */
   readonly what: string;
+  readonly pool: string;
   readonly path: string;
   /** Its name in its VM, if recorded. */
   readonly name?: string;
@@ -79,6 +85,7 @@ export interface FoundVolumes {
 export class VolumeStore {
   readonly #options: VolumeStoreOptions;
   readonly #places: VolumePlaces;
+  readonly #drivers = new Map<string, PoolDriver>();
   readonly #queue = new KeyedQueue();
   /** Pools in which every volume of this host names its creator. */
   readonly #named = new Set<string>();
@@ -94,8 +101,19 @@ export class VolumeStore {
 
   /** Directory of a pool. Throws `PoolMissing` when this host does not have the pool. */
   pool(name: string): string {
+    return this.#configured(name).path;
+  }
+
+  /** The driver of a pool. Throws `PoolMissing` when this host does not have the pool. */
+  driver(name: string): PoolDriver {
+    const driver = this.#drivers.get(name) ?? poolDriver(this.#configured(name), this.#options.exec);
+    this.#drivers.set(name, driver);
+    return driver;
+  }
+
+  #configured(name: string): Pool {
     const pool = this.#options.pools.find((one) => one.name === name);
-    if (pool !== undefined) return pool.path;
+    if (pool !== undefined) return pool;
     const names = this.#options.pools.map((one) => one.name).join(', ');
     throw new DriverFailure('PoolMissing', `the configuration of this host has no pool ${name}, only ${names}`, true);
   }
@@ -107,7 +125,7 @@ export class VolumeStore {
   }
 
   /** Directory of a pool for new content. Rejects with `PoolMissing` when its disk is not mounted. */
-  async #poolToFill(name: string): Promise<string> {
+  async poolToFill(name: string): Promise<string> {
     const path = this.pool(name);
     await this.#options.marks?.check({ name, path });
     await mkdir(path, { recursive: true });
@@ -122,15 +140,12 @@ export class VolumeStore {
   async #read(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
     const stamp = await readStamp(directory);
     if (stamp === undefined || stamp.uid !== volume.uid) return undefined;
-    const image = join(directory, IMAGE_FILE);
-    try {
-      const { blocks } = await stat(image);
-      const { uid, pool } = volume;
-      return { uid, pool, epoch: stamp.epoch, usedBytes: blocks * BLOCK_BYTES, image, stamp, directory };
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    const { uid, pool } = volume;
+    const driver = this.driver(pool);
+    const size = await driver.size(directory);
+    if (size === undefined) return undefined;
+    const sizes = { ...size, sizeMib: Math.floor(size.bytes / MIB) };
+    return { uid, pool, epoch: stamp.epoch, ...sizes, image: join(directory, IMAGE_FILE), stamp, directory, driver };
   }
 
   /** Everything in the pools. Unreadable volumes go to `onError` and are left out. */
@@ -147,7 +162,8 @@ export class VolumeStore {
           if (kind === 'volume') {
             const found = await this.#read({ uid, pool: pool.name }, path);
             if (found === undefined) continue;
-            volumes.push({ uid, pool: pool.name, epoch: found.epoch, usedBytes: found.usedBytes, ...by });
+            const { epoch, usedBytes, sizeMib } = found;
+            volumes.push({ uid, pool: pool.name, epoch, usedBytes, sizeMib, ...by });
           } else {
             const copy = await readCopy(path);
             if (copy?.uid === uid) copies.push({ ...observedCopy(pool.name, copy), ...by });
@@ -169,7 +185,7 @@ export class VolumeStore {
         const volume = await this.#read({ uid, pool }, path).catch(() => undefined);
         const name = volume === undefined ? {} : { name: volume.stamp.name };
         const mark = await readMark(path).catch(() => undefined);
-        found.push({ what: `${pool}/${basename(path)}`, path, ...name, usedBytes: volume?.usedBytes ?? 0, mark });
+        found.push({ what: `${pool}/${basename(path)}`, pool, path, ...name, usedBytes: volume?.usedBytes ?? 0, mark });
       }
     }
     return found;
@@ -192,6 +208,26 @@ export class VolumeStore {
 
   /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
   create(volume: HostVolume): Promise<void> {
+    return this.#make(volume, async (driver, directory) => {
+      await driver.create(directory, volume.sizeMib * MIB);
+      const image = await driver.open(directory);
+      await makeFileSystem(this.#options.exec, image, volume.fsType, volume.name);
+      await syncFile(image);
+      return volume.sizeMib;
+    });
+  }
+
+  /** The same, with the data of a snapshot in the same pool. `from` finds the directory of that image, or rejects. */
+  restore(volume: HostVolume, from: () => Promise<{ directory: string; sizeMib: number }>): Promise<void> {
+    return this.#make(volume, async (driver, to) => {
+      const { directory, sizeMib } = await from();
+      await driver.clone({ from: directory, to });
+      return sizeMib;
+    });
+  }
+
+  /** `fill` creates the image, and returns its size in MiB. */
+  #make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
     return this.#queue.run(volume.uid, async () => {
       if ((await this.find(volume)) !== undefined) return;
       const directory = await this.directory(volume);
@@ -199,24 +235,50 @@ export class VolumeStore {
         const message = `${directory} exists without the stamp of volume ${volume.uid}, so n3x does not touch it: move it away`;
         throw new DriverFailure('VolumeUnstamped', message, true);
       }
-      const pool = await this.#poolToFill(volume.pool);
+      const pool = await this.poolToFill(volume.pool);
+      await this.#removeRests(volume, ['new']);
       const temporary = await this.directory(volume, 'new');
-      await rm(temporary, { recursive: true, force: true });
       await mkdir(temporary, { mode: 0o775 });
-      await this.#places.sign(temporary);
-      const image = join(temporary, IMAGE_FILE);
-      {
-        await using file = await open(image, 'wx', CLOSED_MODE);
-        await file.truncate(volume.sizeMib * MIB);
+      try {
+        await this.#places.sign(temporary);
+        const sizeMib = await fill(this.driver(volume.pool), temporary);
+        const { uid, name, fsType } = volume;
+        await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
+      } catch (error) {
+        // It would take room in a pool that may be full.
+        await this.erase(volume.pool, temporary);
+        throw error;
       }
-      const { uid, name, sizeMib, fsType } = volume;
-      await makeFileSystem(this.#options.exec, image, fsType, name);
-      await syncFile(image);
-      await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
-      for (const path of [image, temporary]) await this.#options.own(path);
+      for (const path of [join(temporary, IMAGE_FILE), temporary]) await this.#options.own(path);
       await rename(temporary, directory);
       await syncDirectory(pool);
     });
+  }
+
+  /** Enlarges a volume to its `sizeMib`. Rejects with `VolumeMissing` when it is not here. */
+  grow({ uid, pool, sizeMib }: HostVolume): Promise<FoundVolume> {
+    return this.#queue.run(uid, async () => {
+      const found = await this.find({ uid, pool });
+      if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${uid} is gone`, true);
+      await found.driver.grow(found.directory, sizeMib * MIB);
+      if (found.stamp.sizeMib < sizeMib) await writeStamp(found.directory, { ...found.stamp, sizeMib });
+      return (await this.find({ uid, pool })) ?? found;
+    });
+  }
+
+  /** Makes an image ready for a runner. A device has a new owner after each boot, so this precedes every start. */
+  async openForRunner({ driver, directory }: FoundVolume): Promise<void> {
+    const path = await driver.open(directory);
+    // The runners' user can write to the directory. So follow only links that the driver has just checked.
+    if (driver instanceof DirectoryPool) return;
+    const device = await realpath(path);
+    if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
+  }
+
+  /** Deletes a directory of a pool with its image, whole or not. */
+  async erase(pool: string, directory: string): Promise<void> {
+    if (await exists(directory)) await this.driver(pool).remove(directory);
+    await rm(directory, { recursive: true, force: true });
   }
 
   /** Removes a volume, and everything left of creating or copying it. */
@@ -230,9 +292,8 @@ export class VolumeStore {
 
   /** Free bytes in the pool of a volume. */
   async freeBytes(volume: Pick<HostVolume, 'pool'>): Promise<number> {
-    const pool = await this.#poolToFill(volume.pool);
-    const { bavail, bsize } = await statfs(pool);
-    return bavail * bsize;
+    await this.poolToFill(volume.pool);
+    return (await this.driver(volume.pool).room()).freeBytes;
   }
 
   /**
@@ -242,7 +303,7 @@ export class VolumeStore {
   openCopy(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<CopyImage | undefined> {
     return this.#queue.run(volume.uid, async () => {
       if ((await this.find(volume))?.stamp.move === move) return undefined;
-      const pool = await this.#poolToFill(volume.pool);
+      const pool = await this.poolToFill(volume.pool);
       const directory = await this.directory(volume, 'copy');
       const sign = (path: string) => this.#places.sign(path);
       return await CopyImage.open({ pool, directory, uid: volume.uid, move, sign });
@@ -326,7 +387,7 @@ export class VolumeStore {
   async #removeRests({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, rests: readonly PlaceKind[]): Promise<void> {
     for (const rest of rests) {
       const path = await this.#places.own(this.pool(pool), uid, rest);
-      if (path !== undefined) await rm(path, { recursive: true, force: true });
+      if (path !== undefined) await this.erase(pool, path);
     }
   }
 

@@ -1,0 +1,14 @@
+/** The driver of each type of pool. The keys of each type are in config/pool-keys.ts. */
+import type { Exec } from '../exec.ts';
+import type { Pool } from '../volumes/pool.ts';
+import { DirectoryPool } from './directory-pool.ts';
+import type { PoolDriver } from './pool-driver.ts';
+
+/** Creates the driver of a pool. It touches nothing yet. */
+export function poolDriver(pool: Pool, exec: Exec): PoolDriver {
+  const keys = pool.keys ?? { type: 'directory' };
+  switch (keys.type) {
+    case 'directory':
+      return new DirectoryPool(pool.path, exec);
+  }
+}

@@ -1,0 +1,47 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { exec } from '@n3x/agent/drivers/exec';
+import { DirectoryPool } from '@n3x/agent/drivers/pools/directory-pool';
+import { IMAGE_FILE } from '@n3x/agent/drivers/pools/pool-driver';
+import t from 'tap';
+import { loopDisk, tool } from './loop-disk.ts';
+import { poolChecks } from './suite.ts';
+
+const MIB = 1_048_576;
+const REFLINKS = { snapshots: 'instant', changes: true } as const;
+const COPIES = { snapshots: 'copy', changes: false } as const;
+
+for (const [type, can] of [
+  ['btrfs', REFLINKS],
+  ['xfs', REFLINKS],
+  ['ext4', COPIES],
+] as const) {
+  t.test(`a directory on ${type}`, async (t) => {
+    const { path, remove } = await loopDisk(type);
+    t.teardown(remove);
+    const driver = () => new DirectoryPool(path, exec);
+    t.equal((await driver().abilities()).backend, type);
+    for (const { name, run } of poolChecks({ path, driver, can, knowsHoles: true })) await t.resolves(run(), name);
+
+    const [from, to] = [await mkdtemp(join(path, 'a')), await mkdtemp(join(path, 'b'))];
+    await writeFile(join(from, IMAGE_FILE), randomBytes(MIB));
+    await driver().snapshot([{ from, to }]);
+    const same = async () => (await readFile(join(from, IMAGE_FILE))).equals(await readFile(join(to, IMAGE_FILE)));
+    t.ok(await same(), 'an image of an older build has snapshots');
+    if (!can.changes) return;
+    await tool('fallocate', '--punch-hole', '-o', '65536', '-l', '8192', join(from, IMAGE_FILE));
+    t.same(await driver().changes(to, from), [{ offset: 65_536, length: 8192 }], 'a trim is a change');
+    if (type !== 'btrfs') return;
+    await tool('chattr', '+C', to);
+    await t.resolves(driver().snapshot([{ from, to }]), 'also in a directory with NOCOW');
+    await driver().create(from, MIB);
+    t.match(await tool('lsattr', join(from, IMAGE_FILE)), /^\S*C/, 'a new image has NOCOW');
+  });
+}
+
+t.test('XFS without reflinks is found by the trial', async (t) => {
+  const { path, remove } = await loopDisk('xfs', 320, '-m', 'reflink=0');
+  t.teardown(remove);
+  t.match(await new DirectoryPool(path, exec).abilities(), { ...COPIES, note: /made without reflinks/ });
+});
