@@ -134,3 +134,8 @@ export class Backoff implements BackoffView {
     for (const name of this.#attempts.keys()) if (!names.has(name)) this.#attempts.delete(name);
   }
 }
+
+/** A failure as one line for the log. */
+export function failureText({ reason, message }: ActionFailure): string {
+  return `${reason}: ${message}`.slice(0, 256);
+}

@@ -13,6 +13,7 @@
 import type { Command } from '../machine/command.ts';
 import { writtenIn } from '../machine/fields-since.ts';
 import { inForce } from '../machine/in-force.ts';
+import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { VmReport } from '../machine/vm/commands.ts';
@@ -30,6 +31,7 @@ import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
+import { snapshotHold } from './snapshots.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
 import { type VolumeView, volumeHold } from './volume-gate.ts';
 import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
@@ -151,7 +153,10 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const ports: VmPortsInUse[] = [];
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const hold = (vm: Vm) =>
-    volumeHold(vm, hostId, input.volumes) ?? networkHold(state, vm, input.networks) ?? secretHold(state, vm, hostId);
+    volumeHold(vm, hostId, input.volumes) ??
+    snapshotHold(state, vm, hostId) ??
+    networkHold(state, vm, input.networks) ??
+    secretHold(state, vm, hostId);
 
   const report = (vm: Vm, epoch: number, seen: Seen, gate?: Gate): void => {
     // While a VM is leaving, its status keeps the reason. Reporting anything else would have no effect and be repeated
@@ -239,7 +244,9 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     }
     const step = stepToPrepared(hostId, vm, move, found, backoff);
     if (step.action !== undefined) actions.push(step.action);
-    if (step.built !== undefined) built.push(step.built);
+    // The VM stops when this host reports the build, so that waits until most of its data is here.
+    const waits = step.built?.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
+    if (step.built !== undefined && !waits) built.push(step.built);
   }
   const host = state.host(hostId);
   for (const found of input.observed) {

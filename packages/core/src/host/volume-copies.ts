@@ -4,14 +4,15 @@
  * ones. Pure.
  */
 import type { Command } from '../machine/command.ts';
+import { commonBase } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
 import { volumesToCopy } from '../machine/volume/volumes.ts';
 import { type Move, moveOf } from '../model/move.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
-import type { HostVolume, StoredVolume, VmVolume, VolumeMove } from '../model/volume.ts';
+import { type HostVolume, lineOf, type StoredVolume, type VmVolume, type VolumeMove } from '../model/volume.ts';
 import type { ObservedCopy, VolumeAction } from '../ports/volumes.ts';
-import type { ActionFailure } from './backoff.ts';
+import { type ActionFailure, failureText } from './backoff.ts';
 
 /** Reports of the target about the move of a VM, or of a volume without a VM. */
 export type CopyCommand = Extract<
@@ -51,7 +52,7 @@ export interface CopySteps {
 export const COPY_ATTEMPTS = 8;
 
 /** Everything a host needs to create a volume or find it. */
-export function hostVolume({ uid, name, pool, sizeMib, fsType }: VmVolume | StoredVolume): HostVolume {
+export function hostVolume({ uid, name, pool, sizeMib, fsType }: HostVolume): HostVolume {
   return { uid, name, pool, sizeMib, fsType };
 }
 
@@ -100,7 +101,7 @@ function newsOf(input: CopyInput, moved: Moved, wanted: readonly { readonly uid:
     }
     const failed = trouble(uid, moved.index);
     if (failed === undefined) continue;
-    problem = `${failed.failure.reason}: ${failed.failure.message}`.slice(0, 256);
+    problem = failureText(failed.failure);
     if (!failed.retriable || failed.attempts >= COPY_ATTEMPTS) return { type: 'failed', failure: problem };
   }
   if (whole.length === wanted.length) return { type: 'whole', volumes: whole };
@@ -174,6 +175,11 @@ function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy): bool
   return move?.index === copy.move && move.targetId === hostId;
 }
 
+function copyAction({ state, hostId }: CopyInput, volume: VmVolume, move: number, sourceId: number): VolumeAction {
+  const base = commonBase(state, lineOf(volume), [hostId, sourceId], state.index + 1);
+  return { type: 'copy', volume: hostVolume(volume), move, sourceId, ...(base === undefined ? {} : { base }) };
+}
+
 /** Reconciles the copies on one host. */
 export function reconcileCopies(input: CopyInput): CopySteps {
   const { state, hostId, copies, isBusy } = input;
@@ -189,8 +195,7 @@ export function reconcileCopies(input: CopyInput): CopySteps {
     for (const volume of wanted) {
       const copy = copies.get(volume.uid);
       if (volume.place === undefined || (copy?.move === move.index && copy.isWhole)) continue;
-      const { hostId: sourceId } = volume.place;
-      offer({ type: 'copy', volume: hostVolume(volume), move: move.index, sourceId });
+      offer(copyAction(input, volume, move.index, volume.place.hostId));
     }
     const command = tellOfVm(input, vm, move, wanted);
     if (command !== undefined) proposals.push({ key: `${command.type}/${vm.uid}`, command });
@@ -200,7 +205,7 @@ export function reconcileCopies(input: CopyInput): CopySteps {
     if (moving?.targetId !== hostId || place === undefined) continue;
     const copy = copies.get(uid);
     if (copy?.move !== moving.index || !copy.isWhole) {
-      offer({ type: 'copy', volume: hostVolume(volume), move: moving.index, sourceId: place.hostId });
+      offer(copyAction(input, volume, moving.index, place.hostId));
     }
     const command = tellOfVolume(input, volume, moving);
     if (command !== undefined) proposals.push({ key: `${command.type}/${uid}`, command });

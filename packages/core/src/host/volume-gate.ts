@@ -66,6 +66,10 @@ function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): Vol
     const message = `volume ${volume.name} (${volume.uid}) is on ${place?.host ?? 'no host'}, not here`;
     return { phase: 'failed', reason: 'VolumeElsewhere', message };
   }
+  if (volume.origin !== undefined) {
+    if (volume.problem !== undefined) return { phase: 'failed', reason: 'RestoreFailed', message: volume.problem };
+    return { phase: 'building', reason: 'RestoringVolumes', message: `restores its volume ${volume.name}` };
+  }
   // Until the copy is in place, an image with the volume's name is an older one.
   if (copyToAccept(volume, hostId, view.copies) !== undefined) {
     const failure = view.failure(volume.uid);
@@ -73,7 +77,13 @@ function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): Vol
     const message = `puts the copy of its volume ${volume.name} in place`;
     return { phase: 'building', reason: 'CopyingVolumes', message };
   }
-  return volumeProblem(vm.name, volume, view.observed.get(volume.uid), place.host);
+  const found = view.observed.get(volume.uid);
+  // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.
+  const grows = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
+  if (grows && view.failure(volume.uid) === undefined) {
+    return { phase: 'building', reason: 'GrowingVolumes', message: `enlarges its volume ${volume.name}` };
+  }
+  return volumeProblem(vm.name, volume, found, place.host);
 }
 
 /** Why the VM must not start with its current volumes; undefined when it may. */

@@ -14,18 +14,21 @@ import { isLeaving } from '../model/move.ts';
 import { vmVolumes } from '../model/vm.ts';
 import { madeAt } from '../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../ports/volumes.ts';
+import { isFromLostFuture } from './lost-future.ts';
+import { type ChangeCommand, type ChangeInput, reconcileChanges } from './volume-changes.ts';
 import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, reconcileCopies } from './volume-copies.ts';
 
 /** Commands from a reconciliation, each with a key that identifies the decision. */
 export interface VolumeProposal {
   readonly key: string;
-  readonly command: Extract<Command, { type: 'volumesCreated' | 'volumeReport' | 'volumeRemoved' }> | CopyCommand;
+  readonly command:
+    | Extract<Command, { type: 'volumesCreated' | 'volumeReport' | 'volumeRemoved' }>
+    | CopyCommand
+    | ChangeCommand;
 }
 
 /** Input of a reconciliation. */
-export interface VolumeInput extends CopyInput {
-  /** By uid. */
-  readonly observed: ReadonlyMap<string, ObservedVolume>;
+export interface VolumeInput extends CopyInput, ChangeInput {
   /** Whether the disk usage of a volume may be reported again. */
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
 }
@@ -41,17 +44,10 @@ const REPORTS_PER_COMMAND = 256;
 
 type Report = Extract<Command, { type: 'volumeReport' }>['reports'][number];
 
-/** Whether the uid is from a time that was lost in a recovery of the cluster. */
-function isFromLostFuture(state: ClusterState, uid: string): boolean {
-  const index = madeAt(uid);
-  const recoveries = state.cluster?.recoveries ?? [];
-  return index > state.index || recoveries.some((one) => index > one.lastIndex && index <= one.index);
-}
-
 /** Whether nobody needs a volume that was found here. */
 function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume): boolean {
   const known = volumeOf(state, found.uid);
-  if (known === undefined) return found.epoch === 0 && !isFromLostFuture(state, found.uid);
+  if (known === undefined) return found.epoch === 0 && !isFromLostFuture(state, madeAt(found.uid));
   const { volume } = known;
   if (volume.place?.hostId === hostId) return false;
   // The host that has the volume may be this one, with its former id.
@@ -104,6 +100,9 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
     if (observed.has(uid)) offer({ type: 'remove', volume: hostVolume(found.volume) });
     else proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
   }
+  const changes = reconcileChanges(input);
+  for (const action of changes.actions) offer(action);
+  for (const command of changes.reports) proposals.push({ key: `${command.type}/${command.uid}`, command });
   proposals.push(...usage(input));
   for (const found of observed.values()) {
     if (!isLeftOver(state, hostId, found)) continue;

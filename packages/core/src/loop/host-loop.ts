@@ -6,6 +6,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { CONTROL_OPTIONS } from '../control/plan.ts';
+import { sendRefusal } from '../host/snapshots.ts';
 import { type ServedVolume, servedVolume, type VolumeRequest } from '../host/volume-serving.ts';
 import type { LeaseState } from '../lease/host-lease.ts';
 import { LeaderAddress } from '../lease/leader-address.ts';
@@ -37,6 +38,7 @@ import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
+import { SnapshotAgent } from './snapshot-agent.ts';
 import { successor } from './successor.ts';
 import { SystemAgent } from './system-agent.ts';
 import { VolumeAgent } from './volume-agent.ts';
@@ -75,6 +77,7 @@ export class HostLoop {
   readonly #quorum: QuorumView;
   readonly #agent: HostAgent;
   readonly #volumes: VolumeAgent;
+  readonly #snapshots: SnapshotAgent;
   readonly #networks: NetworkAgent;
   readonly #system: SystemAgent;
   readonly #control: LeaderControl;
@@ -106,6 +109,7 @@ export class HostLoop {
     this.#reads = new PendingReads(options.maxPendingRequests);
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     this.#volumes = new VolumeAgent(options.hostId, ports, this.#own);
+    this.#snapshots = new SnapshotAgent(options.hostId, ports, this.#own);
     this.#system = new SystemAgent(options.hostId, ports, this.#own);
     this.#networks = new NetworkAgent(options.hostId, ports);
     this.#agent = new HostAgent(options.hostId, ports, this.#own, { volumes: this.#volumes, networks: this.#networks });
@@ -141,6 +145,11 @@ export class HostLoop {
   mayServe(readerId: NodeId, request: VolumeRequest): ServedVolume {
     const { hostId } = this.#options;
     return servedVolume({ hostId, state: this.state, observed: this.#agent.found }, readerId, request);
+  }
+
+  /** Why another host may not read a snapshot of this host; undefined when it may. */
+  maySendSnapshot(readerId: NodeId, id: string): string | undefined {
+    return sendRefusal(this.state, readerId, id);
   }
 
   get status(): LoopStatus {
@@ -240,6 +249,12 @@ export class HostLoop {
         this.#volumes.look(input.volumes, input.copies);
         this.#agent.stateChanged();
         return;
+      case 'snapshotDone':
+        this.#snapshots.done(input.token, input.outcome, this.#nowMs);
+        return;
+      case 'snapshotsObserved':
+        this.#snapshots.look(input.snapshots);
+        return;
       case 'networksObserved':
         this.#networks.look(input.networks, input.facts);
         this.#agent.stateChanged();
@@ -273,6 +288,7 @@ export class HostLoop {
       this.#control.run(this.state, this.#consensus, { nowMs: this.#nowMs, wallMs: this.#wallMs });
     const current = this.#current === 'yes';
     this.#volumes.run(this.state, { nowMs: this.#nowMs, current });
+    this.#snapshots.run(this.state, { nowMs: this.#nowMs, current });
     this.#system.run(this.state, { nowMs: this.#nowMs, current });
     this.#networks.run(this.state, { current });
     this.#agent.run(this.state, { nowMs: this.#nowMs, wallMs: this.#wallMs, current, lease: this.#leases.view });
@@ -316,6 +332,7 @@ export class HostLoop {
     if (this.#consensus.isLeader) this.#control.tick();
     this.#agent.tick();
     this.#volumes.tick();
+    this.#snapshots.tick();
     this.#system.tick();
     this.#networks.tick();
   }

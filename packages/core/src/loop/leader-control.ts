@@ -7,6 +7,7 @@ import { HoldExpiry } from '../control/hold-expiry.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
 import { Rollouts } from '../control/rollouts.ts';
+import { SnapshotControl } from '../control/snapshots.ts';
 import { UnreachableSince } from '../control/unreachable-since.ts';
 import type { Clocks } from '../host/want.ts';
 import type { Leases } from '../lease/leases.ts';
@@ -26,6 +27,7 @@ export class LeaderControl {
   readonly #locks = new LockExpiry();
   readonly #holds = new HoldExpiry();
   readonly #rollouts = new Rollouts();
+  readonly #snapshots = new SnapshotControl();
   readonly #arrivals = new Arrivals();
   readonly #reachability = new UnreachableSince();
   #dirty = true;
@@ -96,6 +98,7 @@ export class LeaderControl {
     for (const decision of this.#locks.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#holds.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#rollouts.plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
+    for (const decision of this.#snapshots.plan(state, nowMs, wallMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#arrivals.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
   }
 

@@ -160,6 +160,7 @@ export class VolumeAgent implements VolumeView {
         const attempt = this.#attempts.get(uid);
         return attempt?.type === action.type && attempt.move === moveFor(action) && nowMs < attempt.notBeforeMs;
       },
+      failure: (uid) => this.failure(uid),
       trouble: (uid, move) => this.#trouble(uid, move),
       mayTell: (uid) => nowMs - (this.#toldMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= TELL_MS,
       mayReport: (uid, change, sizeMib) => this.#mayReport(uid, change, sizeMib, nowMs),

@@ -75,6 +75,15 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmSetUpdate', path: ['template', 'secrets'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['approve'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['withdraw'], since: 4, before: 'refuse' },
+  ...(['hostReport', 'hostJoin'] as const).flatMap((command): FieldSince[] => [
+    { command, path: ['facts', 'pools', '*', 'can'], since: 5, before: 'omit' },
+    { command, path: ['settings', 'pools', '*', 'replicateSeconds'], since: 5, before: 'omit' },
+    { command, path: ['settings', 'pools', '*', 'replicas'], since: 5, before: 'omit' },
+  ]),
+  ...(['vmCreate', 'vmUpdate', 'vmAdopt', 'vmSetCreate', 'vmSetUpdate'] as const).map((command): FieldSince => {
+    const spec = command.startsWith('vmSet') ? 'template' : 'spec';
+    return { command, path: [spec, 'maxLossSeconds'], since: 5, before: 'refuse' };
+  }),
 ];
 
 type Fields = Readonly<Record<string, unknown>>;

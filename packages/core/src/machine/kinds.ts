@@ -8,6 +8,7 @@ import { PROJECT } from './project/kind.ts';
 import { ROLLOUT } from './rollout/kind.ts';
 import { SECRET } from './secret/kind.ts';
 import { VM_SET } from './set/kind.ts';
+import { SNAPSHOT } from './snapshot/kind.ts';
 import { USER } from './user/kind.ts';
 import { VM } from './vm/kind.ts';
 import { VOLUME } from './volume/kind.ts';
@@ -19,6 +20,7 @@ export const KINDS = [
   VM,
   VM_SET,
   VOLUME,
+  SNAPSHOT,
   NETWORK,
   LOCK,
   PROJECT,

@@ -4,7 +4,7 @@ import { moveCauseSchema } from './move.ts';
 import { weighingSchema } from './weighing.ts';
 
 /** Who or what placed the VM, or found that it must wait. */
-export const decisionMakerSchema = z.enum(['scheduler', 'user', 'move', 'adoption', 'attachment']);
+export const decisionMakerSchema = z.enum(['scheduler', 'user', 'move', 'adoption', 'attachment', 'replica']);
 
 /** The last decision about where a VM runs. */
 export const decisionSchema = z.strictObject({

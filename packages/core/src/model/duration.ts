@@ -19,3 +19,9 @@ export function parseDurationMs(text: string): DurationResult {
   }
   return { ok: true, ms: Math.round(ms) };
 }
+
+/** A duration for people, in its largest unit and rounded up: `40s`, `15m`, `3h`, `12d`. */
+export function roughDuration(ms: number): string {
+  const unit = ['d', 'h', 'm'].find((one) => ms >= 2 * (UNIT_MS[one] ?? 0)) ?? 's';
+  return `${Math.ceil(ms / (UNIT_MS[unit] ?? 1))}${unit}`;
+}

@@ -103,6 +103,11 @@ export function untouchedDefault(createdAtMs: number): Project {
 /** Zero of every resource. */
 export const NO_AMOUNTS: Amounts = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0 };
 
+/** Total size of a VM's volumes today, in MiB. They may have grown beyond the sizes in its spec. */
+function grownMib({ volumes }: Vm): number {
+  return volumes === undefined ? 0 : volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
+}
+
 /** Total size of all volumes that n3x manages, in MiB. */
 function diskMib({ source }: Pick<VmSpec, 'source'>): number {
   if (source.kind !== 'inline') return 0;
@@ -117,7 +122,7 @@ function diskMib({ source }: Pick<VmSpec, 'source'>): number {
  */
 export function quotaUse(vm: Vm): Amounts {
   const { vcpu, memoryMib } = vm.overQuota === undefined ? vmResources(vm) : vm.spec;
-  return { vcpu, memoryMib, diskMib: diskMib(vm.spec), vms: 1 };
+  return { vcpu, memoryMib, diskMib: Math.max(diskMib(vm.spec), grownMib(vm)), vms: 1 };
 }
 
 /** How much of its project's quotas a new VM uses at first. */

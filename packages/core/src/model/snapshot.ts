@@ -116,7 +116,7 @@ export function snapshotId(index: number): string {
   return `s${index}`;
 }
 
-/** The Raft index that requested a snapshot. A later one never has older data of the same volume. */
+/** The Raft index that requested a snapshot. */
 export function snapshotIndex(id: string): number {
   return Number(id.slice(1));
 }

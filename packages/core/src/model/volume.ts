@@ -78,6 +78,10 @@ const fields = {
   line: volumeUidSchema.optional(),
   /** Set until its host has reported the image of a restored volume. It counts as created, but no VM starts with it. */
   origin: volumeOriginSchema.optional(),
+  /** Set until its host has enlarged the image to `sizeMib`. */
+  growing: z.literal(true).optional(),
+  /** Why its host cannot restore or grow it. The host keeps trying. */
+  problem: z.string().max(256).optional(),
   /** Absent when all settings have their default. */
   protection: protectionSchema.optional(),
 };

@@ -92,6 +92,8 @@ function summary(state: ClusterState, vm: Vm, decision: PlacementDecision): stri
       return `was moved to ${host} ${cause === undefined ? 'as planned' : MOVED[cause]}${named}${left}`;
     case 'adoption':
       return `was adopted on ${host}${named}${left}`;
+    case 'replica':
+      return `continued on ${host} from its replica${left}`;
     case 'attachment':
       return `stayed on ${host} when a volume from there was attached${named}${left}`;
   }

@@ -92,7 +92,11 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
   }
   for (const verdict of verdicts) if (effort(verdict.misfits) < effort(closest.misfits)) closest = verdict;
   const hasData = rules.has('data');
-  const anew = hasData ? `. To give up its data: n3xctl vm recreate-volumes ${vm.name}` : '';
+  const without =
+    vm.replication === undefined
+      ? 'give up its data: n3xctl vm recreate-volumes'
+      : 'continue from its replica: n3xctl vm failover';
+  const anew = hasData ? `. To ${without} ${vm.name}` : '';
   const end = `. To make it fit: ${wayOut(closest)}${anew}`;
   const room = MESSAGE_MAX - end.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);

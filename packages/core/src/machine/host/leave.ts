@@ -6,6 +6,8 @@ import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
 import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
+import { heldOnlyBy } from '../snapshot/keeping.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { removeVm } from '../vm/vm.ts';
@@ -117,6 +119,14 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
       { name: host.name, volumes: volumes.slice(0, KEPT) },
     );
   }
+  const held = heldOnlyBy(tx.state, host.id);
+  if (held.length > 0) {
+    return no(
+      ERROR_CODES.refused,
+      `only host ${host.name} has ${listed(held)}: drain it and wait until other hosts have copies, or delete snapshots and end replication, before it leaves`,
+      { name: host.name },
+    );
+  }
   startLeaving(tx, host);
   tx.event(about(host), 'Leaving', 'asked to leave the cluster');
   return done({ hostId: host.id });
@@ -188,9 +198,12 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
     return;
   }
   const hasData = vmVolumes(vm).some(({ created }) => created) || vm.home !== undefined;
-  const message = hasData
-    ? `host ${host.name} was removed, and the VM's data with it: bring that host back, begin anew with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it`
-    : `host ${host.name} was removed: start it to make it anew, or delete it`;
+  const message =
+    newestReplica(tx.state, vm) !== undefined
+      ? `host ${host.name} was removed: continue from its replica with \`n3xctl vm failover ${vm.name}\`, or bring that host back`
+      : hasData
+        ? `host ${host.name} was removed, and the VM's data with it: bring that host back, begin anew with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it`
+        : `host ${host.name} was removed: start it to make it anew, or delete it`;
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   tx.putVmStatus(
     { ...unsettleVolumes(withoutMove(vm)), power: 'stopped', assignment: null, generation: vm.generation + 1 },

@@ -1,7 +1,7 @@
 /** Shared rules for moving VMs: which VMs must stay, what counts where, and how a move is cancelled. */
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import { isDisposable, type Vm } from '../../model/vm.ts';
+import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
 import { withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -12,6 +12,9 @@ export function staysPut(vm: Vm, cause: MoveCause): { readonly reason: string; r
     const message =
       'is from a flake of its own, which may keep data on its host: a spec with `disposable` says that it does not';
     return { reason: 'HasData', message };
+  }
+  if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
+    return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
   }
   if (cause === 'rebalance' && !isDisposable(vm)) {
     const message = 'has volumes, and no data is copied to even out the hosts: move it with n3xctl vm migrate';

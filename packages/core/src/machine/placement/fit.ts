@@ -171,12 +171,14 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
     add({ rule: 'data', volume: '', on: vm.home.host });
   }
   const needed = new Map<string, number>();
+  // A host that gets the replicas of a VM has reserved room for its volumes.
+  const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
     const { name, pool, place, sizeMib, created } = volume;
     // A VM that has a host can only be moved off it, and a move copies its volumes.
     const comes = mayLeave || (place !== undefined && place.hostId === vm.assignment?.hostId);
     if (isElsewhere(volume, host.id) && !comes) add({ rule: 'data', volume: name, on: place?.host ?? 'no host' });
-    else if (!created || place?.hostId !== host.id) needed.set(pool, (needed.get(pool) ?? 0) + sizeMib);
+    else if (!created || (place?.hostId !== host.id && !hasRoom)) needed.set(pool, (needed.get(pool) ?? 0) + sizeMib);
   }
   for (const [pool, mib] of needed) {
     const capacity = poolCapacity(host, pool);

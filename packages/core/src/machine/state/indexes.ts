@@ -11,6 +11,7 @@ import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volum
 import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';
 import { type ProjectUse, ProjectUses } from './project-use.ts';
+import { SnapshotIndexes } from './snapshot-indexes.ts';
 
 /** The first vsock CID that n3x allocates is one higher. Lower ones are reserved, or free for users to pick. */
 export const CID_BASE = 1000;
@@ -38,6 +39,7 @@ export function waitsForHost(vm: Vm): boolean {
 
 /** Indexes over all VMs. */
 export class VmIndexes implements Loads {
+  readonly snapshots = new SnapshotIndexes();
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();
   readonly #zones = new Map<string, Occupancy>();
@@ -50,6 +52,7 @@ export class VmIndexes implements Loads {
   readonly #projects = new ProjectUses();
   readonly #waiting = new Set<string>();
   readonly #moving = new Set<string>();
+  readonly #withVolumes = new Set<string>();
   readonly #slots = new Map<number, string>();
   readonly #portUsers = new Map<number, number>();
   readonly #addressUsers = new Map<string, string>();
@@ -66,6 +69,11 @@ export class VmIndexes implements Loads {
   /** Names of pending VMs, in no particular order. */
   get waiting(): ReadonlySet<string> {
     return this.#waiting;
+  }
+
+  /** Names of VMs with volumes, in no particular order. */
+  get withVolumes(): ReadonlySet<string> {
+    return this.#withVolumes;
   }
 
   /** Names of the VMs assigned to a host, in no particular order. */
@@ -104,7 +112,8 @@ export class VmIndexes implements Loads {
   }
 
   /**
-   * MiB used in a pool of a host: by volumes, by old copies after a move, and reserved for volumes on their way there.
+   * MiB used in a pool of a host: by volumes, by old copies after a move, and reserved for replicas and for volumes on
+   * their way there.
    */
   stored(hostId: number, pool: string): number {
     return this.#stored.get(hostId)?.get(pool) ?? 0;
@@ -127,8 +136,10 @@ export class VmIndexes implements Loads {
     if (moving !== undefined) this.#store(moving.targetId, pool, by * sizeMib);
   }
 
-  #count({ uid, created, place, former, pool, sizeMib }: VmVolume | StoredVolume, by: 1 | -1): void {
+  #count(volume: VmVolume | StoredVolume, by: 1 | -1): void {
+    const { uid, created, place, former, pool, sizeMib } = volume;
     if (!created || place === undefined) return;
+    this.snapshots.countVolume(volume, by);
     this.#store(place.hostId, pool, by * sizeMib);
     if (former === undefined) return;
     this.#store(former.hostId, pool, by * sizeMib);
@@ -148,7 +159,7 @@ export class VmIndexes implements Loads {
     else this.#stored.set(hostId, pools);
   }
 
-  /** Reserves room for the volumes that the target of a move copies. */
+  /** Reserves room for the volumes that the target of a move copies, or that a host gets replicas of. */
   #hold(vm: Vm, targetId: number, by: 1 | -1): void {
     for (const volume of vmVolumes(vm)) {
       if (isElsewhere(volume, targetId)) this.#store(targetId, volume.pool, by * volume.sizeMib);
@@ -259,6 +270,7 @@ export class VmIndexes implements Loads {
     for (const port of vm.allocation.hostPorts) this.#portUsers.set(port, (this.#portUsers.get(port) ?? 0) + 1);
     for (const address of allocatedTexts(vm.allocation.addresses)) this.#addressUsers.set(address, vm.name);
     this.#countNetworks(vm, 1);
+    if (vm.volumes !== undefined) this.#withVolumes.add(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.set(volume.uid, vm.name);
       this.#count(volume, 1);
@@ -274,6 +286,7 @@ export class VmIndexes implements Loads {
     }
     for (const address of allocatedTexts(vm.allocation.addresses)) this.#addressUsers.delete(address);
     this.#countNetworks(vm, -1);
+    this.#withVolumes.delete(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.delete(volume.uid);
       this.#count(volume, -1);
@@ -283,6 +296,7 @@ export class VmIndexes implements Loads {
   /** Adds a VM to its host, with its resource usage. */
   #add(vm: Vm): void {
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
+    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, 1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.add(vm.name);
@@ -341,6 +355,7 @@ export class VmIndexes implements Loads {
 
   #remove(vm: Vm): void {
     this.#waiting.delete(vm.name);
+    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, -1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.delete(vm.name);

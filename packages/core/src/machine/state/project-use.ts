@@ -36,6 +36,7 @@ export function plus(amounts: Amounts, use: Amounts, by: 1 | -1): Amounts {
 function countsAlike(a: Vm, b: Vm): boolean {
   return (
     a.spec === b.spec &&
+    a.volumes === b.volumes &&
     a.status.evaluated === b.status.evaluated &&
     a.overQuota === b.overQuota &&
     a.revision === b.revision &&

@@ -134,6 +134,10 @@ export class StateTables {
       case 'volume':
         this.indexes.replaceStored(this.#named.volume.put(object), object);
         return undefined;
+      case 'snapshot':
+        this.indexes.snapshots.countSnapshot(this.#named.snapshot.put(object), -1);
+        this.indexes.snapshots.countSnapshot(object, 1);
+        return undefined;
       default:
         putNamed(this.#named, object.kind, object);
         return undefined;
@@ -163,6 +167,10 @@ export class StateTables {
       case 'volume':
         this.#named.volume.delete(object);
         this.indexes.replaceStored(object, undefined);
+        return;
+      case 'snapshot':
+        this.indexes.snapshots.countSnapshot(this.#named.snapshot.get(object.id), -1);
+        this.#named.snapshot.delete(object);
         return;
       default:
         deleteNamed(this.#named, object.kind, object);

@@ -31,8 +31,9 @@ function refused(vm: Vm, message: string): Verdict {
 /** Why an existing VM cannot change to this spec in place. */
 export function inPlaceRefusal(
   state: ClusterState,
-  { name, spec: before, assignment }: Pick<Vm, 'name' | 'spec' | 'assignment'>,
+  { name, spec: before, assignment, volumes }: Pick<Vm, 'name' | 'spec' | 'assignment' | 'volumes'>,
   spec: VmSpec,
+  goesBack = false,
 ): Verdict | undefined {
   const refuse = (message: string): Verdict => no(ERROR_CODES.refused, message, { name });
   const disks = (of: VmSpec) =>
@@ -57,6 +58,14 @@ export function inPlaceRefusal(
     if (there === undefined) continue;
     for (const field of ['sizeMib', 'fsType'] as const) {
       if (there[field] === volume[field]) continue;
+      const has = volumes?.find((one) => one.name === volume.name);
+      if (field === 'sizeMib' && has !== undefined && inForce(state, 5)) {
+        // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
+        if (volume.sizeMib === has.sizeMib || (goesBack && volume.sizeMib < has.sizeMib)) continue;
+        const grow = `grow it first, \`n3xctl volume grow ${has.uid} ${formatSizeMib(volume.sizeMib)}\``;
+        const wayOut = volume.sizeMib > has.sizeMib ? grow : 'volumes never shrink';
+        return refuse(`volume ${volume.name} of ${name} has ${formatSizeMib(has.sizeMib)}: ${wayOut}`);
+      }
       const [old, wanted] = [there[field], volume[field]].map((value) =>
         typeof value === 'number' ? formatSizeMib(value) : value,
       );
@@ -114,7 +123,8 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     const message = `VM ${vm.name} is changing hosts: wait until it is where it goes`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
-  const refusal = specRefusal(tx.state, vm.name, next.spec) ?? inPlaceRefusal(tx.state, vm, next.spec);
+  const refusal =
+    specRefusal(tx.state, vm.name, next.spec) ?? inPlaceRefusal(tx.state, vm, next.spec, next.restores !== undefined);
   if (refusal !== undefined) return { refusal };
   const changed = withSpec(tx, vm, next);
   const allocated = reallocate(tx.state, vm, next.spec);

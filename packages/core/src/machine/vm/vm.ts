@@ -3,7 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
-import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { StoredVolume } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
@@ -80,6 +80,13 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Ve
       `host ${host}, on which VM ${name} is to run, does not exist: the cluster has ${some.join(', ')}`,
       { kind: 'host', name: host },
     );
+  }
+  if (
+    spec.maxLossSeconds !== undefined &&
+    (!isFenced(spec) || spec.source.kind !== 'inline' || spec.disposable === true)
+  ) {
+    const message = `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
+    return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
   }
   const missing = missingSecret(state, name, spec);
   if (missing !== undefined || spec.source.kind !== 'inline') return missing;

@@ -15,12 +15,12 @@ import { differences, shown } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { withSpec } from '../vm/revisions.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
-import { volumeOf } from './volume-of.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
 import { freshVolume, letGo, ownVolume, placeText, takeRefusal, volumeSpecs, withVolumes } from './volumes.ts';
 
 /** The VM after this entry, or the reason why it cannot change. */
@@ -199,7 +199,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   const impossible = takeRefusal(tx.state, found.vm.name, asked, uid);
   const stored = tx.state.table('volume').get(uid);
   if (impossible !== undefined || stored === undefined) {
-    return impossible ?? notFound('volume', uid, '`n3xctl volume list` shows those that do');
+    return impossible ?? unknownVolume(uid);
   }
   const refusal =
     changeRefusal(tx.state, found.vm) ??
@@ -284,7 +284,7 @@ function fenceRefusal(host: Host | undefined, before: Vm, after: Vm): Verdict | 
 export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volumeDetach'>): Verdict {
   const { uid } = command;
   const owned = volumeOf(tx.state, uid);
-  if (owned === undefined) return notFound('volume', uid, '`n3xctl volume list` shows those that do');
+  if (owned === undefined) return unknownVolume(uid);
   if (owned.vm === undefined) return unchanged();
   const { vm } = owned;
   const late = overtaken('VM', vm, command.ifModifiedIndex);

@@ -7,6 +7,8 @@ import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeSizeSchema, volumeUidSchema } from '../../model/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
+const problem = z.string().max(256).optional();
+
 /** Commands about volumes. */
 export const VOLUME_COMMANDS = [
   /**
@@ -95,8 +97,10 @@ export const VOLUME_COMMANDS = [
   z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),
   /** A user changes the replicas or the scheduled snapshots of a volume. */
   z.strictObject({ type: z.literal('volumeSet'), uid: volumeUidSchema, changes: protectionChangesSchema }),
-  /** The host has the image of a volume with an `origin`. A VM may start with it only after this. */
-  z.strictObject({ type: z.literal('volumeRestored'), hostId, uid: volumeUidSchema }),
+  /** The host has the image of a volume with an `origin`. A VM may start with it only after this. `problem`: it has not. */
+  z.strictObject({ type: z.literal('volumeRestored'), hostId, uid: volumeUidSchema, problem }),
+  /** The host has enlarged the image to this size. `problem`: it has not. */
+  z.strictObject({ type: z.literal('volumeGrown'), hostId, uid: volumeUidSchema, sizeMib: volumeSizeSchema, problem }),
 ] as const;
 
 type Any = z.infer<(typeof VOLUME_COMMANDS)[number]>;

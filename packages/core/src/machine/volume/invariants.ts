@@ -83,10 +83,13 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
     owners.set(uid, owner);
   };
   const stored = new Map<string, number>();
-  const note = ({ created, place, former, pool, sizeMib }: VmVolume | StoredVolume, targetId?: number): void => {
+  const note = (
+    { created, place, former, pool, sizeMib }: VmVolume | StoredVolume,
+    others: (number | undefined)[],
+  ): void => {
     if (!created || place === undefined) return;
-    const coming = targetId === place.hostId ? undefined : targetId;
-    for (const hostId of [place.hostId, former?.hostId, coming]) {
+    const coming = others.filter((hostId) => hostId !== place.hostId);
+    for (const hostId of [place.hostId, former?.hostId, ...coming]) {
       if (hostId === undefined) continue;
       const key = `${hostId}/${pool}`;
       stored.set(key, (stored.get(key) ?? 0) + sizeMib);
@@ -96,7 +99,7 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
     checkVmVolumes(vm, state.index, found);
     for (const volume of vmVolumes(vm)) {
       claim(volume.uid, vm.name);
-      note(volume, moveTargetId(vm));
+      note(volume, [moveTargetId(vm), ...(vm.replication?.hostIds ?? [])]);
       if (volume.former !== undefined && !state.indexes.formerOn(volume.former.hostId).has(volume.uid)) {
         found.push(`volume ${volume.uid} was copied from ${volume.former.host}, which is not indexed`);
       }
@@ -107,7 +110,7 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
   let count = 0;
   for (const volume of state.table('volume').all()) {
     claim(volume.uid, 'no VM');
-    note(volume, volume.moving?.targetId);
+    note(volume, [volume.moving?.targetId]);
     const { moving } = volume;
     if (moving !== undefined && state.host(moving.targetId) === undefined) {
       found.push(`volume ${volume.uid} is moving to unknown host ${moving.targetId}`);

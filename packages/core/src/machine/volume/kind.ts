@@ -4,6 +4,7 @@ import { applyVolumeAttach, applyVolumeCreate, applyVolumeDetach } from './attac
 import { VOLUME_COMMANDS } from './commands.ts';
 import { checkVolumes } from './invariants.ts';
 import { applyVolumeMove, applyVolumeMoveCancel, applyVolumeMoveCopied, applyVolumeMoveCopying } from './move.ts';
+import { applyVolumeGrow, applyVolumeGrown, applyVolumeRestored, applyVolumeSet } from './settings.ts';
 import {
   applyVmDataFound,
   applyVolumeDelete,
@@ -30,6 +31,10 @@ export const VOLUME = kind({
     volumeMoveCancel: { since: 2, needs: 'operate', apply: applyVolumeMoveCancel },
     volumeMoveCopying: { since: 2, needs: 'host', apply: applyVolumeMoveCopying },
     volumeMoveCopied: { since: 2, needs: 'host', apply: applyVolumeMoveCopied },
+    volumeGrow: { since: 5, needs: 'write', apply: applyVolumeGrow },
+    volumeSet: { since: 5, needs: 'write', apply: applyVolumeSet },
+    volumeRestored: { since: 5, needs: 'host', apply: applyVolumeRestored },
+    volumeGrown: { since: 5, needs: 'host', apply: applyVolumeGrown },
   },
   invariants: { all: checkVolumes },
 });

@@ -4,14 +4,13 @@
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
-import { poolCapacity, poolNames } from '../../model/pool.ts';
-import { formatSizeMib } from '../../model/quantity.ts';
 import type { StoredVolume, VolumeMove } from '../../model/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
-import { volumeOf } from './volume-of.ts';
+import { roomProblem } from './room.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
 
 function about(uid: string): { kind: 'volume'; name: string } {
   return { kind: 'volume', name: uid };
@@ -22,16 +21,11 @@ function nameOf(state: ClusterState, hostId: number): string {
 }
 
 /** Why a host cannot take a volume, as text to follow the host's name; undefined when it can. */
-function targetProblem(state: ClusterState, target: Host, { pool, sizeMib }: StoredVolume): string | undefined {
+function targetProblem(state: ClusterState, target: Host, volume: StoredVolume): string | undefined {
   if (target.membership === 'joining' || target.membership === 'leaving') return `is ${target.membership}`;
   if (!target.reachable) return 'is not heard from';
   if (target.cordonedSinceMs !== undefined) return 'is cordoned';
-  const capacity = poolCapacity(target, pool);
-  if (capacity === undefined) return `has no pool ${pool}, but ${poolNames(target).join(', ')}`;
-  const { indexes } = state;
-  const free = capacity - indexes.stored(target.id, pool) - indexes.of(target.id).disk(pool);
-  if (sizeMib <= free) return undefined;
-  return `has ${formatSizeMib(Math.max(0, free))} free of ${formatSizeMib(capacity)} in its pool ${pool}, and ${formatSizeMib(sizeMib)} are needed`;
+  return roomProblem(state, target, [volume]);
 }
 
 /** The volume to move, or the reason why it cannot move to any host. */
@@ -40,7 +34,7 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
     refusal: no(ERROR_CODES.refused, `volume ${uid} cannot be moved: ${why}`, { uid }),
   });
   const found = volumeOf(state, uid);
-  if (found === undefined) return { refusal: notFound('volume', uid, '`n3xctl volume list` shows those that do') };
+  if (found === undefined) return { refusal: unknownVolume(uid) };
   if (found.vm !== undefined) {
     const { name } = found.vm;
     return refuse(`it is ${found.volume.name} of VM ${name}, and moves with it: \`n3xctl vm migrate ${name}\``);
@@ -49,6 +43,7 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
   if (volume === undefined || volume.deleting === true) return refuse('it is being deleted');
   const source = state.host(volume.place?.hostId ?? 0);
   if (!volume.created || volume.place === undefined) return refuse('it was never made: there is nothing in it');
+  if (volume.origin !== undefined) return refuse('it is being restored: try again when that is done');
   if (source === undefined) return refuse(`it was on ${volume.place.host}, which is no member any more`);
   return { volume, source };
 }

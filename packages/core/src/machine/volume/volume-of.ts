@@ -2,6 +2,7 @@
 import type { Vm } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { ClusterState } from '../state/state.ts';
+import { notFound, type Verdict } from '../verdict.ts';
 
 /** The volume with this uid, and its VM if it has one. */
 export function volumeOf(
@@ -11,4 +12,9 @@ export function volumeOf(
   const vm = state.vm(state.indexes.volumeOwner(uid) ?? '');
   const volume = state.table('volume').get(uid) ?? vm?.volumes?.find((one) => one.uid === uid);
   return volume === undefined ? undefined : { volume, vm };
+}
+
+/** The answer for a volume that does not exist. */
+export function unknownVolume(uid: string): Verdict {
+  return notFound('volume', uid, '`n3xctl volume list` shows those that do');
 }

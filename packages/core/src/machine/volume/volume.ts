@@ -9,8 +9,8 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
-import { volumeOf } from './volume-of.ts';
-import { isBackHome, placeText } from './volumes.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
+import { emptied, isBackHome, placeText } from './volumes.ts';
 
 function about(name: string): { kind: 'vm'; name: string } {
   return { kind: 'vm', name };
@@ -132,7 +132,7 @@ export function applyVolumeRemoved(tx: Transaction, command: VolumeCommand<'volu
 export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volumeDelete'>): Verdict {
   const { uid } = command;
   const found = volumeOf(tx.state, uid);
-  if (found === undefined) return notFound('volume', uid, '`n3xctl volume list` shows those that do');
+  if (found === undefined) return unknownVolume(uid);
   if (found.vm !== undefined) {
     const { name } = found.vm;
     const wayOut = inForce(tx.state, 3)
@@ -180,9 +180,8 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
     if (!volume.created || (names.size > 0 && !names.has(volume.name))) return volume;
     renewed.push(volume.name);
     left.push(volume);
-    const { place: _p, former: _f, usedBytes: _u, madeAs: _m, ...fields } = volume;
     const place = host === undefined ? {} : { place: { hostId: host.id, host: host.name, since: tx.index } };
-    return { ...fields, uid: volumeUid(tx.index, position), created: false, writer: 0, ...place };
+    return { ...emptied(volume, volumeUid(tx.index, position)), ...place };
   });
   if (renewed.length === 0 && vm.home === undefined) return unchanged();
   const what =

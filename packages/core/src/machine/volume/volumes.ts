@@ -12,7 +12,7 @@ import { DEFAULT_POOL, renamed, type StoredVolume, type VmVolume, volumeUid } fr
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
-import { volumeOf } from './volume-of.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
 
 /** The volumes in a spec. */
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
@@ -38,20 +38,27 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
   };
 }
 
+/** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
+export function emptied(volume: VmVolume, uid: string): VmVolume {
+  const { place: _p, former: _f, usedBytes: _u, madeAs: _m, ...fields } = volume;
+  const { line: _l, origin: _o, growing: _g, problem: _t, ...rest } = fields;
+  return { ...rest, uid, created: false, writer: 0 };
+}
+
 /**
  * A volume without a VM as the volume of one. If it was kept before, it will be kept again, unless the request says
  * otherwise.
  */
 export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
   const { kind: _k, formerVm: _f, modifiedIndex: _i, createdAtMs: _c, ...found } = stored;
-  const { deleting: _d, moving: _m, moveFailure: _t, ...volume } = found;
+  const { deleting: _d, moving: _m, moveFailure: _t, replaced: _r, ...volume } = found;
   return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
 /** Why an existing volume cannot become the one in a spec. */
 export function takeRefusal(state: ClusterState, vm: string, asked: Volume, uid: string): Verdict | undefined {
   const found = volumeOf(state, uid);
-  if (found === undefined) return notFound('volume', uid, '`n3xctl volume list` shows those that do');
+  if (found === undefined) return unknownVolume(uid);
   const { volume } = found;
   const refuse = (why: string): Verdict =>
     no(ERROR_CODES.refused, `volume ${uid} cannot become ${asked.name} of VM ${vm}: ${why}`, { uid, vm });
@@ -146,8 +153,7 @@ export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
     if (!volume.created) return { ...volume, place };
     assert(mayLoseData(vm), `the data of ${vm.name} may be left behind`);
     letGo(tx, vm, volume, false);
-    const { place: _p, former: _f, usedBytes: _u, madeAs: _m, ...rest } = volume;
-    return { ...rest, uid: volumeUid(tx.index, position), created: false, writer: 0, place };
+    return { ...emptied(volume, volumeUid(tx.index, position)), place };
   });
   return withVolumes({ ...vm, ...home }, volumes);
 }

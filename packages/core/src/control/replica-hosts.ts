@@ -1,0 +1,74 @@
+/** Chooses the hosts that get the replicas of a VM. */
+import { loadsWithout } from '../machine/move/moving.ts';
+import { misfits } from '../machine/placement/fit.ts';
+import { replicaHostProblem } from '../machine/snapshot/failover.ts';
+import { dataHostId, type ReplicaPlan, replicaRounds } from '../machine/snapshot/replicas.ts';
+import { poolProblem } from '../machine/snapshot/request.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { clip } from '../machine/state/transaction.ts';
+import { freeMib } from '../machine/volume/room.ts';
+import { isDraining } from '../model/drain.ts';
+import { type Host, hostZone } from '../model/host.ts';
+import { isTaken } from '../model/rollout-host.ts';
+import { holds } from '../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../model/vm.ts';
+
+/** Time in ms that a host may be away before another one gets its replicas. A new host needs a full copy. */
+export const REPLICA_HOST_GRACE_MS = 300_000;
+
+function isMember({ membership }: Host): boolean {
+  return membership !== 'joining' && membership !== 'leaving';
+}
+
+/** A rollout drains a host only for a short time. */
+function isInRollout(state: ClusterState, { id }: Host): boolean {
+  return [...state.table('rollouthost').all()].some((one) => one.hostId === id && isTaken(one));
+}
+
+/** Whether a host that gets replicas should keep getting them, even if there are others. */
+function isSound(state: ClusterState, host: Host, wallMs: number): boolean {
+  if (isDraining(host.drain) && !isInRollout(state, host)) return false;
+  return host.reachable || Math.abs(wallMs - host.reachableSinceMs) < REPLICA_HOST_GRACE_MS;
+}
+
+/** New hosts, best first: those that could run the VM, are in another zone, have an old replica, and have most room. */
+function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
+  const rounds = replicaRounds(state, vm);
+  const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
+  const ranked = [...state.hosts()]
+    .filter((host) => host.id !== from.id && isMember(host) && host.reachable && host.cordonedSinceMs === undefined)
+    .filter((host) => !isDraining(host.drain) && replicaHostProblem(state, vm, host) === undefined)
+    .map((host) => {
+      const couldRun = misfits(vm, host, loads).every(({ rule }) => rule === 'data');
+      const merits = [couldRun, hostZone(host) !== hostZone(from), rounds.some((round) => holds(round, host.id))];
+      const merit = merits.reduce((sum, has) => 2 * sum + Number(has), 0);
+      return { host, merit, free: freeMib(state, host, vmVolumes(vm)[0]?.pool ?? '') ?? 0 };
+    });
+  return ranked.sort((a, b) => b.merit - a.merit || b.free - a.free || a.host.id - b.host.id).map(({ host }) => host);
+}
+
+/** The hosts for the replicas of a VM whose data is on `from`, and why there are too few. */
+export function chooseReplicaHosts(
+  state: ClusterState,
+  vm: Vm,
+  { count }: ReplicaPlan,
+  wallMs: number,
+): NonNullable<Vm['replication']> {
+  const from = state.host(dataHostId(vm) ?? 0);
+  const current = (vm.replication?.hostIds ?? [])
+    .flatMap((id) => state.host(id) ?? [])
+    .filter((host) => host !== from && isMember(host));
+  const sound = current.filter(
+    (host) => isSound(state, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
+  );
+  const unable = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
+  const cannot = unable.find(Boolean);
+  const looks = sound.length < count && from !== undefined && cannot === undefined;
+  const chosen = [...new Set([...sound, ...(looks ? candidates(state, vm, from) : []), ...current])].slice(0, count);
+  const hostIds = chosen.map(({ id }) => id).sort((a, b) => a - b);
+  if (cannot !== undefined) return { hostIds, problem: clip(cannot, 256) };
+  if (hostIds.length === count) return { hostIds };
+  const pools = [...new Set(vmVolumes(vm).map(({ pool }) => pool))].join(', ');
+  const needs = `it needs ${count} other host${count === 1 ? '' : 's'} with room in the pool ${pools}`;
+  return { hostIds, problem: clip(`${needs}, up and not cordoned, and has ${hostIds.length}`, 256) };
+}

@@ -1,0 +1,155 @@
+/**
+ * The leader's controller of snapshots: it asks for replicas and scheduled snapshots when they are due, deletes what is
+ * no longer needed, and lets VMs continue from their replicas. Intervals and ages use the wall clock. They are wishes,
+ * and safety does not depend on them.
+ */
+import type { Command } from '../machine/command.ts';
+import { inForce } from '../machine/in-force.ts';
+import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
+import { chooseFailover } from '../machine/snapshot/failover.ts';
+import { type OwnedVolume, snapshotsOf } from '../machine/snapshot/find.ts';
+import { isNeeded, spread } from '../machine/snapshot/keeping.ts';
+import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/replicas.ts';
+import { snapshotProblem } from '../machine/snapshot/request.ts';
+import { same } from '../machine/state/difference.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot.ts';
+import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import type { Decision } from './decision.ts';
+import { chooseReplicaHosts } from './replica-hosts.ts';
+
+/** Time in ms between the starts of two passes over all VMs and snapshots. */
+const PASS_MS = 500;
+/** Most VMs, volumes and snapshots that one call looks at. A pass continues in the next call. */
+const LOOKS_PER_CALL = 200;
+/** A failed snapshot is repeated after its interval, but at most this many ms later. */
+const RETRY_MS = 60_000;
+
+function decide(key: string, command: Command): Decision {
+  return { type: 'command', key, command };
+}
+
+function due(purpose: 'replica' | 'move' | 'schedule', uid: string, last: Snapshot | undefined): Decision {
+  const after = last === undefined ? 0 : snapshotIndex(last.id);
+  return decide(`snapshotDue/${purpose}/${uid}`, { type: 'snapshotDue', purpose, uid, after });
+}
+
+/** Whether the interval has passed since `last`. A snapshot from the future means that a clock was set back. */
+function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
+  const everyMs = last.failure === undefined ? everySeconds * 1000 : Math.min(everySeconds * 1000, RETRY_MS);
+  return Math.abs(wallMs - last.atMs) >= everyMs;
+}
+
+/** Whether a host is still fetching the last round. A new round would make it begin again. */
+function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
+  if (!holds(last, last.hostId) || state.host(last.hostId)?.reachable !== true) return false;
+  const isPatient = Math.abs(wallMs - last.atMs) < RETRY_MS;
+  return last.targets.some(
+    ({ hostId, problem }) => state.host(hostId)?.reachable === true && (problem === undefined || isPatient),
+  );
+}
+
+function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
+  if (last === undefined) return true;
+  if (isPending(last)) return false;
+  const uids = (volumes: readonly { uid: string }[]): string => volumes.map(({ uid }) => uid).join();
+  if (uids(last.parts) !== uids(vmVolumes(vm))) return true;
+  if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
+  if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
+  return isOld(last, everySeconds, wallMs);
+}
+
+function planReplicas(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
+  const { name, uid, replication } = vm;
+  const [first] = vmVolumes(vm);
+  if (first === undefined || vm.deleting || state.host(dataHostId(vm) ?? 0)?.reachable !== true) return [];
+  const plan = replicaPlan(state, vm);
+  const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs);
+  if (!same(chosen, replication)) {
+    return [decide(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
+  }
+  if (plan === undefined || chosen?.hostIds.some((id) => state.host(id)?.reachable === true) !== true) return [];
+  const [last] = snapshotsOf(state, first, 'replica');
+  const isDue = isRoundDue(state, vm, last, plan.everySeconds, wallMs) && snapshotProblem(state, { vm }) === undefined;
+  return isDue ? [due('replica', first.uid, last)] : [];
+}
+
+function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: number): Decision[] {
+  const everySeconds = volume.protection?.snapshotSeconds;
+  if (everySeconds === undefined) return [];
+  const kept = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'schedule' || purpose === 'user');
+  const last = kept.find(({ purpose }) => purpose === 'schedule');
+  if (last !== undefined) {
+    // Identical snapshots of a volume that nobody writes to would push the older ones out of the retention.
+    const isSame = vm === undefined ? last.of === undefined : isUnchangedSince(vm, last);
+    if (isSame && last.failure === undefined && last.parts[0]?.uid === volume.uid) return [];
+    if (isPending(last) || !isOld(last, everySeconds, wallMs)) return [];
+  }
+  const isPossible = kept.length < SNAPSHOTS_MAX && snapshotProblem(state, { vm, volumes: [volume] }) === undefined;
+  return isPossible ? [due('schedule', volume.uid, last)] : [];
+}
+
+function planFailover(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
+  const { name, uid, spec, assignment, power } = vm;
+  if (assignment !== null || power !== 'running' || !isFenced(spec) || spec.maxLossSeconds === undefined) return [];
+  const choice = chooseFailover(state, vm, wallMs);
+  if (!choice.ok) return [];
+  return [decide(`vmUseReplica/${uid}`, { type: 'vmUseReplica', name, snapshot: choice.replica.snapshot.id })];
+}
+
+function planVm(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
+  const [first] = vmVolumes(vm);
+  const moves = first !== undefined && moveSnapshotStep(state, vm) === 'due';
+  return [
+    ...planFailover(state, vm, wallMs),
+    ...planReplicas(state, vm, wallMs),
+    ...(moves ? [due('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
+    ...vmVolumes(vm).flatMap((volume) => planSchedule(state, { volume, vm }, wallMs)),
+  ];
+}
+
+function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
+  const { id } = snapshot;
+  if (!isNeeded(state, snapshot)) return [decide(`snapshotExpire/${id}`, { type: 'snapshotExpire', id })];
+  if (spread(state, snapshot, state.index) === snapshot) return [];
+  return [decide(`snapshotSpread/${id}`, { type: 'snapshotSpread', id })];
+}
+
+/** One thing to look at. It reads the current state, so it may wait for any time. */
+type Look = (state: ClusterState, wallMs: number) => Decision[];
+
+/** Everything to look at, with the VMs that wait for a host last, because looks are taken from the end. */
+function looksOf(state: ClusterState): Look[] {
+  const looks: Look[] = [];
+  for (const { id } of state.table('snapshot').all()) {
+    looks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
+  }
+  for (const { uid, protection } of state.table('volume').all()) {
+    if (protection === undefined) continue;
+    looks.push((now, wallMs) => {
+      const volume = now.table('volume').get(uid);
+      return volume === undefined ? [] : planSchedule(now, { volume, vm: undefined }, wallMs);
+    });
+  }
+  const names = [...state.indexes.withVolumes].sort();
+  for (const name of names.sort((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
+    looks.push((now, wallMs) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, wallMs)));
+  }
+  return looks;
+}
+
+/** The controller. It remembers only how far its pass has come. */
+export class SnapshotControl {
+  #looks: Look[] = [];
+  #passMs = Number.NEGATIVE_INFINITY;
+
+  /** The next decisions. `nowMs` is monotonic. */
+  plan(state: ClusterState, nowMs: number, wallMs: number): Decision[] {
+    if (!inForce(state, 5)) return [];
+    if (this.#looks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
+      this.#passMs = nowMs;
+      this.#looks = looksOf(state);
+    }
+    return this.#looks.splice(-LOOKS_PER_CALL).flatMap((look) => look(state, wallMs));
+  }
+}

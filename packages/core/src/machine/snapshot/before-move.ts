@@ -1,0 +1,31 @@
+/** A moving VM sends a snapshot while it still runs. After it has stopped, only the rest is copied. */
+import { moveOf } from '../../model/move.ts';
+import { poolAbilities } from '../../model/pool.ts';
+import { holds } from '../../model/snapshot.ts';
+import type { Vm } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import { volumesToCopy } from '../volume/volumes.ts';
+import { snapshotsOf } from './find.ts';
+import { snapshotProblem } from './request.ts';
+
+/**
+ * `due`: the leader must ask for the snapshot. `sending`: the VM must keep running. `over`: the VM may stop, because the
+ * target has the snapshot or cannot get one. The snapshot only saves time, so no failure of it stops the move.
+ */
+export function moveSnapshotStep(state: ClusterState, vm: Vm): 'due' | 'sending' | 'over' {
+  const move = moveOf(vm);
+  const target = state.host(move?.targetId ?? 0);
+  if (move?.step !== 'prepare' || target === undefined || !inForce(state, 5)) return 'over';
+  const volumes = volumesToCopy(vm, target.id);
+  const [first] = volumes;
+  const canHold = volumes.every(({ pool }) => (poolAbilities(target, pool)?.snapshots ?? 'none') !== 'none');
+  if (first === undefined || !canHold || snapshotProblem(state, { vm }) !== undefined) return 'over';
+  const snapshot = snapshotsOf(state, first, 'move').find((one) => one.for === move.index);
+  if (snapshot === undefined) return 'due';
+  const isStuck =
+    snapshot.failure !== undefined ||
+    snapshot.targets.some(({ problem }) => problem !== undefined) ||
+    snapshot.holders.some(({ missing }) => missing === true);
+  return isStuck || holds(snapshot, target.id) ? 'over' : 'sending';
+}

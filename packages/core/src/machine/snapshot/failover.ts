@@ -1,0 +1,164 @@
+/**
+ * Failover with data. One entry names the replica, gives the VM new volumes from it, and assigns the VM to their host.
+ * The old host keeps its newer data as volumes without a VM.
+ */
+import { assert } from '../../base/assert.ts';
+import { ERROR_CODES } from '../../base/errors.ts';
+import { roughDuration } from '../../model/duration.ts';
+import type { Host } from '../../model/host.ts';
+import { poolAbilities } from '../../model/pool.ts';
+import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import type { Entry } from '../kind.ts';
+import { loadsWithout } from '../move/moving.ts';
+import { assign } from '../placement/assign.ts';
+import { misfits } from '../placement/fit.ts';
+import { describeMisfit } from '../placement/fit-text.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { unknownVm } from '../vm/vm.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import { roomProblem } from '../volume/room.ts';
+import type { SnapshotCommand } from './commands.ts';
+import { snapshotsOf } from './find.ts';
+import { dataHostId, lossMs, newestReplica, type Replica } from './replicas.ts';
+import { keepReplaced, type Replacement, replacements, withReplaced } from './restore.ts';
+
+/** Why a host cannot hold replicas of a VM, as text to follow its name; undefined when it can. */
+export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): string | undefined {
+  for (const { pool } of vmVolumes(vm)) {
+    const can = poolAbilities(host, pool)?.snapshots ?? 'none';
+    if (can === 'none') return `has no pool ${pool} that can hold snapshots`;
+  }
+  // A host that gets the replicas has reserved room already.
+  return vm.replication?.hostIds.includes(host.id) === true ? undefined : roomProblem(state, host, vmVolumes(vm));
+}
+
+/** Why the VM cannot continue on a host, as text to follow its name; undefined when it can. */
+function targetProblem(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Host): string | undefined {
+  if (host.id === dataHostId(vm)) return 'is the host that it leaves';
+  const there = withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
+  const against = misfits(there, host, vm.assignment === null ? state.indexes : loadsWithout(state, vm));
+  return against.length > 0 ? against.map(describeMisfit).join(' and ') : replicaHostProblem(state, vm, host);
+}
+
+/** Why the VM may still be writing to its volumes; undefined when it surely is not. */
+function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
+  const { name, assignment } = vm;
+  if (vm.deleting) return 'it is being deleted';
+  // A VM loses its host only when the lease has ended, the host has confirmed it, or a user has removed the host.
+  if (assignment === null || notStoppedRefusal(state, vm, '') === undefined) return undefined;
+  const host = state.host(assignment.hostId);
+  if (host?.reachable === true) {
+    return `its host ${host.name} is up. To move it without loss: \`n3xctl vm migrate ${name}\`. If its disk is lost, stop the VM first`;
+  }
+  if (isFenced(vm.spec)) return `it may still run on ${host?.name}: wait until the lease of that host has ended`;
+  return `it runs without a lease, so it may still run on ${host?.name}. Make sure that this host is off, and run \`n3xctl host remove ${host?.name}\` first`;
+}
+
+/** A failover that `apply` would carry out, or why there is none. */
+export type FailoverChoice =
+  | { readonly ok: true; readonly replica: Replica; readonly host: Host; readonly lossMs: number }
+  | { readonly ok: false; readonly why: string };
+
+/** Decides about a failover at `wallMs`. The holders of the replica come first, because the others must fetch it. */
+export function chooseFailover(
+  state: ClusterState,
+  vm: Vm,
+  wallMs: number,
+  { acceptLoss = false, host }: { readonly acceptLoss?: boolean | undefined; readonly host?: Host | undefined } = {},
+): FailoverChoice {
+  const refuse = (why: string): FailoverChoice => ({ ok: false, why });
+  const replica = newestReplica(state, vm);
+  if (replica === undefined) return refuse('no other host has a replica of all its volumes');
+  const mayRun = mayRunProblem(state, vm);
+  if (mayRun !== undefined) return refuse(mayRun);
+  const holders = replica.hosts.map(({ name }) => name).join(', ');
+  if (!replica.hosts.some(({ reachable }) => reachable)) {
+    return refuse(`its newest replica is on ${holders}, which is unreachable too: bring one of these hosts back`);
+  }
+  const loss = lossMs(vm, replica.snapshot, wallMs);
+  const from = state.host(dataHostId(vm) ?? 0);
+  if (!acceptLoss && loss > 0 && (from?.reachable === true || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
+    const age = `its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
+    return refuse(`${age}. To continue without the later writes: \`n3xctl vm failover ${vm.name} --accept-loss\``);
+  }
+  const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);
+  const problems: string[] = [];
+  for (const target of host === undefined ? [...replica.hosts, ...others] : [host]) {
+    const problem = targetProblem(state, vm, replica.snapshot, target);
+    if (problem === undefined) return { ok: true, replica, host: target, lossMs: loss };
+    problems.push(`${target.name} ${problem}`);
+  }
+  return refuse(`it fits on no host: ${problems.slice(0, 4).join('; ')}`);
+}
+
+/** Rounds after the chosen one have data that the VM now lacks. They go with the old volumes, and are no replicas of it. */
+function leaveNewerRounds(tx: Transaction, chosen: Snapshot, replaced: readonly Replacement[]): void {
+  for (const { next, oldLine } of replaced) {
+    for (const round of snapshotsOf(tx.state, next, 'replica')) {
+      if (snapshotIndex(round.id) <= snapshotIndex(chosen.id)) continue;
+      const parts = round.parts.map((part) => (part.line === next.line ? { ...part, line: oldLine } : part));
+      if (round.moment === undefined) tx.delete(round);
+      else tx.put({ ...round, parts, targets: [] });
+    }
+  }
+}
+
+/** `vmUseReplica`. */
+export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmUseReplica'>, entry: Entry): Verdict {
+  const { name, acceptLoss } = command;
+  const vm = tx.state.vm(name);
+  if (vm === undefined) return unknownVm(name);
+  const asked = command.host === undefined ? undefined : tx.state.hostByName(command.host);
+  if (command.host !== undefined && asked === undefined) {
+    return notFound('host', command.host, '`n3xctl host list` shows those that do');
+  }
+  const choice = chooseFailover(tx.state, vm, tx.atMs, { acceptLoss, host: asked });
+  if (!choice.ok) return no(ERROR_CODES.refused, `VM ${name} cannot fail over: ${choice.why}`, { name });
+  const { host, replica } = choice;
+  const { snapshot } = replica;
+  if (snapshot.id !== command.snapshot) {
+    const message = `the newest replica of VM ${name} is ${snapshot.id}, not ${command.snapshot}: try again`;
+    return no(ERROR_CODES.conflict, message, { name, snapshot: snapshot.id });
+  }
+  const from = vmVolumes(vm)[0]?.place?.host;
+  const replaced = replacements(tx.index, snapshot, vmVolumes(vm), host);
+  leaveNewerRounds(tx, snapshot, replaced);
+  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
+  const phase = vm.power === 'running' ? 'pending' : 'stopped';
+  const free = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
+  const kept = keepReplaced(tx, name, replaced, { by: 'failover', snapshot });
+  const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(choice.lossMs)} old`;
+  const left = kept.length === 0 ? '' : `; what it had on ${from} stays there as ${kept.join(', ')}`;
+  const message = `continues on ${host.name} from a replica that ${age}${left}`;
+  tx.event({ kind: 'vm', name }, 'ContinuesFromReplica', message, 'warning');
+  const assigned = assign(tx, entry.cluster, free, host, ', with its replica', { maker: 'replica' });
+  assert(assigned.ok, `${host.name} takes ${name}, since it was found to fit`);
+  return done({ hostId: host.id, lossMs: choice.lossMs, kept: kept.join(',') });
+}
+
+/** `vmReplicate`. */
+export function applyVmReplicate(tx: Transaction, command: SnapshotCommand<'vmReplicate'>): Verdict {
+  const { name, uid, problem } = command;
+  const hostIds = [...new Set(command.hostIds)];
+  const vm = tx.state.vm(name);
+  // While the VM waits for its data, its replicas may be all that is left.
+  if (vm?.uid !== uid || tx.state.host(dataHostId(vm) ?? 0)?.reachable !== true) return unchanged();
+  const { replication: before, ...rest } = vm;
+  if (hostIds.join() === (before?.hostIds ?? []).join() && problem === before?.problem) return unchanged();
+  const hosts = hostIds.flatMap((hostId) => tx.state.host(hostId) ?? []);
+  const isUnfit = (host: Host): boolean =>
+    host.id === dataHostId(vm) ||
+    (before?.hostIds.includes(host.id) !== true && replicaHostProblem(tx.state, vm, host) !== undefined);
+  if (hosts.length < hostIds.length || hosts.some(isUnfit)) {
+    return no(ERROR_CODES.conflict, `a host cannot hold the replicas of VM ${name} any more`, { name });
+  }
+  const isOff = hostIds.length === 0 && problem === undefined;
+  tx.put(isOff ? rest : { ...rest, replication: problem === undefined ? { hostIds } : { hostIds, problem } });
+  const to = hosts.length === 0 ? 'is not replicated' : `is replicated to ${hosts.map((one) => one.name).join(', ')}`;
+  if (problem === undefined) tx.event({ kind: 'vm', name }, isOff ? 'ReplicationEnded' : 'Replicating', to);
+  else tx.event({ kind: 'vm', name }, 'TooFewReplicas', `${to}: ${problem}`, 'warning');
+  return done();
+}

@@ -1,0 +1,57 @@
+/** Finds the snapshots of volumes, and the volumes of snapshots. */
+import type { Host } from '../../model/host.ts';
+import { holds, type Snapshot, type SnapshotPurpose, snapshotIndex } from '../../model/snapshot.ts';
+import { lineOf, type VmVolume } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import { notFound, type Verdict } from '../verdict.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+
+/** A volume, and its VM if it has one. */
+export type OwnedVolume = NonNullable<ReturnType<typeof volumeOf>>;
+
+/** The snapshots of a volume, newest first: all of them, or those with one purpose. */
+export function snapshotsOf(
+  state: ClusterState,
+  volume: Pick<VmVolume, 'uid' | 'line'>,
+  purpose?: SnapshotPurpose,
+): Snapshot[] {
+  const table = state.table('snapshot');
+  const all = state.indexes.snapshots.ofLine(lineOf(volume)).flatMap((id) => table.get(id) ?? []);
+  return purpose === undefined ? all : all.filter((snapshot) => snapshot.purpose === purpose);
+}
+
+/** The volumes that have this snapshot today. Deleted ones are left out. */
+export function volumesOf(state: ClusterState, { parts }: Snapshot): OwnedVolume[] {
+  return parts.flatMap(({ line }) => volumeOf(state, state.indexes.snapshots.volumeOfLine(line) ?? '') ?? []);
+}
+
+/** The members of the cluster that have the whole snapshot. */
+export function holdersOf(state: ClusterState, snapshot: Snapshot): Host[] {
+  return snapshot.holders.flatMap(({ hostId, missing }) => (missing === true ? [] : (state.host(hostId) ?? [])));
+}
+
+/**
+ * A snapshot of the line that both hosts hold, so that they need to send only the difference. It is the nearest one to
+ * the Raft index `near`.
+ */
+export function commonBase(
+  state: ClusterState,
+  line: string,
+  hostIds: readonly [number, number],
+  near: number,
+): { readonly snapshot: string; readonly uid: string } | undefined {
+  const distance = ({ id }: Snapshot): number => Math.abs(snapshotIndex(id) - near);
+  // A failover has split the line. The old volume still shares the snapshot at which that happened.
+  const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line) ?? '');
+  const split = state.table('snapshot').get(stored?.replaced?.snapshot ?? '');
+  const [base] = [...snapshotsOf(state, { uid: line }), ...(split === undefined ? [] : [split])]
+    .filter((snapshot) => distance(snapshot) > 0 && hostIds.every((hostId) => holds(snapshot, hostId)))
+    .sort((a, b) => distance(a) - distance(b));
+  const part = base?.parts.find((one) => one.line === line) ?? base?.parts.find(({ name }) => name === stored?.name);
+  return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
+}
+
+/** The answer for a snapshot that does not exist. */
+export function unknownSnapshot(id: string): Verdict {
+  return notFound('snapshot', id, '`n3xctl volume snapshot list` shows those that do');
+}

@@ -1,0 +1,123 @@
+/**
+ * Which snapshots are still needed, and on which hosts. The leader asks this to propose, and `apply` asks again, so a
+ * late decision never deletes the last replica.
+ */
+import { moveOf } from '../../model/move.ts';
+import { DEFAULT_RETENTION } from '../../model/protection.ts';
+import { retained } from '../../model/retention.ts';
+import { holds, isPending, type Snapshot } from '../../model/snapshot.ts';
+import { lineOf } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+import { holdersOf, type OwnedVolume, snapshotsOf, volumesOf } from './find.ts';
+import { newestReplica, replicaPlan } from './replicas.ts';
+
+function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapshot | undefined)[] {
+  if (vm !== undefined && vm.replication === undefined && replicaPlan(state, vm) === undefined) return [];
+  const rounds = snapshotsOf(state, volume, 'replica');
+  const isOther = (hostId: number): boolean => hostId !== volume.place?.hostId;
+  const whole = rounds.find((round) => holdersOf(state, round).some(({ id }) => isOther(id)));
+  // A holder that has lost its disk or left the cluster may come back.
+  const hoped = rounds.find(({ holders }) => holders.some(({ hostId }) => isOther(hostId)));
+  if (vm === undefined) return [whole, hoped];
+  // The next round goes to each host as the difference to the last one that it has.
+  const bases = (vm.replication?.hostIds ?? []).map((hostId) => rounds.find((round) => holds(round, hostId)));
+  return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];
+}
+
+function keptScheduled(state: ClusterState, { volume }: OwnedVolume): (Snapshot | undefined)[] {
+  const all = snapshotsOf(state, volume, 'schedule');
+  const taken = all.filter(({ moment }) => moment !== undefined);
+  const { snapshotSeconds, retention = DEFAULT_RETENTION } = volume.protection ?? {};
+  // Ending a schedule deletes nothing.
+  return snapshotSeconds === undefined ? taken : [all[0], ...retained(retention, taken)];
+}
+
+/** Whether a snapshot must stay. */
+export function isNeeded(state: ClusterState, snapshot: Snapshot): boolean {
+  const { id, purpose } = snapshot;
+  if (purpose === 'backup' || state.indexes.snapshots.usersOf(id).length > 0) return true;
+  return volumesOf(state, snapshot).some((owned) => {
+    if (purpose === 'user') return true;
+    if (purpose === 'move') return owned.vm !== undefined && moveOf(owned.vm)?.index === snapshot.for;
+    const kept = purpose === 'replica' ? keptReplicas(state, owned) : keptScheduled(state, owned);
+    return kept.some((one) => one?.id === id);
+  });
+}
+
+/** Whether the volumes of a pending snapshot are still where they were requested. */
+export function canBeTaken(state: ClusterState, { parts, hostId }: Snapshot): boolean {
+  return parts.every(({ uid, line }) => {
+    const volume = volumeOf(state, uid)?.volume;
+    return volume?.place?.hostId === hostId && lineOf(volume) === line && state.host(hostId) !== undefined;
+  });
+}
+
+function hostsFor(state: ClusterState, snapshot: Snapshot, { volume, vm }: OwnedVolume): (number | undefined)[] {
+  switch (snapshot.purpose) {
+    case 'user':
+    case 'schedule':
+      return [volume.place?.hostId];
+    case 'move': {
+      const move = vm && moveOf(vm);
+      return move?.index === snapshot.for && move?.step === 'prepare' ? [move.targetId] : [];
+    }
+    case 'replica': {
+      const newest = snapshotsOf(state, volume, 'replica').find(({ moment }) => moment !== undefined);
+      return newest?.id === snapshot.id ? (vm?.replication?.hostIds ?? []) : [];
+    }
+    case 'backup':
+      return [];
+  }
+}
+
+/** The hosts that need a snapshot, sorted. */
+function wantedHosts(state: ClusterState, snapshot: Snapshot): number[] {
+  const restoring = state.indexes.snapshots.usersOf(snapshot.id).map((uid) => {
+    const volume = volumeOf(state, uid)?.volume;
+    return volume?.origin?.type === 'snapshot' && volume.origin.snapshot === snapshot.id
+      ? volume.place?.hostId
+      : undefined;
+  });
+  const all = [...restoring, ...volumesOf(state, snapshot).flatMap((owned) => hostsFor(state, snapshot, owned))];
+  return [...new Set(all.filter((hostId) => hostId !== undefined))].sort((a, b) => a - b);
+}
+
+/** The snapshot with its targets and holders as they should be at `index`. The same object when nothing changes. */
+export function spread(state: ClusterState, snapshot: Snapshot, index: number): Snapshot {
+  if (isPending(snapshot)) {
+    return canBeTaken(state, snapshot) ? snapshot : { ...snapshot, failure: 'a volume was moved, replaced or deleted' };
+  }
+  if (snapshot.moment === undefined) return snapshot;
+  const wanted = wantedHosts(state, snapshot);
+  const lacking = wanted.filter((hostId) => !holds(snapshot, hostId) && state.host(hostId) !== undefined).slice(0, 16);
+  const targets = lacking.map((hostId) => snapshot.targets.find((one) => one.hostId === hostId));
+  // Like the old copy of a volume, its snapshots stay on the old host until the new one has proved itself.
+  const mayRelease =
+    (snapshot.purpose === 'user' || snapshot.purpose === 'schedule') &&
+    wanted.length > 0 &&
+    wanted.every((hostId) => holds(snapshot, hostId) && state.host(hostId) !== undefined) &&
+    volumesOf(state, snapshot).every(({ volume }) => volume.former === undefined) &&
+    state.indexes.snapshots.usersOf(snapshot.id).length === 0;
+  const holders = mayRelease ? snapshot.holders.filter(({ hostId }) => wanted.includes(hostId)) : snapshot.holders;
+  const isSame = targets.length === snapshot.targets.length && !targets.includes(undefined);
+  if (isSame && holders.length === snapshot.holders.length) return snapshot;
+  return { ...snapshot, holders, targets: lacking.map((hostId, at) => targets[at] ?? { hostId, since: index }) };
+}
+
+/** What would be lost with a host, as text: snapshots that only it holds, and the only replicas of VMs. */
+export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
+  const found = new Set<string>();
+  for (const id of state.indexes.snapshots.onHost(hostId)) {
+    const snapshot = state.table('snapshot').get(id);
+    if (snapshot === undefined || !holds(snapshot, hostId) || !isNeeded(state, snapshot)) continue;
+    const isOnly = (hosts: readonly { id: number }[]): boolean => hosts.every((host) => host.id === hostId);
+    const isKept = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
+    if (isKept && isOnly(holdersOf(state, snapshot))) found.add(`snapshot ${snapshot.name} of ${snapshot.vm}`);
+    for (const { vm } of volumesOf(state, snapshot)) {
+      const replica = vm?.replication === undefined ? undefined : newestReplica(state, vm);
+      if (replica?.snapshot.id === id && isOnly(replica.hosts)) found.add(`the replica of ${vm?.name}`);
+    }
+  }
+  return [...found];
+}

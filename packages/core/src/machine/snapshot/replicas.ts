@@ -1,0 +1,77 @@
+/** What the log knows about the replicas of a VM. All volumes of a VM are replicated together, at one moment. */
+import type { Host } from '../../model/host.ts';
+import { INTERVAL_MIN_SECONDS } from '../../model/protection.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { lineOf } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import { holdersOf, snapshotsOf } from './find.ts';
+
+/** How often a VM is replicated, and to how many other hosts. */
+export interface ReplicaPlan {
+  readonly everySeconds: number;
+  readonly count: number;
+}
+
+/** Id of the host with the data of a VM; undefined until all its volumes exist. */
+export function dataHostId(vm: Vm): number | undefined {
+  const volumes = vmVolumes(vm);
+  return volumes.every(({ created }) => created) ? volumes[0]?.place?.hostId : undefined;
+}
+
+/**
+ * The shortest interval and the highest count that any volume of the VM asks for, by itself or through its pool. Undefined
+ * when none asks for replicas. With `maxLossSeconds`, the interval is at most a third of that.
+ */
+export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefined {
+  const { maxLossSeconds = Number.POSITIVE_INFINITY, disposable } = vm.spec;
+  if (disposable === true || vmVolumes(vm).length === 0) return undefined;
+  let everySeconds = Math.max(INTERVAL_MIN_SECONDS, Math.floor(maxLossSeconds / 3));
+  let count = 1;
+  for (const { protection, place, pool } of vmVolumes(vm)) {
+    const settings = state.host(place?.hostId ?? 0)?.settings.pools?.find(({ name }) => name === pool);
+    const seconds = protection?.replicateSeconds ?? settings?.replicateSeconds ?? 0;
+    if (seconds > 0) everySeconds = Math.min(everySeconds, seconds);
+    count = Math.max(count, protection?.replicas ?? settings?.replicas ?? 1);
+  }
+  return Number.isFinite(everySeconds) ? { everySeconds, count } : undefined;
+}
+
+/** Whether a snapshot has every volume of the VM. */
+export function covers({ parts }: Snapshot, vm: Vm): boolean {
+  return vmVolumes(vm).every((volume) => parts.some(({ line }) => line === lineOf(volume)));
+}
+
+/** The snapshots that were made to replicate this VM with all its volumes, newest first. They may still be on their way. */
+export function replicaRounds(state: ClusterState, vm: Vm): Snapshot[] {
+  const [first] = vmVolumes(vm);
+  return first === undefined ? [] : snapshotsOf(state, first, 'replica').filter((round) => covers(round, vm));
+}
+
+/** A replica, and the hosts that have it. */
+export interface Replica {
+  readonly snapshot: Snapshot;
+  /** Never empty, and without the host of the VM's data. They need not be reachable. */
+  readonly hosts: readonly Host[];
+}
+
+/** The newest snapshot of all volumes of the VM that the log knows to be whole on another host. */
+export function newestReplica(state: ClusterState, vm: Vm): Replica | undefined {
+  const dataId = dataHostId(vm);
+  for (const snapshot of replicaRounds(state, vm)) {
+    const hosts = holdersOf(state, snapshot).filter(({ id }) => id !== dataId);
+    if (hosts.length > 0) return { snapshot, hosts };
+  }
+  return undefined;
+}
+
+/** Whether the VM has been stopped ever since the snapshot was requested. */
+export function isUnchangedSince(vm: Vm, { of }: Snapshot): boolean {
+  return of?.stopped === true && of.uid === vm.uid && of.generation === vm.generation;
+}
+
+/** The longest time in ms of which a VM would lose the writes if it continued from the snapshot at `wallMs`. */
+export function lossMs(vm: Vm, snapshot: Snapshot, wallMs: number): number {
+  // If a clock was set back, the true age is unknown. It must not look like no loss at all.
+  return isUnchangedSince(vm, snapshot) ? 0 : Math.max(1, Math.round(Math.abs(wallMs - snapshot.atMs)));
+}

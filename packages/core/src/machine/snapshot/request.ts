@@ -1,0 +1,145 @@
+/** Requests for snapshots. The host with the data takes each one later, and reports it. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { isLeaving } from '../../model/move.ts';
+import { poolAbilities } from '../../model/pool.ts';
+import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { unknownVm } from '../vm/vm.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
+import type { SnapshotCommand } from './commands.ts';
+import { snapshotsOf } from './find.ts';
+
+/** The volumes of a snapshot. They are on one host. */
+export interface SnapshotSubject {
+  readonly vm?: Vm | undefined;
+  /** Default: all volumes of the VM. */
+  readonly volumes?: readonly (VmVolume | StoredVolume)[];
+}
+
+/** A request for a snapshot. */
+export interface SnapshotRequest extends SnapshotSubject {
+  readonly purpose: SnapshotPurpose;
+  readonly for?: number;
+  readonly name?: string | undefined;
+  readonly quiesce?: true | undefined;
+}
+
+function volumesIn({ vm, volumes }: SnapshotSubject): readonly (VmVolume | StoredVolume)[] {
+  return volumes ?? (vm === undefined ? [] : vmVolumes(vm));
+}
+
+function isStopped(state: ClusterState, vm: Vm): boolean {
+  return vm.power === 'stopped' && notStoppedRefusal(state, vm, '') === undefined;
+}
+
+/** Why the pool of a volume cannot take a snapshot of it; undefined when it can. `runs`: a guest may be writing. */
+export function poolProblem(state: ClusterState, { place, pool }: VmVolume, runs: boolean): string | undefined {
+  const host = state.host(place?.hostId ?? 0);
+  if (host === undefined) return `its host ${place?.host} has left the cluster`;
+  const can = poolAbilities(host, pool);
+  const where = `pool ${pool} of ${host.name}`;
+  if (can === undefined) return `${where} has not reported what it can do: check that it exists and is mounted`;
+  if (can.snapshots === 'none') return `${where} cannot take snapshots: ${can.note ?? `it is on ${can.backend}`}`;
+  if (can.snapshots === 'instant' || !runs) return undefined;
+  return `${where} is on ${can.backend}, which cannot take snapshots of a running VM: stop the VM, or use a pool on XFS, btrfs, ZFS or LVM thin`;
+}
+
+/** Why no snapshot can be taken now; undefined when it can. */
+export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): string | undefined {
+  const { vm } = subject;
+  const volumes = volumesIn(subject);
+  if (volumes.length === 0) return 'it has no volumes that n3x manages';
+  if (vm?.deleting === true) return 'the VM is being deleted';
+  if (vm !== undefined && isLeaving(vm)) return 'the VM is changing hosts: try again when it has arrived';
+  const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
+  for (const volume of volumes) {
+    const { name, created, origin, place } = volume;
+    if (!created) return `volume ${name} does not exist yet: its host creates it before the VM first starts`;
+    if ('deleting' in volume && volume.deleting === true) return `volume ${name} is being deleted`;
+    if (origin !== undefined) return `volume ${name} is being restored: try again when that is done`;
+    if (state.host(place?.hostId ?? 0)?.reachable === false) return `its host ${place?.host} is unreachable`;
+    const problem = poolProblem(state, volume, runs);
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
+}
+
+/** Why the volume cannot have one more snapshot with this name. */
+function crowdedProblem(state: ClusterState, volume: VmVolume, name: string): string | undefined {
+  const kept = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
+  if (kept.some((one) => one.name === name && one.failure === undefined)) {
+    return `volume ${volume.name} already has a snapshot ${name}: choose another name, or delete that one`;
+  }
+  if (kept.length < SNAPSHOTS_MAX) return undefined;
+  return `volume ${volume.name} has ${SNAPSHOTS_MAX} snapshots, which is the limit: delete some`;
+}
+
+/** Adds a pending snapshot, at most one per entry. The result has its `id`. A refusal changes nothing. */
+export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verdict {
+  const { state } = tx;
+  const { vm, purpose } = request;
+  const volumes = volumesIn(request);
+  const id = snapshotId(tx.index);
+  const name = request.name ?? id;
+  const [first] = volumes;
+  const isKept = purpose === 'user' || purpose === 'schedule';
+  const problem =
+    snapshotProblem(state, request) ??
+    (/^s\d+$/.test(request.name ?? '') ? `${name} looks like the id of a snapshot: choose another name` : undefined) ??
+    volumes.map((volume) => (isKept ? crowdedProblem(state, volume, name) : undefined)).find(Boolean);
+  if (problem !== undefined || first?.place === undefined) {
+    const what = request.volumes === undefined ? `VM ${vm?.name}` : `volume ${first?.name}`;
+    return no(ERROR_CODES.refused, `no snapshot of ${what} can be taken: ${problem}`, { name: vm?.name ?? first?.uid });
+  }
+  // The new attempt replaces a failed one with the same name.
+  for (const volume of volumes) for (const old of snapshotsOf(state, volume)) if (old.name === name) tx.delete(old);
+  const of = vm && { uid: vm.uid, generation: vm.generation, build: vm.revision?.generation ?? 1 };
+  tx.put<Snapshot>({
+    ...{ kind: 'snapshot', id, name, purpose, hostId: first.place.hostId, atMs: tx.atMs, modifiedIndex: tx.index },
+    vm: vm?.name ?? ('formerVm' in first ? first.formerVm : first.name),
+    ...(vm === undefined || of === undefined ? {} : { of: isStopped(state, vm) ? { ...of, stopped: true } : of }),
+    ...(request.for === undefined ? {} : { for: request.for }),
+    ...(request.quiesce === true ? { quiesce: true } : {}),
+    parts: volumes.map((volume) => {
+      const { uid, name, pool, sizeMib, fsType, madeAs } = volume;
+      return { uid, line: lineOf(volume), name, pool, sizeMib, fsType, ...(madeAs === undefined ? {} : { madeAs }) };
+    }),
+    holders: [],
+    targets: [],
+  });
+  return done({ id });
+}
+
+/** `volumeSnapshot`. */
+export function applyVolumeSnapshot(tx: Transaction, { uid, as, quiesce }: SnapshotCommand<'volumeSnapshot'>): Verdict {
+  const found = volumeOf(tx.state, uid);
+  if (found === undefined) return unknownVolume(uid);
+  return requestSnapshot(tx, { vm: found.vm, volumes: [found.volume], purpose: 'user', name: as, quiesce });
+}
+
+/** `vmSnapshot`. */
+export function applyVmSnapshot(tx: Transaction, { name, as, quiesce }: SnapshotCommand<'vmSnapshot'>): Verdict {
+  const vm = tx.state.vm(name);
+  return vm === undefined ? unknownVm(name) : requestSnapshot(tx, { vm, purpose: 'user', name: as, quiesce });
+}
+
+/** `snapshotDue`. */
+export function applySnapshotDue(tx: Transaction, { purpose, uid, after }: SnapshotCommand<'snapshotDue'>): Verdict {
+  const found = volumeOf(tx.state, uid);
+  if (found === undefined) return unchanged();
+  const { vm, volume } = found;
+  const [newest] = snapshotsOf(tx.state, volume, purpose);
+  if (newest !== undefined && snapshotIndex(newest.id) > after) return unchanged();
+  if (purpose === 'schedule') {
+    const isOn = volume.protection?.snapshotSeconds !== undefined;
+    return isOn ? requestSnapshot(tx, { vm, volumes: [volume], purpose }) : unchanged();
+  }
+  if (purpose === 'replica') return vm?.replication === undefined ? unchanged() : requestSnapshot(tx, { vm, purpose });
+  const move = vm?.moving;
+  return move !== undefined && 'index' in move ? requestSnapshot(tx, { vm, purpose, for: move.index }) : unchanged();
+}

@@ -1,0 +1,211 @@
+/**
+ * Restores volumes from snapshots. Nothing is overwritten: a new volume takes the place of the old one and continues its
+ * line, and the old one stays as a volume without a VM.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { Host } from '../../model/host.ts';
+import { isPending, type Snapshot, type SnapshotPart } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { lineOf, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, type Verdict } from '../verdict.ts';
+import { draftUpdate } from '../vm/update.ts';
+import { unknownVm } from '../vm/vm.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import { roomProblem } from '../volume/room.ts';
+import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
+import { ownVolume } from '../volume/volumes.ts';
+import type { SnapshotCommand } from './commands.ts';
+import { holdersOf, unknownSnapshot } from './find.ts';
+import { putSpread } from './snapshot.ts';
+
+/** Added to the number of a new volume for the new line of the volume that it replaces. */
+const LINE_OFFSET = 100;
+
+/** A volume and the new one that takes its place. */
+export interface Replacement {
+  readonly old: VmVolume;
+  readonly next: VmVolume;
+  /** The line that the old volume continues on. */
+  readonly oldLine: string;
+}
+
+function partOf({ parts }: Snapshot, volume: VmVolume): SnapshotPart | undefined {
+  return parts.find(({ line }) => line === lineOf(volume));
+}
+
+/** The new volumes that the entry at `index` would make on `host`, for those of `volumes` that the snapshot has. */
+export function replacements(
+  index: number,
+  snapshot: Snapshot,
+  volumes: readonly VmVolume[],
+  host: Host,
+): Replacement[] {
+  return volumes.flatMap((old, position) => {
+    const part = partOf(snapshot, old);
+    if (part === undefined) return [];
+    const { former: _f, usedBytes: _u, problem: _p, growing: _g, ...kept } = old;
+    const next: VmVolume = {
+      ...{ ...kept, uid: volumeUid(index, position), line: part.line, writer: 0 },
+      place: { hostId: host.id, host: host.name, since: index },
+      origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
+    };
+    return [{ old, next, oldLine: volumeUid(index, LINE_OFFSET + position) }];
+  });
+}
+
+/** The VM with its new volumes. */
+export function withReplaced(vm: Vm, replaced: readonly Replacement[]): Vm {
+  const volumes = vmVolumes(vm).map((volume) => replaced.find(({ old }) => old.uid === volume.uid)?.next ?? volume);
+  return { ...vm, volumes, generation: vm.generation + 1 };
+}
+
+/** Stores the replaced volumes as volumes without a VM. Returns the uids of those with data. */
+export function keepReplaced(
+  tx: Transaction,
+  vm: string,
+  replaced: readonly Replacement[],
+  by: { readonly by: 'failover' | 'restore'; readonly snapshot: Snapshot },
+): string[] {
+  const kept: string[] = [];
+  for (const { old, oldLine } of replaced) {
+    const { keep: _k, origin, protection: _p, problem: _t, ...fields } = old;
+    const stored = { ...fields, kind: 'volume', line: oldLine, formerVm: vm, createdAtMs: tx.atMs } as const;
+    if (origin === undefined) {
+      const why = { by: by.by, snapshot: by.snapshot.id, afterMs: by.snapshot.atMs };
+      tx.put<StoredVolume>({ ...stored, replaced: why, modifiedIndex: tx.index });
+      kept.push(old.uid);
+    } else if (tx.state.host(old.place?.hostId ?? 0) !== undefined) {
+      // No VM has started with it, so it has no data of its own.
+      tx.put<StoredVolume>({ ...stored, deleting: true, modifiedIndex: tx.index });
+    }
+  }
+  putSpread(tx, by.snapshot);
+  return kept;
+}
+
+/** Why nothing can be restored from a snapshot now; undefined when it can. `owner` is the VM of the volumes. */
+function sourceProblem(state: ClusterState, snapshot: Snapshot, owner: string): string | undefined {
+  const { failure, holders } = snapshot;
+  if (projectOf(snapshot.vm) !== projectOf(owner)) return 'it belongs to another project';
+  if (isPending(snapshot)) return 'it has not been taken yet';
+  if (failure !== undefined) return `it could not be taken: ${failure}`;
+  if (snapshot.purpose === 'backup') return 'it belongs to a backup: restore that instead';
+  if (holdersOf(state, snapshot).some(({ reachable }) => reachable)) return undefined;
+  return `it is on ${holders.map(({ host }) => host).join(', ')}, and that host or its disk is gone: bring it back`;
+}
+
+function refuse({ id, name }: Snapshot, why: string): Verdict {
+  return no(ERROR_CODES.refused, `snapshot ${name} cannot be restored: ${why}`, { id });
+}
+
+/** The replacements on the host of the volumes, or why there can be none. */
+function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume[]): Replacement[] | Verdict {
+  const place = volumes[0]?.place;
+  const host = tx.state.host(place?.hostId ?? 0);
+  if (host?.reachable !== true) {
+    const wayOut = 'bring it back, or restore to a new volume with --as';
+    return refuse(snapshot, `the volume is on ${place?.host ?? 'no host'}, which is unreachable: ${wayOut}`);
+  }
+  const replaced = replacements(tx.index, snapshot, volumes, host);
+  const full = roomProblem(tx.state, host, volumes);
+  if (full === undefined) return replaced;
+  return refuse(snapshot, `the current data is kept beside it, and ${host.name} ${full}. Delete a volume there`);
+}
+
+function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, snapshot: Snapshot, kept: string[]) {
+  const before = kept.length === 0 ? '' : `; the data from before stays as ${kept.join(', ')}`;
+  tx.event(about, 'Restored', `goes back to snapshot ${snapshot.name}${before}`);
+}
+
+/** Replaces volumes of a VM. `changed` is the VM with any other changes of this entry. */
+function restoreVm(tx: Transaction, vm: Vm, snapshot: Snapshot, volumes: readonly VmVolume[], changed = vm): Verdict {
+  const replaced = notStoppedRefusal(tx.state, vm, 'restored') ?? inPlace(tx, snapshot, volumes);
+  if (!Array.isArray(replaced)) return replaced;
+  // The VM is not asked to start or stop, so the host's last report about that stays valid.
+  const { poweredGeneration: _, ...next } = withReplaced(changed, replaced);
+  const { poweredGeneration } = vm;
+  tx.put(poweredGeneration === undefined ? next : { ...next, poweredGeneration });
+  const kept = keepReplaced(tx, vm.name, replaced, { by: 'restore', snapshot });
+  tell(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
+  return done({ uid: replaced[0]?.next.uid ?? '', kept: kept.join(',') });
+}
+
+/** Restores to a new volume without a VM, on the host of the old one if possible. */
+function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: string, near?: number): Verdict {
+  const hosts = [tx.state.host(near ?? 0), ...holdersOf(tx.state, snapshot)];
+  const host = hosts.find((one) => one?.reachable === true);
+  const full = host === undefined ? 'is unreachable' : roomProblem(tx.state, host, [part]);
+  if (host === undefined || full !== undefined) return refuse(snapshot, `${host?.name} ${full}. Delete a volume there`);
+  for (const other of tx.state.table('volume').all()) {
+    if (other.name !== as || other.deleting === true || projectOf(other.formerVm) !== projectOf(snapshot.vm)) continue;
+    return refuse(snapshot, `volume ${other.uid} has the name ${as}: choose another name`);
+  }
+  const { pool, sizeMib, fsType, madeAs = part.name } = part;
+  const uid = volumeUid(tx.index, 0);
+  tx.put<StoredVolume>({
+    ...{ kind: 'volume', uid, name: as, pool, sizeMib, fsType, created: true, writer: 0, formerVm: snapshot.vm },
+    ...(madeAs === as ? {} : { madeAs }),
+    place: { hostId: host.id, host: host.name, since: tx.index },
+    origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
+    ...{ createdAtMs: tx.atMs, modifiedIndex: tx.index },
+  });
+  putSpread(tx, snapshot);
+  tx.event({ kind: 'volume', name: uid }, 'Restored', `${as} is made from snapshot ${snapshot.name} on ${host.name}`);
+  return done({ uid, kept: '' });
+}
+
+/** `volumeRestore`. */
+export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'volumeRestore'>): Verdict {
+  const found = volumeOf(tx.state, command.uid);
+  if (found === undefined) return unknownVolume(command.uid);
+  const snapshot = tx.state.table('snapshot').get(command.snapshot);
+  if (snapshot === undefined) return unknownSnapshot(command.snapshot);
+  const { volume, vm } = found;
+  const stored = tx.state.table('volume').get(volume.uid);
+  const part = partOf(snapshot, volume);
+  if (part === undefined) return refuse(snapshot, `it is not a snapshot of volume ${volume.name} (${volume.uid})`);
+  const problem = sourceProblem(tx.state, snapshot, vm?.name ?? stored?.formerVm ?? '');
+  if (problem !== undefined) return refuse(snapshot, problem);
+  if (command.as !== undefined) return restoreAs(tx, snapshot, part, command.as, volume.place?.hostId);
+  if (vm !== undefined) return restoreVm(tx, vm, snapshot, [volume]);
+  if (stored === undefined || stored.deleting === true) return refuse(snapshot, 'the volume is being deleted');
+  if (stored.moving !== undefined) return refuse(snapshot, 'the volume is moving: try again when it has arrived');
+  const replaced = inPlace(tx, snapshot, [ownVolume(stored, { name: stored.name, keep: false })]);
+  if (!Array.isArray(replaced)) return replaced;
+  const { formerVm, createdAtMs } = stored;
+  tx.delete(stored);
+  for (const { next } of replaced) tx.put({ ...next, kind: 'volume', formerVm, createdAtMs, modifiedIndex: tx.index });
+  const kept = keepReplaced(tx, formerVm, replaced, { by: 'restore', snapshot });
+  const uid = replaced[0]?.next.uid ?? '';
+  tell(tx, { kind: 'volume', name: uid }, snapshot, kept);
+  return done({ uid, kept: kept.join(',') });
+}
+
+/** `vmRestore`. */
+export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
+  const vm = tx.state.vm(command.name);
+  if (vm === undefined) return unknownVm(command.name);
+  const snapshot = tx.state.table('snapshot').get(command.snapshot);
+  if (snapshot === undefined) return unknownSnapshot(command.snapshot);
+  const volumes = vmVolumes(vm);
+  const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
+  if (lacking !== undefined || volumes.length === 0) {
+    return refuse(snapshot, `it does not have volume ${lacking?.name ?? ''} of VM ${vm.name}: restore single volumes`);
+  }
+  const problem = sourceProblem(tx.state, snapshot, vm.name);
+  if (problem !== undefined) return refuse(snapshot, problem);
+  const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
+  const { generation = 1, restores } = vm.revision ?? {};
+  const hasBuild = build === generation || (build !== undefined && build === restores);
+  if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, snapshot, volumes);
+  const past = vm.memberOf === undefined ? vm.revisions?.find((one) => one.generation === build) : undefined;
+  if (past === undefined) {
+    const wayOut = 'restore only the data with `n3xctl volume snapshot restore`';
+    return refuse(snapshot, `VM ${vm.name} cannot go back to the build that it had then: ${wayOut}`);
+  }
+  const draft = draftUpdate(tx, vm, { spec: past.spec, restores: past });
+  return 'refusal' in draft ? draft.refusal : restoreVm(tx, vm, snapshot, volumes, draft.vm);
+}

@@ -1,0 +1,155 @@
+/** The life of a snapshot: its host takes it, other hosts fetch it, and a user or the leader deletes it. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+import type { SnapshotCommand } from './commands.ts';
+import { snapshotsOf, unknownSnapshot, volumesOf } from './find.ts';
+import { canBeTaken, isNeeded, spread } from './keeping.ts';
+
+const HOLDERS_MAX = 32;
+
+function about({ id }: Snapshot): { kind: 'snapshot'; name: string } {
+  return { kind: 'snapshot', name: id };
+}
+
+function title({ purpose, name, vm, parts }: Snapshot): string {
+  const what = `${parts.map((part) => part.name).join(', ')} of ${vm}`;
+  return purpose === 'replica' ? `the replica of ${vm}` : `snapshot ${name} of ${what}`;
+}
+
+/** The one before it with the same purpose. A schedule reports a lasting problem once, and not at every attempt. */
+function previous(state: ClusterState, { id, purpose, parts }: Snapshot): Snapshot | undefined {
+  if (purpose !== 'replica' && purpose !== 'schedule') return undefined;
+  const all = snapshotsOf(state, { uid: parts[0]?.line ?? '' }, purpose);
+  return all.find((one) => snapshotIndex(one.id) < snapshotIndex(id));
+}
+
+/** Stores a snapshot together with the targets that follow from it. */
+export function putSpread(tx: Transaction, snapshot: Snapshot): void {
+  const stored = tx.put(snapshot);
+  const next = spread(tx.state, stored, tx.index);
+  if (next !== stored) tx.put(next);
+}
+
+function withHolder(snapshot: Snapshot, holder: Holder): Snapshot {
+  const others = snapshot.holders.filter(({ hostId, host }) => hostId !== holder.hostId && host !== holder.host);
+  return { ...snapshot, holders: [...others, holder].slice(-HOLDERS_MAX) };
+}
+
+/** `snapshotTaken`. */
+export function applySnapshotTaken(tx: Transaction, { hostId, id, moment }: SnapshotCommand<'snapshotTaken'>): Verdict {
+  const snapshot = tx.state.table('snapshot').get(id);
+  const host = tx.state.host(hostId);
+  if (snapshot === undefined || host === undefined || snapshot.hostId !== hostId) return unchanged();
+  // After a move or a failover, what this host has is no longer the data of the volume.
+  if (!isPending(snapshot) || !canBeTaken(tx.state, snapshot)) return unchanged();
+  const before = previous(tx.state, snapshot);
+  const targets = (before?.targets ?? []).map((target) => ({ ...target, since: tx.index }));
+  putSpread(tx, withHolder({ ...snapshot, moment, targets }, { hostId, host: host.name }));
+  if (snapshot.purpose === 'user' || before?.failure !== undefined) {
+    const note = moment.note === undefined ? '' : `; ${moment.note}`;
+    tx.event(about(snapshot), 'SnapshotTaken', `${host.name} has taken ${title(snapshot)}${note}`);
+  }
+  return done();
+}
+
+/** `snapshotFailed`. */
+export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'snapshotFailed'>): Verdict {
+  const { hostId, id, failure } = command;
+  const snapshot = tx.state.table('snapshot').get(id);
+  if (snapshot?.hostId !== hostId || !isPending(snapshot)) return unchanged();
+  tx.put({ ...snapshot, failure });
+  if (previous(tx.state, snapshot)?.failure === undefined) {
+    const message = `${tx.state.host(hostId)?.name} cannot take ${title(snapshot)}: ${failure}`;
+    tx.event(about(snapshot), 'SnapshotFailed', message, 'warning');
+  }
+  return done();
+}
+
+/** `snapshotFetched`. From this entry on, the copy counts as a replica. */
+export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'snapshotFetched'>): Verdict {
+  const { hostId, id, since, problem } = command;
+  const snapshot = tx.state.table('snapshot').get(id);
+  const host = tx.state.host(hostId);
+  const target = snapshot?.targets.find((one) => one.hostId === hostId);
+  // The host may have deleted its copy when it stopped being a target.
+  if (snapshot === undefined || host === undefined || target?.since !== since) return unchanged();
+  if (problem === undefined) {
+    putSpread(tx, withHolder(snapshot, { hostId, host: host.name }));
+    if (target.problem !== undefined)
+      tx.event(about(snapshot), 'SnapshotCopied', `${host.name} has ${title(snapshot)}`);
+    return done();
+  }
+  if (problem === (target.problem ?? '')) return unchanged();
+  const next = problem === '' ? { hostId, since } : { hostId, since, problem };
+  tx.put({ ...snapshot, targets: snapshot.targets.map((one) => (one === target ? next : one)) });
+  if (target.problem === undefined) {
+    const message = `${host.name} cannot copy ${title(snapshot)}, and keeps trying: ${problem}`;
+    tx.event(about(snapshot), 'SnapshotNotCopied', message, 'warning');
+  }
+  return done();
+}
+
+/** The record of a host as a holder. A host that was removed and has joined again is found by its name. */
+export function holderRecord(state: ClusterState, { holders }: Snapshot, hostId: number): Holder | undefined {
+  const name = state.host(hostId)?.name;
+  return holders.find((one) => one.hostId === hostId || (one.host === name && state.host(one.hostId) === undefined));
+}
+
+/** `snapshotSeen`. */
+export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: SnapshotCommand<'snapshotSeen'>): Verdict {
+  const snapshot = tx.state.table('snapshot').get(id);
+  const holder = snapshot && holderRecord(tx.state, snapshot, hostId);
+  if (snapshot === undefined || holder === undefined || holds(snapshot, hostId) === isThere) return unchanged();
+  const { host } = holder;
+  putSpread(tx, withHolder(snapshot, isThere ? { hostId, host } : { hostId, host, missing: true }));
+  if (isThere) tx.event(about(snapshot), 'SnapshotFound', `${host} has ${title(snapshot)} again`);
+  else tx.event(about(snapshot), 'SnapshotMissing', `${host} does not find ${title(snapshot)}`, 'warning');
+  return done();
+}
+
+/** `snapshotSpread`. */
+export function applySnapshotSpread(tx: Transaction, { id }: SnapshotCommand<'snapshotSpread'>): Verdict {
+  const snapshot = tx.state.table('snapshot').get(id);
+  const next = snapshot && spread(tx.state, snapshot, tx.index);
+  if (next === undefined || next === snapshot) return unchanged();
+  tx.put(next);
+  return done();
+}
+
+/** `snapshotExpire`. Hosts delete every snapshot that the log does not have. */
+export function applySnapshotExpire(tx: Transaction, { id }: SnapshotCommand<'snapshotExpire'>): Verdict {
+  const snapshot = tx.state.table('snapshot').get(id);
+  if (snapshot === undefined || isNeeded(tx.state, snapshot)) return unchanged();
+  tx.delete(snapshot);
+  return done();
+}
+
+/** Why a user cannot delete a snapshot; undefined when that is fine. */
+function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefined {
+  const { id, purpose } = snapshot;
+  for (const uid of state.indexes.snapshots.usersOf(id)) {
+    const origin = volumeOf(state, uid)?.volume.origin;
+    if (origin?.type === 'snapshot' && origin.snapshot === id) return `volume ${uid} is being restored from it`;
+  }
+  if (purpose === 'move' || purpose === 'backup') return `it belongs to a ${purpose}, and is deleted when that ends`;
+  const owner = volumesOf(state, snapshot).find(({ vm }) => vm?.replication !== undefined);
+  if (purpose !== 'replica' || owner === undefined) return undefined;
+  return `it is a replica of VM ${owner.vm?.name}. To end replication: \`n3xctl volume set ${owner.volume.uid} replicate=off\``;
+}
+
+/** `snapshotDelete`. */
+export function applySnapshotDelete(tx: Transaction, { id }: SnapshotCommand<'snapshotDelete'>): Verdict {
+  const snapshot = tx.state.table('snapshot').get(id);
+  if (snapshot === undefined) return unknownSnapshot(id);
+  const problem = deleteProblem(tx.state, snapshot);
+  if (problem !== undefined) {
+    return no(ERROR_CODES.refused, `snapshot ${snapshot.name} cannot be deleted: ${problem}`, { id });
+  }
+  tx.event(about(snapshot), 'SnapshotDeleted', `${title(snapshot)} is deleted`);
+  tx.delete(snapshot);
+  return done();
+}

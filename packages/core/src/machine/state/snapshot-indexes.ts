@@ -1,0 +1,76 @@
+/** Indexes over snapshots and the lines of volumes. Like all indexes, they are derived and never stored. */
+import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+
+/** Values by key. A value may be added twice, so the order of the changes within an entry does not matter. */
+class Counted<Key> {
+  readonly #values = new Map<Key, Map<string, number>>();
+
+  count(key: Key, value: string, by: 1 | -1): void {
+    const values = this.#values.get(key) ?? new Map<string, number>();
+    const count = (values.get(value) ?? 0) + by;
+    if (count === 0) values.delete(value);
+    else values.set(value, count);
+    if (values.size === 0) this.#values.delete(key);
+    else this.#values.set(key, values);
+  }
+
+  of(key: Key): string[] {
+    return [...(this.#values.get(key)?.keys() ?? [])];
+  }
+}
+
+const newestFirst = (a: string, b: string): number => snapshotIndex(b) - snapshotIndex(a);
+
+/** Indexes over snapshots and lines. Every answer is sorted, so it is the same on all hosts. */
+export class SnapshotIndexes {
+  readonly #ofLine = new Counted<string>();
+  readonly #onHost = new Counted<number>();
+  readonly #volumeOfLine = new Counted<string>();
+  readonly #users = new Counted<string>();
+  readonly #restoring = new Counted<number>();
+
+  /** Ids of the snapshots of a line, newest first. */
+  ofLine(line: string): string[] {
+    return this.#ofLine.of(line).sort(newestFirst);
+  }
+
+  /** Ids of the snapshots that a host takes, holds or fetches, newest first. */
+  onHost(hostId: number): string[] {
+    return this.#onHost.of(hostId).sort(newestFirst);
+  }
+
+  /** Uid of the volume of a line. */
+  volumeOfLine(line: string): string | undefined {
+    return this.#volumeOfLine.of(line)[0];
+  }
+
+  /** Uids of the volumes that are being made from a snapshot, or that a failover replaced with it. */
+  usersOf(id: string): string[] {
+    return this.#users.of(id).sort();
+  }
+
+  /** Uids of the volumes on a host that still have an `origin`. */
+  restoringOn(hostId: number): string[] {
+    return this.#restoring.of(hostId).sort();
+  }
+
+  /** Adds or removes a snapshot. */
+  countSnapshot(snapshot: Snapshot | undefined, by: 1 | -1): void {
+    if (snapshot === undefined) return;
+    const { id, parts, holders, targets } = snapshot;
+    for (const { line } of parts) this.#ofLine.count(line, id, by);
+    for (const { hostId } of [snapshot, ...holders, ...targets]) this.#onHost.count(hostId, id, by);
+  }
+
+  /** Adds or removes a volume that has data. */
+  countVolume(volume: VmVolume | StoredVolume, by: 1 | -1): void {
+    if ('deleting' in volume && volume.deleting === true) return;
+    const { uid, origin, place } = volume;
+    this.#volumeOfLine.count(lineOf(volume), uid, by);
+    if (origin !== undefined && place !== undefined) this.#restoring.count(place.hostId, uid, by);
+    if (origin?.type === 'snapshot') this.#users.count(origin.snapshot, uid, by);
+    if ('replaced' in volume && volume.replaced?.by === 'failover')
+      this.#users.count(volume.replaced.snapshot, uid, by);
+  }
+}

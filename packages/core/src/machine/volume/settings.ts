@@ -1,0 +1,139 @@
+/** Changes of an existing volume that need no stop of its VM: its size, its replicas and its scheduled snapshots. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/protection.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { SNAPSHOTS_MAX } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
+import { quotaRefusal } from '../project/quota.ts';
+import type { OwnedVolume } from '../snapshot/find.ts';
+import { poolProblem } from '../snapshot/request.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { VolumeCommand } from './commands.ts';
+import { roomProblem } from './room.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
+
+type Changes = {
+  readonly [K in 'sizeMib' | 'growing' | 'origin' | 'problem' | 'protection']?: VmVolume[K] | undefined;
+};
+
+/** The volume with these fields changed. An undefined one is removed. */
+function changed<T extends VmVolume>(volume: T, changes: Changes): T {
+  const next = { ...volume, ...changes, sizeMib: changes.sizeMib ?? volume.sizeMib };
+  for (const key of ['growing', 'origin', 'problem', 'protection'] as const)
+    if (next[key] === undefined) delete next[key];
+  return next;
+}
+
+function withChanged(vm: Vm, uid: string, changes: Changes): Vm {
+  return { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? changed(one, changes) : one)) };
+}
+
+function change(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
+  if (vm !== undefined) tx.put(withChanged(vm, volume.uid, changes));
+  else if ('kind' in volume) tx.put(changed(volume, changes));
+}
+
+function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: number): string | undefined {
+  if (sizeMib < volume.sizeMib) {
+    return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
+  }
+  if (!volume.created) return 'it does not exist yet: its host creates it before the VM first starts';
+  if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
+  if (vm?.moving !== undefined || ('moving' in volume && volume.moving !== undefined)) {
+    return 'it is moving: try again when it has arrived';
+  }
+  const hostId = volume.place?.hostId ?? 0;
+  if (state.host(hostId) === undefined) return `its host ${volume.place?.host} has left the cluster`;
+  const more = [{ pool: volume.pool, sizeMib: sizeMib - volume.sizeMib }];
+  for (const host of [hostId, ...(vm?.replication?.hostIds ?? [])].flatMap((id) => state.host(id) ?? [])) {
+    const full = roomProblem(state, host, more);
+    if (full !== undefined) return `${host.name}${host.id === hostId ? '' : ', which holds its replicas,'} ${full}`;
+  }
+  return undefined;
+}
+
+/** `volumeGrow`. The VM's spec keeps the size at creation, because a change there would rebuild and restart the VM. */
+export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand<'volumeGrow'>): Verdict {
+  const found = volumeOf(tx.state, uid);
+  if (found === undefined) return unknownVolume(uid);
+  const { volume, vm } = found;
+  if (sizeMib === volume.sizeMib) return unchanged();
+  const size = formatSizeMib(sizeMib);
+  const problem = growProblem(tx.state, found, sizeMib);
+  if (problem !== undefined)
+    return no(ERROR_CODES.refused, `volume ${volume.name} cannot get ${size}: ${problem}`, { uid });
+  const over = vm && quotaRefusal(tx.state, vm, withChanged(vm, uid, { sizeMib }), `get ${size} for ${volume.name}`);
+  if (over !== undefined) return over;
+  change(tx, found, { sizeMib, growing: true });
+  const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${size}`;
+  tx.event({ kind: 'volume', name: uid }, 'Growing', message);
+  return done();
+}
+
+function setProblem(state: ClusterState, { volume, vm }: OwnedVolume, changes: ProtectionChanges): string | undefined {
+  const { replicateSeconds, snapshotSeconds, retention } = changes;
+  if (replicateSeconds === 0 && vm?.spec.maxLossSeconds !== undefined) {
+    return `VM ${vm.name} has a limit for lost data, which needs replicas: remove its --max-loss first`;
+  }
+  const replicates = (replicateSeconds ?? 0) > 0;
+  if (replicates && vm === undefined) return 'only volumes of a VM are replicated: attach it first';
+  if (replicates && vm?.spec.disposable === true) return `VM ${vm.name} is disposable, so its data is not kept`;
+  const keeps = Object.values(retention ?? {}).reduce((sum: number, count) => sum + (count ?? 0), 0);
+  if (keeps >= SNAPSHOTS_MAX) return `that keeps up to ${keeps} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
+  const taken = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
+  return taken.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
+}
+
+/** `volumeSet`. */
+export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<'volumeSet'>): Verdict {
+  const found = volumeOf(tx.state, uid);
+  if (found === undefined) return unknownVolume(uid);
+  const { volume } = found;
+  const given = Object.entries(changes).filter(([, value]) => value !== undefined);
+  const merged = Object.entries({ ...volume.protection, ...Object.fromEntries(given) });
+  const next: Protection = protectionSchema.parse(Object.fromEntries(merged.filter(([, value]) => value !== null)));
+  if (same(next, volume.protection ?? {})) return unchanged();
+  const problem = setProblem(tx.state, found, changes);
+  if (problem !== undefined)
+    return no(ERROR_CODES.refused, `volume ${volume.name} cannot be set so: ${problem}`, { uid });
+  change(tx, found, { protection: Object.keys(next).length === 0 ? undefined : next });
+  tx.event(
+    { kind: 'volume', name: uid },
+    'SettingsChanged',
+    `${volume.name} has new settings for replicas or snapshots`,
+  );
+  return done();
+}
+
+/** Records why a host cannot restore or grow a volume. */
+function noteProblem(tx: Transaction, found: OwnedVolume, verb: string, problem: string): Verdict {
+  const { uid, name, place, problem: before } = found.volume;
+  if (before === problem) return unchanged();
+  change(tx, found, { problem });
+  const message = `${place?.host} cannot ${verb} ${name}, and keeps trying: ${problem}`;
+  if (before === undefined) tx.event({ kind: 'volume', name: uid }, 'VolumeFailed', message, 'warning');
+  return done();
+}
+
+/** `volumeRestored`. */
+export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'volumeRestored'>): Verdict {
+  const found = volumeOf(tx.state, command.uid);
+  if (found?.volume.origin === undefined || found.volume.place?.hostId !== command.hostId) return unchanged();
+  if (command.problem !== undefined) return noteProblem(tx, found, 'restore', command.problem);
+  change(tx, found, { origin: undefined, problem: undefined });
+  return done();
+}
+
+/** `volumeGrown`. */
+export function applyVolumeGrown(tx: Transaction, command: VolumeCommand<'volumeGrown'>): Verdict {
+  const found = volumeOf(tx.state, command.uid);
+  if (found?.volume.growing !== true || found.volume.place?.hostId !== command.hostId) return unchanged();
+  if (found.volume.sizeMib !== command.sizeMib) return unchanged();
+  if (command.problem !== undefined) return noteProblem(tx, found, 'grow', command.problem);
+  change(tx, found, { growing: undefined, problem: undefined });
+  return done();
+}
