@@ -17,7 +17,7 @@ import { Container } from './container.ts';
 import { Host } from './host.ts';
 import { CHECKOUT, type Files, makeRoot, unitFiles } from './host-root.ts';
 import { Machine, machineFiles, prepareMachines } from './machine/machine.ts';
-import { finishRoot, installWithLoader, kernelFor, makeDisk } from './machine/make-disk.ts';
+import { finishRoot, installWithLoader, kernelFor, makeDisk, makeSpareDisks } from './machine/make-disk.ts';
 import { makeSwitch } from './machine/switch.ts';
 import type { Kind, Place } from './made-of.ts';
 import { unitsFromSource } from './microvm-source.ts';
@@ -46,6 +46,8 @@ export interface LabOptions {
   readonly nixos?: boolean;
   /** Whether machines have two more network cards, on a second switch. */
   readonly hasSwitch?: boolean;
+  /** Sizes in MiB of empty disks that each machine has as `/dev/vdb` and on. They lose writes in a power cut too. */
+  readonly spareDisks?: readonly number[];
   /** Further files, by host. They replace the lab's own. */
   readonly files?: Readonly<Record<string, Files>>;
   /** Told what is being done. */
@@ -89,6 +91,7 @@ export class Lab {
     configuration = '',
     nixos = false,
     hasSwitch = false,
+    spareDisks = [],
     files: own = {},
     say = () => undefined,
   }: LabOptions = {}): Promise<Lab> {
@@ -110,6 +113,7 @@ export class Lab {
       say(`making ${hosts} hosts in ${home}`);
       if (kind === 'machine') await prepareMachines(home);
       if (hasSwitch) await makeSwitch(place, names);
+      for (const name of names) await makeSpareDisks(join(home, name), spareDisks);
       const real = await unitsFromSource();
       if (real !== undefined) say('with the units of microvm.nix itself');
       const units = unitFiles({ ...MICROVM_UNITS, ...real, ...NIX_UNITS, ...(await n3xdUnits(CHECKOUT)) });

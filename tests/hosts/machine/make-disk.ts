@@ -49,6 +49,11 @@ export async function makeDisk(root: string): Promise<void> {
   await rm(root, { recursive: true });
 }
 
+/** Makes empty disks of these sizes in MiB, at most nine. The machine has them as `/dev/vdb` and on. */
+export async function makeSpareDisks(root: string, sizesMib: readonly number[]): Promise<void> {
+  for (const [i, mib] of sizesMib.entries()) await must(['truncate', '-s', `${mib}M`, `${root}.spare-${i + 1}.img`]);
+}
+
 /** File with the variables of a machine's firmware, which only a machine with a boot loader has. */
 export function firmwareOf(root: string): string {
   return `${root}.variables`;

@@ -2,7 +2,8 @@
 # Runs a machine in the namespaces of its lab until it is powered off:
 # `start.sh NAME DIRECTORY GROUP CHECKOUT NODE NUMBER QEMU-ARGUMENT...`.
 #
-# DIRECTORY has its disk NAME.img. It sees this machine's /usr and /boot, the CHECKOUT and NODE, all read-only.
+# DIRECTORY has its disk NAME.img, and its spare disks NAME.spare-1.img and on.
+# It sees this machine's /usr and /boot, the CHECKOUT and NODE, all read-only.
 set -eu
 name=$1 directory=$2 group=$3 checkout=$4 node=$5 number=$6
 shift 6
@@ -48,6 +49,15 @@ virtiofsd=/usr/lib/qemu/virtiofsd
 $virtiofsd --socket-path="$PWD/$name.files" -o "source=$directory/$shared,cache=auto" >"$name.virtiofsd" 2>&1 &
 "$node" --no-warnings "$here/disk.ts" "$name.disk" "$name.img" &
 until [ -S "$name.files" ] && [ -S "$name.disk" ]; do sleep 0.05; done
+for image in "$name".spare-?.img; do
+  [ -e "$image" ] || continue
+  spare=${image%.img}
+  rm -f "$spare"
+  "$node" --no-warnings "$here/disk.ts" "$spare" "$image" &
+  until [ -S "$spare" ]; do sleep 0.05; done
+  set -- "$@" -blockdev "nbd,node-name=$spare,server.type=unix,server.path=$spare" \
+    -device "virtio-blk-pci,drive=$spare,write-cache=on"
+done
 
 # One connection stays open for all commands, since each new one costs an emulated machine a second.
 port=$((22000 + number))
