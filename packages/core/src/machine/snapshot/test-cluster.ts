@@ -1,0 +1,150 @@
+/** A cluster for tests of snapshots: the real controller and reconcilers, and disks on which everything works at once. */
+import { SnapshotControl } from '../../control/snapshots.ts';
+import { reconcileSnapshots } from '../../host/snapshots.ts';
+import { reconcileVolumes } from '../../host/volumes.ts';
+import type { PoolAbilities } from '../../model/pool.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm.ts';
+import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
+import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
+import { applyConfState } from '../apply.ts';
+import type { Command } from '../command.ts';
+import type { CommandResult } from '../command-result.ts';
+import { checkInvariants, checkStep } from '../invariants.ts';
+import { SAMPLE_START_MS, SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
+
+/** A pool with reflinks. */
+export const XFS: PoolAbilities = { backend: 'xfs', snapshots: 'instant', changes: true };
+
+/** The message of a refusal, or `ok`. */
+export function said(result: CommandResult): string {
+  return result.ok ? 'ok' : result.error.message;
+}
+
+/** Three hosts, and a running VM `db` on the first, with the volumes `data` and `log`. Invariants are always checked. */
+export class DataCluster extends SampleCluster {
+  wallMs = SAMPLE_START_MS;
+  readonly volumes = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedVolume>()]));
+  readonly snapshots = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedSnapshot>()]));
+  readonly actions: (SnapshotAction & { hostId: number })[] = [];
+  /** Hosts that do nothing. */
+  readonly idle = new Set<number>();
+
+  constructor(spec: Partial<VmSpecInput> = {}, can = XFS) {
+    super();
+    this.join('n2');
+    this.join('n3');
+    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
+    applyConfState(this.state, this.state.index + 1, confState);
+    for (const hostId of [1, 2, 3]) this.pool(hostId, { can });
+    const volumes = ['data', 'log'].map((name) => ({ name, sizeMib: 100 }));
+    this.create('db', { source: { kind: 'inline', volumes }, ...spec });
+    this.must(this.assign('db', 1));
+    this.settle();
+  }
+
+  override apply(command: Command): CommandResult {
+    const result = super.apply(command, { atMs: this.wallMs });
+    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
+    if (wrong.length > 0) throw new Error(wrong.join('; '));
+    return result;
+  }
+
+  must(result: CommandResult): void {
+    if (!result.ok) throw new Error(result.error.message);
+  }
+
+  /** Applies a command that must succeed, and lets everything follow from it. */
+  run(command: Command): void {
+    this.must(this.apply(command));
+    this.settle();
+  }
+
+  get db(): Vm {
+    const vm = this.state.vm('db');
+    if (vm === undefined) throw new Error('db is gone');
+    return vm;
+  }
+
+  /** The uid of a volume of `db`. */
+  uid(position = 0): string {
+    return vmVolumes(this.db)[position]?.uid ?? '';
+  }
+
+  /** The snapshots in the log. */
+  all(purpose?: Snapshot['purpose']): Snapshot[] {
+    return [...this.state.table('snapshot').all()].filter((one) => purpose === undefined || one.purpose === purpose);
+  }
+
+  /** Changes the default pool of a host. */
+  pool(
+    hostId: number,
+    { can = XFS, sizeMib = 1000, ...rest }: { can?: PoolAbilities; sizeMib?: number; replicateSeconds?: number },
+  ): void {
+    const settings = sampleSettings({ pools: [{ name: 'default', path: '/pool', reserveMib: 0, ...rest }] });
+    const facts = sampleFacts({ pools: [{ name: 'default', sizeMib, can }] });
+    this.must(this.apply({ type: 'hostReport', hostId, addresses: [], settings, facts }));
+  }
+
+  /** A host stops or starts to answer. */
+  reach(hostId: number, reachable: boolean): void {
+    if (reachable) this.idle.delete(hostId);
+    else this.idle.add(hostId);
+    this.must(this.apply({ type: 'hostReachable', hostId, reachable }));
+  }
+
+  /** The host of `db` is lost, and its lease ends. */
+  lose(): void {
+    const { hostId = 0, epoch = 0 } = this.db.assignment ?? {};
+    this.reach(hostId, false);
+    this.must(this.apply({ type: 'vmFailover', name: 'db', uid: 'uid-db', hostId, epoch, term: 1 }));
+  }
+
+  /** Stops `db`, and lets its host confirm that. */
+  stop(): void {
+    this.must(this.apply({ type: 'vmSetPower', name: 'db', power: 'stopped' }));
+    const { name, uid, assignment, generation, status: before } = this.db;
+    const status = { ...before, phase: 'stopped', reason: '', message: '', observedGeneration: generation } as const;
+    const reports = [{ name, uid, epoch: assignment?.epoch ?? 0, status }];
+    this.must(this.apply({ type: 'vmReport', hostId: assignment?.hostId ?? 0, reports }));
+  }
+
+  /** Lets some seconds pass, and then lets everything happen that is due. */
+  settle(seconds = 0): void {
+    this.wallMs += seconds * 1000;
+    for (let round = 0; round < 50; round += 1) {
+      const before = this.state.index + this.actions.length;
+      for (const decision of new SnapshotControl().plan(this.state, 0, this.wallMs)) {
+        if (decision.type === 'command') this.apply(decision.command);
+      }
+      const acted = [1, 2, 3].filter((id) => !this.idle.has(id) && this.state.host(id) && this.#work(id));
+      if (acted.length === 0 && this.state.index + this.actions.length === before) return;
+    }
+    throw new Error('the cluster does not come to rest');
+  }
+
+  #work(hostId: number): boolean {
+    const { state } = this;
+    const observed = this.snapshots.get(hostId) ?? new Map<string, ObservedSnapshot>();
+    const steps = reconcileSnapshots({ state, hostId, observed, running: new Map(), trouble: () => undefined });
+    for (const action of steps.actions) {
+      this.actions.push({ ...action, hostId });
+      const moment = action.type === 'take' ? { moment: { atMs: this.wallMs, consistency: 'running' as const } } : {};
+      if (action.type === 'drop') observed.delete(action.id);
+      else observed.set(action.id, { id: action.id, isWhole: true, copiedBytes: 0, ...moment });
+    }
+    for (const report of steps.reports) this.apply(report);
+    const volumes = this.volumes.get(hostId) ?? new Map<string, ObservedVolume>();
+    const { actions, proposals } = reconcileVolumes({
+      ...{ state, hostId, observed: volumes, copies: new Map() },
+      ...{ isBusy: (_: string, { type }: VolumeAction) => type === 'copy', trouble: () => undefined },
+      ...{ mayTell: () => false, mayReport: () => false },
+    });
+    for (const { type, volume } of actions) {
+      if (type === 'remove') volumes.delete(volume.uid);
+      else if ('sizeMib' in volume) volumes.set(volume.uid, { ...volume, epoch: 0, usedBytes: 0 });
+    }
+    for (const { command } of proposals) this.apply(command);
+    return actions.length > 0;
+  }
+}
