@@ -42,6 +42,12 @@ tests:
       - { series: 'n3x_pool_free_bytes{job="fine",pool="steady"}', values: 100x40 }
       - { series: 'n3x_pool_size_bytes{job="fine",pool="roomy"}', values: 1000x40 }
       - { series: 'n3x_pool_free_bytes{job="fine",pool="roomy"}', values: 900-10x40 }
+      - { series: 'n3x_vm_replica_interval_seconds{job="bad",vm="a"}', values: 60x40 }
+      - { series: 'n3x_vm_replica_age_seconds{job="bad",vm="a"}', values: 241x10 5 }
+      - { series: 'n3x_vm_replica_interval_seconds{job="fine",vm="a"}', values: 60x40 }
+      - { series: 'n3x_vm_replica_age_seconds{job="fine",vm="a"}', values: 240x40 }
+      - { series: 'n3x_vm_snapshots_failing{job="bad",vm="a"}', values: 1x15 0 }
+      - { series: 'n3x_vm_snapshots_failing{job="fine",vm="a"}', values: 1x13 0 }
     promql_expr_test:
       - expr: count by (job, alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 40m
@@ -56,3 +62,5 @@ tests:
           - { labels: '{job="bad",alertname="N3xVmNotRunning"}', value: 2 }
           - { labels: '{job="bad",alertname="N3xVmRestarting"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xPoolFilling"}', value: 2 }
+          - { labels: '{job="bad",alertname="N3xReplicaLate"}', value: 1 }
+          - { labels: '{job="bad",alertname="N3xSnapshotsFailing"}', value: 1 }

@@ -93,6 +93,10 @@ async function breakThings(cluster: Cluster): Promise<void> {
   await ctl(n1, 'vm create huge --vcpu 64 --no-ssh');
   await writeFile(join(cluster.directory, 'broken.nix'), 'throw "a typo"');
   await ctl(n1, `vm create broken ${GUEST} --host n2 --module ${join(cluster.directory, 'broken.nix')}`);
+  say('a VM wants replicas and snapshots, which its pool cannot take');
+  await ctl(n1, `vm create bare ${GUEST} --volume data:16M --max-loss 15s --require name=n2 --no-start`);
+  await ctl(n1, 'volume set bare-data snapshots=5s');
+  await ctl(n1, 'vm start bare');
   say('n3 dies');
   await n3.kill('SIGKILL');
   say('each sync of n4 takes 150 ms');

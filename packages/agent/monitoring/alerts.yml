@@ -114,3 +114,23 @@ groups:
           summary: "Pool {{ $labels.pool }} of host {{ $labels.host }} is filling up."
           description: It is almost full, or will be full within a day. Then the writes of its guests fail.
           runbook: docs/operations/alerts.md#n3xpoolfilling
+
+      - alert: N3xReplicaLate
+        expr: n3x_vm_replica_age_seconds > 3 * n3x_vm_replica_interval_seconds + 60
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replica of VM {{ $labels.vm }} of project {{ $labels.project }} is late."
+          description: If its host dies, it loses more data than planned, or does not fail over.
+          runbook: docs/operations/alerts.md#n3xreplicalate
+
+      - alert: N3xSnapshotsFailing
+        expr: n3x_vm_snapshots_failing > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Scheduled snapshots of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
+          description: One of its volumes gets no new snapshots.
+          runbook: docs/operations/alerts.md#n3xsnapshotsfailing

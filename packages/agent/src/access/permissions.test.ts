@@ -9,6 +9,7 @@ import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
 import { grantSchema, ROLE_NAMES } from '@n3x/core/model/role';
 import t from 'tap';
 import { guarded, newKey, PLAIN } from './test-access.ts';
+import { withData } from './test-data.ts';
 
 const PAGE = new URL('../../../../docs/permissions.md', import.meta.url);
 const api = await readFile(new URL('api.md', PAGE), 'utf8');
@@ -33,12 +34,18 @@ const BODIES = [
   grant,
 ];
 
-function requestFor(route: Route, volume: string, key: string): { path: string; body: unknown } {
+type Stored = Readonly<Record<'volume' | 'snapshot', string>>;
+
+function requestFor(route: Route, { volume, snapshot }: Stored, key: string): { path: string; body: unknown } {
   const { resource } = route.access;
-  const ofProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'volume';
+  const ofProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'volume' || resource === 'snapshot';
   const names: Record<string, string> = { project: 'shop', key };
   const name = ofProject ? 'shop.web' : (names[resource] ?? 'n1');
-  const values: Record<string, string> = { name, ref: volume, id: '0'.repeat(16) };
+  const values: Record<string, string> = {
+    name,
+    ref: route.path.startsWith('/v1/snapshots') ? snapshot : volume,
+    id: '0'.repeat(16),
+  };
   const path = route.path.replace(/:(\w+)/g, (_, part) => values[part] ?? 'n1');
   const example = EXAMPLES.get(`${route.method} ${route.path}`);
   const query = example?.startsWith('?') ? example : '';
@@ -48,8 +55,8 @@ function requestFor(route: Route, volume: string, key: string): { path: string; 
 
 t.test('the table in the docs is true', async (t) => {
   const lab = await guarded(t);
-  lab.vm('shop.web', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64 }] } }, 1);
-  const volume = lab.cluster.state?.vm('shop.web')?.volumes?.[0]?.uid ?? '';
+  const data = withData(lab);
+  const stored = { volume: data.vm('shop.web'), snapshot: data.snapshot('shop.web', 'before-upgrade') };
   // Nothing changes, so that all callers meet the same state.
   lab.one.host.failWith = new N3xError('N3X_REFUSED', 'allowed');
   lab.one.host.join = () => Promise.reject(lab.one.host.failWith);
@@ -64,7 +71,7 @@ t.test('the table in the docs is true', async (t) => {
   const may = (route: Route, caller: { id: string; headers: object } | undefined) =>
     new Promise<boolean>((resolve, reject) => {
       if (caller === undefined) return resolve(false);
-      const { path, body } = requestFor(route, volume, caller.id);
+      const { path, body } = requestFor(route, stored, caller.id);
       const { method, answer } = route;
       const upgrade = answer.type === 'upgrade' ? { connection: 'upgrade', upgrade: answer.protocol } : {};
       const headers = { 'content-type': 'application/json', ...caller.headers, ...upgrade };
@@ -89,7 +96,7 @@ t.test('the table in the docs is true', async (t) => {
       withoutGrant.push(id);
       continue;
     }
-    const namesShop = /shop|v\d+-\d/.test(JSON.stringify(requestFor(route, volume, '')));
+    const namesShop = /shop|v\d+-\d|\/s\d/.test(JSON.stringify(requestFor(route, stored, '')));
     if (namesShop && (await may(route, neighbour))) acrossProjects.push(id);
     const cells: string[] = [];
     for (const { project, cluster } of callers) {

@@ -36,6 +36,7 @@ import { SECRET_HANDLERS } from './handlers/secrets.ts';
 import { SERVICE_HANDLERS } from './handlers/service.ts';
 import { SET_PLACEMENT_HANDLERS } from './handlers/set-placement.ts';
 import { SET_HANDLERS } from './handlers/sets.ts';
+import { SNAPSHOT_HANDLERS } from './handlers/snapshots.ts';
 import { USAGE_HANDLERS } from './handlers/usage.ts';
 import { USER_HANDLERS } from './handlers/users.ts';
 import { accessOfPut, putVm } from './handlers/vm-put.ts';
@@ -89,6 +90,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...SERVICE_HANDLERS,
   ...SET_PLACEMENT_HANDLERS,
   ...SET_HANDLERS,
+  ...SNAPSHOT_HANDLERS,
   ...USAGE_HANDLERS,
   ...USER_HANDLERS,
   ...KEY_HANDLERS,

@@ -15,7 +15,7 @@ import type { Lock } from '@n3x/core/model/lock';
 import { type Moving, moveTargetId } from '@n3x/core/model/move';
 import { heldCount, type Network } from '@n3x/core/model/network';
 import type { ClusterObject } from '@n3x/core/model/object';
-import { poolCapacity, poolNames } from '@n3x/core/model/pool';
+import { poolAbilities, poolCapacity, poolNames } from '@n3x/core/model/pool';
 import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
@@ -23,6 +23,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import { rolloutView } from './rollout-view.ts';
 import { secretView } from './secret-view.ts';
 import { setView } from './set-view.ts';
+import { snapshotView } from './snapshot-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
@@ -111,6 +112,8 @@ function poolViews(state: ClusterState, host: Host): HostView['pools'] {
     const usedMib = state.indexes.stored(host.id, name) + state.load(host.id).disk(name);
     const capacityMib = settings === undefined ? null : (poolCapacity(host, name) ?? 0);
     const freeMib = capacityMib === null ? null : Math.max(0, capacityMib - usedMib);
+    const can = poolAbilities(host, name);
+    const { replicateSeconds, replicas = 1 } = settings ?? {};
     return {
       name,
       path: settings?.path ?? null,
@@ -118,6 +121,8 @@ function poolViews(state: ClusterState, host: Host): HostView['pools'] {
       usedMib,
       freeMib,
       reservedMib: settings?.reserveMib ?? 0,
+      ...(can === undefined ? {} : { can }),
+      ...(replicateSeconds === undefined ? {} : { replicateSeconds, replicas }),
     };
   });
 }
@@ -220,6 +225,8 @@ export function objectView(state: ClusterState, object: ClusterObject, leaderId:
       return setView(state, object);
     case 'project':
       return projectView(state, object);
+    case 'snapshot':
+      return snapshotView(state, object);
     case 'rollout':
       return rolloutView(state, object, nowMs);
     default:

@@ -204,12 +204,15 @@ class Watch {
     const known = object ?? before ?? undefined;
     if (known === undefined) return undefined;
     if (known.kind === 'volume') return projectOf(known.formerVm);
+    if (known.kind === 'snapshot') return projectOf(known.vm);
     const about = known.kind === 'event' ? known.about : { kind: known.kind, name };
     return projectOfObject(this.#backend.state(), about.kind, about.name);
   }
 
-  #sees({ kind, name, object }: ObjectChange): boolean {
+  #sees(change: ObjectChange): boolean {
+    const { kind, name, object } = change;
     const caller = this.#caller;
+    if (kind === 'snapshot') return caller.seesIn(kind, this.#projectOf(change));
     if (kind === 'event') return object?.kind === 'event' && caller.sees(object.about.kind, object.about.name);
     if (object?.kind !== 'volume') return (kind === 'volume' && this.#volumes.delete(name)) || caller.sees(kind, name);
     const sees = caller.seesIn(kind, projectOf(object.formerVm));

@@ -10,6 +10,7 @@ import { GUEST_CHECKS } from './checks/guests.ts';
 import { KERNEL_CHECKS } from './checks/kernel.ts';
 import { LINK_CHECKS } from './checks/links.ts';
 import { NIX_CHECKS } from './checks/nix.ts';
+import { REPLICA_CHECKS } from './checks/replicas.ts';
 import { SERVICE_CHECKS } from './checks/service.ts';
 import type { Subject } from './subject.ts';
 import { type Check, Survey } from './survey.ts';
@@ -24,6 +25,7 @@ export const CHECKS = {
   ...NIX_CHECKS,
   ...LINK_CHECKS,
   ...CLUSTER_CHECKS,
+  ...REPLICA_CHECKS,
 };
 
 /** Time limit of an examination in ms. It leaves room within the 10 s of a request. */

@@ -136,10 +136,10 @@ export class Exporter implements HostMetrics {
     return chain([['n3x_hosts_uncovered', this.#uncovered]], clusterFigures(member, wallMs));
   }
 
-  async #ofVms({ member, usage }: Scraped, scope: Scope): Promise<Families> {
+  async #ofVms({ member, usage, wallMs }: Scraped, scope: Scope): Promise<Families> {
     if (member === undefined || member.loop.state.indexes.onHost(member.hostId).size === 0) return [];
     const samples = usage && (await this.#usage.of('the usage of VMs', async () => (await usage.sample()).vms));
-    return vmFigures(member, scope.vm, samples);
+    return vmFigures(member, scope.vm, samples, wallMs);
   }
 }
 

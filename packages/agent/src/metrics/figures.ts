@@ -3,8 +3,9 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { moveCauseSchema } from '@n3x/core/model/move';
-import { type Vm, vmPhaseSchema } from '@n3x/core/model/vm';
+import { type Vm, vmPhaseSchema, vmVolumes } from '@n3x/core/model/vm';
 import { localName, projectOf } from '@n3x/core/model/vm-name';
+import { replicasView, scheduleProblem } from '../api/snapshot-view.ts';
 import type { VmSample } from '../usage/counters.ts';
 import type { Families, Series } from './exposition.ts';
 import type { LoopMeter, MeteredLoop } from './loop-meter.ts';
@@ -135,18 +136,39 @@ function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter
   return Number(phase === 'running' && !meter.isFenced(name));
 }
 
+/** The age of a VM's newest replica and the planned time between two, in seconds. Undefined unless it is replicated. */
+function replicaOf(state: ClusterState, vm: Vm, wallMs: number): { age: number; interval: number } | undefined {
+  const { everySeconds: interval = null, newest } = replicasView(state, vm, wallMs) ?? {};
+  if (interval === null) return undefined;
+  const withoutMs = vmVolumes(vm).some(({ created }) => created) ? wallMs - vm.createdAtMs : 0;
+  return { age: (newest?.lossMs ?? withoutMs) / 1000, interval };
+}
+
+function failingOf(state: ClusterState, vm: Vm): number | undefined {
+  const scheduled = vmVolumes(vm).filter(({ protection }) => protection?.snapshotSeconds !== undefined);
+  if (scheduled.length === 0) return undefined;
+  return scheduled.filter((volume) => scheduleProblem(state, { volume, vm }) !== undefined).length;
+}
+
 /** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
 export function* vmFigures(
   { hostId, loop, meter }: MeteredMember,
   sees: (vm: string) => boolean,
   usage: ReadonlyMap<string, VmSample> | undefined,
+  wallMs: number,
 ): Families {
   const rows = [...loop.state.vmsOnHost(hostId)]
     .filter(({ name }) => sees(name))
     .map((vm) => {
       const sample = usage?.get(vm.name);
       const used = sample?.uid === vm.uid ? sample : undefined;
-      return { vm, used, project: projectOf(vm.name), name: localName(vm.name) };
+      return {
+        vm,
+        used,
+        replica: replicaOf(loop.state, vm, wallMs),
+        project: projectOf(vm.name),
+        name: localName(vm.name),
+      };
     });
   const each = (read: (row: (typeof rows)[number]) => Series[0], direction = ''): Series[] =>
     rows.map((row) => [read(row), row.project, row.name, direction]);
@@ -154,6 +176,9 @@ export function* vmFigures(
     each(({ used }) => used?.total[counter], direction);
   yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
   yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
+  yield ['n3x_vm_replica_age_seconds', each(({ replica }) => replica?.age)];
+  yield ['n3x_vm_replica_interval_seconds', each(({ replica }) => replica?.interval)];
+  yield ['n3x_vm_snapshots_failing', each(({ vm }) => failingOf(loop.state, vm))];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
   yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];

@@ -52,6 +52,7 @@ export const EVENT_KINDS = [
   'network',
   'project',
   'rollout',
+  'snapshot',
   'volume',
 ] as const;
 

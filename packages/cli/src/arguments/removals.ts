@@ -34,6 +34,7 @@ const REMOVABLE: Readonly<Partial<Record<keyof VmChangeFlags, readonly [word: st
   priority: ['default', ['priority']],
   failover: ['default', ['failover']],
   hostLossGrace: ['default', ['hostLossGraceSeconds']],
+  maxLoss: ['none', ['maxLossSeconds']],
   ready: ['default', ['readiness']],
   readyTimeout: ['default', ['readyTimeoutSeconds']],
   health: ['default', ['health', 'probe']],
@@ -62,7 +63,8 @@ export function splitRemovals(given: VmChangeFlags): Removals {
   for (const [flag, [word, path]] of Object.entries(REMOVABLE) as [keyof VmChangeFlags, readonly [string, Path]][]) {
     const value = given[flag];
     const isList = Array.isArray(value);
-    if (isList ? !value.includes(word) : value !== word) continue;
+    const isOff = flag === 'maxLoss' && (value === 'off' || value === 'default');
+    if (!isOff && (isList ? !value.includes(word) : value !== word)) continue;
     if (isList && value.length > 1) throw new UsageError(`${written([flag])}: "${word}" cannot go with other values`);
     delete flags[flag];
     paths.push(path);

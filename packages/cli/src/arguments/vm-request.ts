@@ -40,6 +40,7 @@ export interface VmCreateFlags extends PlacementFlags, HealthFlags {
   readonly disposable?: boolean;
   readonly failover?: string;
   readonly hostLossGrace?: string;
+  readonly maxLoss?: string;
   readonly start: boolean;
 }
 
@@ -169,6 +170,7 @@ export function flagOf(path: readonly PropertyKey[]): string {
   const flags: Readonly<Record<string, string>> = {
     memoryMib: '--memory, in MiB',
     hostLossGraceSeconds: '--host-loss-grace',
+    maxLossSeconds: '--max-loss',
     labels: '--label',
     secrets: '--secret',
     readiness: '--ready',
@@ -193,8 +195,23 @@ export function otherFields(flags: Omit<VmCreateFlags, 'start'>): Omit<SpecInput
     ...(flags.hostLossGrace === undefined
       ? {}
       : { hostLossGraceSeconds: parseSeconds('--host-loss-grace', flags.hostLossGrace) }),
+    ...parseMaxLoss(flags),
     ...parseCare(flags),
   };
+}
+
+/** `--max-loss`, which implies `--failover restart`. */
+function parseMaxLoss({
+  maxLoss,
+  failover,
+}: Omit<VmCreateFlags, 'start'>): Pick<SpecInput, 'maxLossSeconds' | 'failover'> {
+  if (maxLoss === undefined) return {};
+  if (failover === 'stay') {
+    throw new UsageError('--max-loss lets a VM fail over by itself, so it cannot go with --failover stay');
+  }
+  const maxLossSeconds = /^0+[a-z]*$/.test(maxLoss) ? 0 : parseSeconds('--max-loss', maxLoss);
+  if (maxLossSeconds < 15) throw new UsageError(`--max-loss: "${maxLoss}" is too short for replicas: the least is 15s`);
+  return { maxLossSeconds, failover: 'restart' };
 }
 
 /** A spec checked as the API will check it, with its defaults. Throws `UsageError` that names the flag or field. */

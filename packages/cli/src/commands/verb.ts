@@ -8,7 +8,7 @@ import { unknownCommand } from './unknown-command.ts';
 /** Verbs that delete or interrupt something. They first name a remote cluster. */
 const DESTRUCTIVE: ReadonlySet<string> = new Set([
   ...['delete', 'remove', 'clean', 'recreate-volumes', 'detach', 'release', 'leave', 'revoke', 'disable', 'break'],
-  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey', 'apply'],
+  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey', 'apply', 'restore', 'failover'],
 ]);
 /** Verbs that show or change hosts and their pins. They always refresh the stored context. */
 const ABOUT_HOSTS: ReadonlySet<string> = new Set(['whoami', 'remove', 'leave', 'rekey']);
@@ -46,7 +46,7 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
       const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
       if (DESTRUCTIVE.has(name) && noun.name() !== 'context') context.nameCluster();
       try {
-        await run(context, argumentsOf(command, context), command.opts());
+        await run(context, await argumentsOf(command, context), command.opts());
         context.warnOfExpiry();
       } finally {
         await context.refresh(ABOUT_HOSTS.has(name)).finally(() => context.close());
@@ -55,16 +55,18 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
   };
 }
 
-/** The arguments as the API takes them: a VM named without a project belongs to the selected one. */
-function argumentsOf(command: Command, context: Context): readonly string[] {
+/** The arguments as the API takes them: a VM or volume named without a project belongs to the selected one. */
+function argumentsOf(command: Command, context: Context): Promise<readonly string[]> {
   const declared = command.registeredArguments;
   const isNamedFirst = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
-  return command.args.map((text, index) => {
+  const texts = command.args.map(async (text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
+    if (argument?.name() === 'volume') return (await import('./volume/reference.ts')).volumeRef(context, text);
     return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)
       ? vmNameIn(context.project, text)
       : text;
   });
+  return Promise.all(texts);
 }
 
 /** An option that may be given several times. Its value is the list of what was given. */

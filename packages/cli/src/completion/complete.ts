@@ -52,6 +52,16 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       );
     case 'token':
       return (await client.call('listTokens', read)).items.map(({ id }) => id);
+    case 'snapshot': {
+      const { items } = await client.call('listSnapshots', read);
+      const own = items.filter(
+        ({ purpose, project }) =>
+          project === (context.chosenProject ?? project) && (purpose === 'user' || purpose === 'schedule'),
+      );
+      return [...new Set(names({ items: own }))];
+    }
+    case 'volume-or-snapshot':
+      return [...(await namesOf(context, 'volume')), ...(await namesOf(context, 'snapshot'))];
     case 'volume': {
       const { items } = await client.call('listVolumes', read);
       return items.map(({ uid, vm, name }) => (vm === null ? uid : `${vm}.${name}`));

@@ -9,6 +9,8 @@ export type Named =
   | 'set'
   | 'host'
   | 'volume'
+  | 'snapshot'
+  | 'volume-or-snapshot'
   | 'network'
   | 'project'
   | 'rollout'
@@ -47,6 +49,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ 'token-id': 'token', file: 'file', path: 'file', key: 'file', module: 'file', command: 'file' },
   ...{ secret: 'secret', 'secret-name': 'own-secret' },
   ...{ user: 'user', 'key-id': 'key', policy: 'policy', context: 'context' },
+  ...{ snapshot: 'snapshot', 'volume-or-snapshot': 'volume-or-snapshot' },
   collection: 'collection',
   ref: 'directory',
 };

@@ -4,6 +4,8 @@ import { formatAge, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { drainCell, drainFields } from './drain-text.ts';
 import { formatMemory } from './memory.ts';
+import { abilitiesText } from './pool-text.ts';
+import { hostDataFields } from './replica-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
 
@@ -142,7 +144,11 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
         ? undefined
         : `vcpu ${overcommit.vcpu ?? 1} times, memory ${overcommit.memory ?? 1} times`,
     ],
-    ...host.pools.map((pool): readonly [string, string] => [`Pool ${pool.name}`, poolText(pool)]),
+    ...host.pools.flatMap((pool) => [
+      [`Pool ${pool.name}`, poolText(pool)] as const,
+      ['  can do', abilitiesText(pool)] as const,
+    ]),
+    ...hostDataFields(host, paint, nowMs),
     ['Others', othersText(host)],
     ['Firewall', facts?.firewall === undefined ? undefined : paint('bad', printable(facts.firewall))],
     ['Shaping', facts?.shaping && paint('bad', printable(facts.shaping))],

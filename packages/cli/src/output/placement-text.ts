@@ -1,7 +1,8 @@
 /** Where VMs are or would be, as text for people. */
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import { formatAge } from './age.ts';
-import { type Column, renderTable } from './table.ts';
+import { dataFields } from './replica-text.ts';
+import { type Column, renderFields, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
 
 type Opinion = PlacementView['hosts'][number];
@@ -55,5 +56,6 @@ export function placementText(view: PlacementView, paint: Paint, nowMs: number, 
   const priority = view.priority === 0 ? '' : `, priority ${view.priority}`;
   const head = `vm ${view.name}: ${view.summary}\nby ${view.strategy}${priority}${circumstances(view, nowMs)}\n`;
   const table = hosts.length === 0 ? '' : `\n${renderTable(columns(view, paint), hosts, wide)}`;
-  return `${head}${table}${unlisted(view)}`;
+  const data = renderFields(dataFields(view, paint, nowMs));
+  return `${head}${table}${unlisted(view)}${data === '' ? '' : `\n${data}`}`;
 }

@@ -8,6 +8,7 @@ import { annotationFields } from './annotation-fields.ts';
 import { keysText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
+import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
@@ -121,7 +122,7 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
   return [
     ...source.volumes.map((volume): readonly [string, string] => [
       `Volume ${volume.name}`,
-      `${formatMemory(volume.sizeMib)} ${volume.fsType}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
+      `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)} ${volume.fsType}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
     ]),
     ...source.modules.map((module): readonly [string, string] => [
       'Module',
@@ -220,6 +221,8 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['vsock CID', String(vm.allocation.cid)],
     ...careFields(vm),
     ['Failover', failoverText(vm)],
+    ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
+    ...dataFields(vm, paint, nowMs),
     ['Only on', spec.placement.host],
     ['Requires', labelsText(spec.placement.requireLabels)],
     ...placementFields(spec),

@@ -1,6 +1,7 @@
 /** Volumes as text for people. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { formatMemory } from './memory.ts';
+import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
 
@@ -24,10 +25,14 @@ function usedText({ usedBytes }: VolumeView): string {
 
 function stateText(volume: VolumeView, paint: Paint): string {
   if (volume.host !== null && !volume.reachable && volume.state !== 'lost') return paint('bad', 'unreachable');
+  if (volume.restoring !== undefined && volume.state !== 'lost' && volume.state !== 'deleting')
+    return paint('busy', 'restoring');
   return paint(TONES[volume.state], volume.state);
 }
 
-function columns(paint: Paint): Column<VolumeView>[] {
+/** Columns that only some clusters need appear when a volume has something to show there. */
+function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): Column<VolumeView>[] {
+  const lacks = (field: keyof VolumeView): boolean => volumes.every((volume) => volume[field] === undefined);
   return [
     { head: 'UID', cell: (volume) => volume.uid },
     { head: 'NAME', cell: (volume) => volume.name },
@@ -38,9 +43,19 @@ function columns(paint: Paint): Column<VolumeView>[] {
     { head: 'SIZE', cell: (volume) => formatMemory(volume.sizeMib) },
     { head: 'USED', cell: usedText },
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
+    { head: 'SNAPSHOTS', wide: lacks('snapshots'), cell: ({ snapshots }) => String(snapshots ?? '-') },
+    { head: 'REPLICA', wide: lacks('replicas'), cell: ({ replicas }) => replicaCell(replicas, paint, nowMs) },
     { head: 'FS', wide: true, cell: (volume) => volume.fsType },
     { head: 'WRITER', wide: true, cell: (volume) => String(volume.writer) },
     { head: 'SINCE', wide: true, cell: (volume) => (volume.since === null ? '-' : String(volume.since)) },
+    ...(lacks('replaced')
+      ? []
+      : [
+          {
+            head: 'REPLACED',
+            cell: ({ replaced }: VolumeView) => (replaced === undefined ? '' : replacedText(replaced, nowMs)),
+          },
+        ]),
   ];
 }
 
@@ -52,8 +67,8 @@ export function copiedText({ move, sizeMib }: VolumeView): string {
 }
 
 /** The list of volumes as a table. */
-export function volumeTable(volumes: readonly VolumeView[], paint: Paint, wide: boolean): string {
-  return renderTable(columns(paint), volumes, wide);
+export function volumeTable(volumes: readonly VolumeView[], paint: Paint, nowMs: number, wide: boolean): string {
+  return renderTable(columns(volumes, paint, nowMs), volumes, wide);
 }
 
 /** Where what it was copied from still is. */
@@ -62,13 +77,21 @@ function oldCopyText({ copiedFrom, vm }: VolumeView): string {
 }
 
 /** Everything about one volume. */
-export function volumeDetails(volume: VolumeView, paint: Paint): string {
+export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): string {
+  const { replaced, restoring, growing, schedule, snapshots, uid } = volume;
   return renderFields([
     ['UID', volume.uid],
     ['Name', volume.name],
     ['State', stateText(volume, paint)],
     ['VM', volume.vm ?? undefined],
     ['Former VM', volume.formerVm ?? undefined],
+    ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
+    ...(replaced === undefined ? [] : replacedWays(replaced)),
+    [
+      'Restoring',
+      restoring &&
+        `from ${restoring.snapshot ?? 'a backup or a file'}${restoring.problem === null ? '' : `: ${printable(restoring.problem)}`}`,
+    ],
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],
     ['Moves', volume.move === null ? undefined : `to ${volume.move.to}: ${copiedText(volume)}`],
@@ -76,9 +99,17 @@ export function volumeDetails(volume: VolumeView, paint: Paint): string {
     ['Old copy', volume.copiedFrom === null ? undefined : oldCopyText(volume)],
     ['Pool', volume.pool],
     ['Size', formatMemory(volume.sizeMib)],
+    [
+      'Growing',
+      growing && (growing.problem === null ? 'its host has yet to enlarge the image' : printable(growing.problem)),
+    ],
     ['On disk', usedText(volume)],
     ['File system', volume.fsType],
     ['Last writer', volume.writer === 0 ? 'nobody' : `epoch ${volume.writer}`],
     ['Outlives VM', volume.keep ? 'yes' : 'no'],
+    ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl volume snapshot list ${uid}`],
+    ['Schedule', scheduleText(volume)],
+    ['  problem', schedule?.problem ? paint('bad', printable(schedule.problem)) : undefined],
+    ...replicaFields(volume.replicas, paint, nowMs),
   ]);
 }

@@ -28,7 +28,7 @@ function collect(): Map<string, Action> {
     if (group === 'open' || group === 'self') continue;
     const name = actionName(access);
     assert((actions.get(name)?.group ?? group) === group, `${name} is in two groups`);
-    const isOfProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'project' || resource === 'volume';
+    const isOfProject = 'inProject' in OBJECT_KINDS[resource] || ['project', 'volume', 'snapshot'].includes(resource);
     const inProject = isOfProject || access.anywhere === true || ROLES.owner.actions.includes(name);
     actions.set(name, { group, resource, inProject });
   }

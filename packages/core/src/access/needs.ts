@@ -36,6 +36,10 @@ const CHANGED_BY = { network: 'setNetwork', project: 'setProject', vm: 'updateVm
 export function projectOfObject(state: ClusterState | null, kind: SubjectKind, name: string): string | undefined {
   if (kind === 'project') return name;
   if (kind === 'volume') return state === null ? undefined : projectOfVolume(state, name);
+  if (kind === 'snapshot') {
+    const vm = state?.table('snapshot').get(name)?.vm;
+    return vm === undefined ? undefined : projectOf(vm);
+  }
   return 'inProject' in OBJECT_KINDS[kind] ? projectOf(name) : undefined;
 }
 
@@ -51,14 +55,19 @@ export function routeNeed(access: Access, { params, query, body }: Record<'param
   const name = textAt(params, 'name') ?? textAt(params, 'ref') ?? textAt(params, 'id') ?? textAt(body, 'name');
   if (access.anywhere === true) return { action, name, project: textAt(query, 'project') };
   if (resource === 'user') return { action, name, project: textAt(body, 'project') };
-  // The path of a new volume names its VM.
-  const kind = resource === 'volume' ? 'vm' : resource;
+  // The path of a new volume or snapshot names its VM.
+  const kind = resource === 'volume' || resource === 'snapshot' ? 'vm' : resource;
   return { action, name, project: name === undefined ? undefined : projectOfObject(null, kind, name) };
 }
 
 /** An action on a stored volume. */
 export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
   return { action, name: uid, project: projectOfVolume(state, uid), isLookedUp: true };
+}
+
+/** An action on a snapshot. */
+export function snapshotNeed(state: ClusterState, action: string, id: string): Need {
+  return { action, name: id, project: projectOfObject(state, 'snapshot', id), isLookedUp: true };
 }
 
 /** What a VM or set with this spec needs. */
@@ -121,6 +130,20 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
         volumeNeed(state, action, command.uid),
         { action: 'vm.update', name: command.name, project: projectOf(command.name) },
       ];
+    case 'snapshotDelete':
+      return [snapshotNeed(state, action, command.id)];
+    case 'volumeRestore':
+      return [volumeNeed(state, action, command.uid), snapshotNeed(state, action, command.snapshot)];
+    case 'vmRestore': {
+      const build = state.table('snapshot').get(command.snapshot)?.of?.build;
+      const { name, withBuild } = command;
+      const rollback = { type: 'vmRollback', name, ...(build === undefined ? {} : { to: build }) } as const;
+      const ofBuild = [
+        { action: 'vm.rollback', name, project: projectOf(name) },
+        ...commandNeeds(state, action, rollback),
+      ];
+      return [snapshotNeed(state, action, command.snapshot), ...(withBuild === true ? ofBuild : [])];
+    }
     default:
       return volumesNamed(command).map((uid) => volumeNeed(state, action, uid));
   }

@@ -4,6 +4,7 @@ import { decisionMakerSchema } from '../model/decision.ts';
 import { nameSchema } from '../model/names.ts';
 import { strategySchema } from '../model/placement.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { vmDataFields } from './replica-schemas.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, readQuerySchema, vmChangeResponseSchema, vmCreateRequestSchema } from './schemas.ts';
 
@@ -63,6 +64,7 @@ export const placementViewSchema = z.object({
     .nullable(),
   /** Limitations of this VM that the user should know, one per line. Absent if it has none. */
   notes: z.array(z.string()).optional(),
+  ...vmDataFields,
   index: z.int(),
   stale: z.boolean(),
 });

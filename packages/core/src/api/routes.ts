@@ -23,6 +23,7 @@ import type { Route } from './route.ts';
 import { SECRET_ROUTES } from './secret-routes.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
+import { SNAPSHOT_ROUTES } from './snapshot-routes.ts';
 import { SUPPORT_ROUTES } from './support-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
 import { USAGE_ROUTES } from './usage-routes.ts';
@@ -52,6 +53,7 @@ export const ROUTES = {
   ...REVISION_ROUTES,
   ...SET_ROUTES,
   ...VOLUME_ROUTES,
+  ...SNAPSHOT_ROUTES,
   ...ROLLOUT_ROUTES,
   ...LOCK_ROUTES,
   ...AUDIT_ROUTES,

@@ -9,8 +9,10 @@ import { eventKindSchema, eventSchema } from '../model/event.ts';
 import { hostRoleSchema, hostSchema } from '../model/host.ts';
 import { annotationChangesSchema, annotationsSchema, labelChangesSchema, nameSchema } from '../model/names.ts';
 import { KIND_NAMES } from '../model/object.ts';
+import { poolAbilitiesSchema } from '../model/pool.ts';
 import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { hostDataFields, vmDataFields } from './replica-schemas.ts';
 
 /** Header with the client's id of a request that changes something. Retries carry the same id and take effect once. */
 export const REQUEST_ID_HEADER = 'n3x-request-id';
@@ -73,6 +75,7 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true }).e
   phase: vmPhaseSchema,
   /** Forwarded ports, with the port on the host. */
   ports: z.array(z.object({ protocol: z.enum(['tcp', 'udp']), hostPort: z.int(), guestPort: z.int() })),
+  ...vmDataFields,
 });
 /** A VM as clients see it. */
 export type VmView = z.infer<typeof vmViewSchema>;
@@ -90,6 +93,11 @@ export const poolViewSchema = z.object({
   freeMib: z.int().nullable(),
   /** Space that is kept free. It is not part of the capacity. */
   reservedMib: z.int(),
+  /** What it can do; absent until its host has reported that. */
+  can: poolAbilitiesSchema.optional(),
+  /** The default for its volumes: seconds between two replicas, and the number of hosts that hold one. */
+  replicateSeconds: z.int().optional(),
+  replicas: z.int().optional(),
 });
 /** A pool of a host as clients see it. */
 export type PoolView = z.infer<typeof poolViewSchema>;
@@ -107,6 +115,7 @@ export const hostViewSchema = hostSchema.extend({
   pools: z.array(poolViewSchema),
   /** Number of VMs assigned to it. */
   vms: z.int(),
+  ...hostDataFields,
 });
 /** A host as clients see it. */
 export type HostView = z.infer<typeof hostViewSchema>;

@@ -1,9 +1,11 @@
 /** Routes of volumes; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { protectionChangesSchema, protectionSchema } from '../model/protection.ts';
 import { volumeSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
-import { fileSystemSchema } from '../model/volume.ts';
+import { fileSystemSchema, volumeSizeSchema } from '../model/volume.ts';
+import { replacedViewSchema, replicasViewSchema } from './replica-schemas.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeQuerySchema,
@@ -15,10 +17,10 @@ import {
   vmDeleteQuerySchema,
 } from './schemas.ts';
 
-/** How users refer to a volume: by uid, by `VM.NAME`, or by name alone when that is unique. */
+/** How users refer to a volume: by uid, by `VM.NAME`, by `VM-NAME`, or by name alone when that is unique. */
 export const volumeRefSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9.-]{0,126}$/, 'name a volume by its uid, by VM.NAME, or by its name');
+  .regex(/^[a-z0-9][a-z0-9.-]{0,159}$/, 'name a volume by its uid, by VM.NAME, by VM-NAME, or by its name');
 
 /**
  * The state of a volume. `planned`: not created yet. `attached`: belongs to a VM. `kept`: belongs to no VM any more.
@@ -66,6 +68,22 @@ export const volumeViewSchema = z.object({
   moveFailure: z.string().nullable(),
   /** Whether it outlives its VM. */
   keep: z.boolean(),
+  /** The uid of the volume whose snapshots it has taken over. Absent when it replaced none. */
+  line: z.string().optional(),
+  /** Set until its host has made it from a snapshot, a backup or a file. */
+  restoring: z.object({ snapshot: z.string().nullable(), problem: z.string().nullable() }).optional(),
+  /** Set until its host has enlarged the image to `sizeMib`. */
+  growing: z.object({ problem: z.string().nullable() }).optional(),
+  /** Set when a failover or a restore has replaced it. */
+  replaced: replacedViewSchema.optional(),
+  /** Its own settings. Absent when all have their default. */
+  protection: protectionSchema.optional(),
+  /** Its scheduled snapshots, and which are kept, as in `24h,7d`. Absent when it has no schedule. */
+  schedule: z.object({ everySeconds: z.int(), keep: z.string(), problem: z.string().nullable() }).optional(),
+  /** The replicas of its VM. Absent when that is not replicated. */
+  replicas: replicasViewSchema.optional(),
+  /** Number of its snapshots, without replicas. Absent when it has none. */
+  snapshots: z.int().optional(),
 });
 /** A volume as clients see it. */
 export type VolumeView = z.infer<typeof volumeViewSchema>;
@@ -97,7 +115,7 @@ export const VOLUME_ROUTES = {
     method: 'GET',
     path: '/v1/volumes/:ref',
     tag: 'volumes',
-    summary: 'Show one volume, by uid, by VM.NAME or by a unique name',
+    summary: 'Show one volume, by uid, by VM.NAME, by VM-NAME or by a unique name',
     changes: false,
     access: { action: 'read', resource: 'volume', verb: 'get', anywhere: true },
     params: refParams,
@@ -188,6 +206,32 @@ export const VOLUME_ROUTES = {
     changes: true,
     access: { action: 'operate', resource: 'volume', verb: 'move', anywhere: true },
     params: refParams,
+    answer: { type: 'json', schema: volumeChangeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  growVolume: {
+    method: 'POST',
+    path: '/v1/volumes/:ref/grow',
+    tag: 'volumes',
+    summary: 'Make a volume larger',
+    description: '`sizeMib` is the new size. A volume never shrinks.',
+    changes: true,
+    access: { action: 'write', resource: 'volume', verb: 'grow', anywhere: true },
+    params: refParams,
+    body: z.strictObject({ sizeMib: volumeSizeSchema }),
+    answer: { type: 'json', schema: volumeChangeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  setVolume: {
+    method: 'POST',
+    path: '/v1/volumes/:ref/settings',
+    tag: 'volumes',
+    summary: 'Change the replicas or the scheduled snapshots of a volume',
+    description: 'Only the named settings change. Null restores the default.',
+    changes: true,
+    access: { action: 'write', resource: 'volume', verb: 'set', anywhere: true },
+    params: refParams,
+    body: protectionChangesSchema.refine((changes) => Object.keys(changes).length > 0, 'name at least one setting'),
     answer: { type: 'json', schema: volumeChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },

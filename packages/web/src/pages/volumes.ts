@@ -1,14 +1,16 @@
 /** The volumes: where the data is. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';
 import { ctl } from '../parts/command.ts';
-import { badge, code, meter, type View } from '../parts/elements.ts';
+import { age, badge, code, meter, type View } from '../parts/elements.ts';
 import { useListing } from '../parts/listing.ts';
 import { objectLink } from '../parts/objects.ts';
 import { empty, page } from '../parts/page.ts';
 import { bytes } from '../parts/words.ts';
+import { replicaState, Snapshots } from './snapshots.ts';
 
 const STATES = {
   planned: 'quiet',
@@ -24,8 +26,12 @@ export function volumeSize({ sizeMib, usedBytes }: { sizeMib: number; usedBytes?
   return typeof usedBytes === 'number' ? meter(usedBytes, sizeMib * 2 ** 20, bytes) : roughSizeMib(sizeMib);
 }
 
-function note({ move, moveFailure, formerVm, copiedFrom }: VolumeView): View {
+function note({ move, moveFailure, formerVm, copiedFrom, replaced, restoring }: VolumeView): View {
+  if (restoring !== undefined) return restoring.problem ?? 'is being restored';
   if (move !== null) return `moves to ${move.to}: ${move.problem ?? `${bytes(move.copiedBytes)} copied`}`;
+  if (replaced !== undefined && moveFailure === null) {
+    return [`replaced by a ${replaced.by}; has the writes of ${replaced.vm} since `, age(replaced.afterMs, ' ago')];
+  }
   return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : formerVm && `belonged to ${formerVm}`);
 }
 
@@ -33,7 +39,7 @@ function note({ move, moveFailure, formerVm, copiedFrom }: VolumeView): View {
 export function VolumesPage(): View {
   return page(
     { title: 'Volumes', command: ctl('volume list') },
-    useListing(useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host']), {
+    useListing(useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host', 'snapshot']), {
       label: 'Volumes',
       id: (one) => one.uid,
       text: (one) => [one.name, one.vm, one.formerVm, one.host, one.pool, one.state].join(' '),
@@ -55,9 +61,11 @@ export function VolumesPage(): View {
         { head: 'Host', cell: (one) => objectLink('host', one.host), sort: (one) => one.host ?? '' },
         { head: 'Pool', look: 'minor', cell: (one) => one.pool },
         { head: 'Space', cell: volumeSize, sort: (one) => one.usedBytes ?? 0 },
+        { head: 'Replica', cell: (one) => replicaState(one.replicas), sort: (one) => one.replicas?.newest?.atMs ?? 0 },
         { head: 'Uid', look: 'minor', cell: (one) => code(one.uid) },
         { head: 'Note', look: 'prose', cell: note },
       ],
     }),
+    h(Snapshots, {}),
   );
 }

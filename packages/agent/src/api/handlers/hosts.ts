@@ -8,6 +8,7 @@ import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Call } from '../call.ts';
 import { isPast } from '../past-state.ts';
 import { exposure } from '../secret-view.ts';
+import { hostData } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { hostView } from '../views.ts';
 
@@ -25,7 +26,8 @@ async function getHost(call: Call<'getHost'>): Promise<RouteResult<'getHost'>> {
   const state = await call.stateFor(call.query.consistency);
   const host = state.hostByName(call.params.name);
   if (host === undefined) throw unknownObject(state, 'host', call.params.name);
-  return hostView(state, host, call.backend.local().leaderId);
+  const data = hostData(state, host, (vm) => call.caller.sees('vm', vm));
+  return { ...hostView(state, host, call.backend.local().leaderId), ...data };
 }
 
 /** `POST /v1/hosts/:name/settings` */

@@ -7,6 +7,7 @@ import { draftVm } from '@n3x/core/machine/vm/vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
 import type { Call } from '../call.ts';
+import { vmData } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
@@ -29,7 +30,7 @@ async function explainVm(call: Call<'explainVm'>): Promise<View> {
   const vm = state.vm(call.params.name);
   if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
   const explanation = asOf === 'decision' ? explainDecision(state, vm) : explainPlacement(state, vm);
-  return shown(explanation, asOf, state.index, consistency === 'stale');
+  return { ...shown(explanation, asOf, state.index, consistency === 'stale'), ...vmData(state, vm) };
 }
 
 /** `POST /v1/vms/plan` */

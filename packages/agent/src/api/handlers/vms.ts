@@ -9,6 +9,7 @@ import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Call } from '../call.ts';
+import { vmData } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmBrief, vmView } from '../views.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
@@ -31,7 +32,7 @@ async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
   const state = await call.stateFor(call.query.consistency);
   const vm = state.vm(call.params.name);
   if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
-  return vmView(state, vm);
+  return { ...vmView(state, vm), ...vmData(state, vm) };
 }
 
 /** `POST /v1/vms` */

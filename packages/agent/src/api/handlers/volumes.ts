@@ -2,15 +2,19 @@
 
 import { volumeNeed } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
+import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
+import { formatRetention } from '@n3x/core/model/retention';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
 import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../call.ts';
+import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
 
@@ -40,6 +44,34 @@ function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView
   return { move: to === undefined ? null : { to, copiedBytes, problem }, moveFailure: moveFailure?.message ?? null };
 }
 
+function restoringView(state: ClusterState, { origin, place, problem }: Owned['volume']): VolumeView['restoring'] {
+  if (origin?.type !== 'snapshot') return origin && { snapshot: null, problem: problem ?? null };
+  const target = state
+    .table('snapshot')
+    .get(origin.snapshot)
+    ?.targets.find(({ hostId }) => hostId === place?.hostId);
+  return { snapshot: origin.snapshot, problem: problem ?? target?.problem ?? null };
+}
+
+/** The fields about snapshots and replicas that have a value. */
+function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<VolumeView> {
+  const { line, protection } = volume;
+  const { snapshotSeconds: everySeconds, retention = DEFAULT_RETENTION } = protection ?? {};
+  const kept = keptSnapshots(state, volume);
+  const problem = scheduleProblem(state, { volume, vm }) ?? null;
+  const fields: Partial<VolumeView> = {
+    line,
+    protection,
+    restoring: restoringView(state, volume),
+    growing: volume.growing && { problem: volume.problem ?? null },
+    replaced: 'kind' in volume ? replacedView(volume) : undefined,
+    schedule: everySeconds === undefined ? undefined : { everySeconds, keep: formatRetention(retention), problem },
+    replicas: vm && replicasView(state, vm, Date.now()),
+    snapshots: kept.length === 0 ? undefined : kept.length,
+  };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
 function volumeView(state: ClusterState, owned: Owned): VolumeView {
   const { volume, vm } = owned;
   const { uid, name, pool, sizeMib, fsType, writer, place } = volume;
@@ -55,34 +87,29 @@ function volumeView(state: ClusterState, owned: Owned): VolumeView {
     copiedFrom: volume.former?.host ?? null,
     ...moveView(state, volume),
     keep: vm === undefined || ('keep' in volume && volume.keep === true),
+    ...protectionView(state, owned),
   };
 }
 
-function isUid(ref: string): boolean {
-  return /^v\d+-\d+$/.test(ref);
-}
-
 /** The caller's volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
-function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
-  if (isUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
+export function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
+  if (isVolumeUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return byUid;
-  const at = ref.lastIndexOf('.');
-  const [first, second] = at < 0 ? [ref, undefined] : [ref.slice(0, at), ref.slice(at + 1)];
-  const found = [...allVolumes(state)].filter(({ volume, vm }) => {
-    if (!caller.sees('volume', volume.uid)) return false;
-    if (second === undefined) return volume.name === first;
-    return volume.name === second && (vm?.name ?? ('formerVm' in volume ? volume.formerVm : '')) === first;
+  const seen = [...allVolumes(state)].filter(({ volume }) => caller.sees('volume', volume.uid));
+  const named = seen.map((owned) => {
+    const { uid, name, formerVm, replaced } = { formerVm: '', replaced: undefined, ...owned.volume };
+    const vm = owned.vm?.name ?? null;
+    return { owned, uid, name, vm, owner: vm ?? formerVm, isReplaced: replaced !== undefined };
   });
+  const found = volumesCalled(ref, named);
   const [only] = found;
   if (only === undefined) {
     const message = `volume ${ref} does not exist: \`n3xctl volume list\` shows those that do`;
     throw new N3xError('N3X_NOT_FOUND', message, { details: { kind: 'volume', name: ref } });
   }
-  if (found.length === 1) return only;
-  const uids = found.map(({ volume, vm }) => `${volume.uid}${vm === undefined ? '' : ` of VM ${vm.name}`}`);
-  const message = `${ref} is ambiguous (${uids.slice(0, 8).join(', ')}): use one of these uids`;
-  throw new N3xError('N3X_CONFLICT', message, { details: { kind: 'volume', name: ref } });
+  if (found.length === 1) return only.owned;
+  throw new N3xError('N3X_CONFLICT', ambiguousText(ref, found), { details: { kind: 'volume', name: ref } });
 }
 
 /** `GET /v1/volumes` */
@@ -106,8 +133,8 @@ async function getVolume(call: Call<'getVolume'>): Promise<RouteResult<'getVolum
  * The uid of the volume with the reference `ref`. A uid is not looked up, so that a repeated request concerns the same
  * volume.
  */
-async function uidOf(call: Pick<Call, 'stateFor' | 'caller'>, ref: string): Promise<string> {
-  return isUid(ref) ? ref : findVolume(await call.stateFor('linearizable'), ref, call.caller).volume.uid;
+export async function uidOf(call: Pick<Call, 'stateFor' | 'caller'>, ref: string): Promise<string> {
+  return isVolumeUid(ref) ? ref : findVolume(await call.stateFor('linearizable'), ref, call.caller).volume.uid;
 }
 
 /** `DELETE /v1/volumes/:ref` */
@@ -118,7 +145,7 @@ async function deleteVolume(call: Call<'deleteVolume'>): Promise<RouteResult<'de
 }
 
 /** The volume after a change. */
-function changedVolume(
+export function changedVolume(
   state: ClusterState,
   uid: string | undefined,
   { changed, index }: { readonly changed: boolean; readonly index: number },
@@ -166,6 +193,20 @@ async function cancelVolumeMove(call: Call<'cancelVolumeMove'>): Promise<RouteRe
   return changedVolume(await call.stateAt(result.index), uid, result);
 }
 
+/** `POST /v1/volumes/:ref/grow` */
+async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVolume'>> {
+  const uid = await uidOf(call, call.params.ref);
+  const result = await call.command({ type: 'volumeGrow', uid, sizeMib: call.body.sizeMib });
+  return changedVolume(await call.stateAt(result.index), uid, result);
+}
+
+/** `POST /v1/volumes/:ref/settings` */
+async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolume'>> {
+  const uid = await uidOf(call, call.params.ref);
+  const result = await call.command({ type: 'volumeSet', uid, changes: call.body });
+  return changedVolume(await call.stateAt(result.index), uid, result);
+}
+
 /** `POST /v1/vms/:name/volumes` */
 async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'createVolume'>> {
   const { name } = call.params;
@@ -209,4 +250,6 @@ export const VOLUME_HANDLERS = {
   moveVolume,
   cancelVolumeMove,
   deleteVolume,
+  growVolume,
+  setVolume,
 };

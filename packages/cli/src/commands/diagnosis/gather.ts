@@ -16,6 +16,7 @@ const METRICS_BYTES_MAX = 4 * 1_048_576;
 const LISTS = {
   sets: 'listSets',
   volumes: 'listVolumes',
+  snapshots: 'listSnapshots',
   networks: 'listNetworks',
   projects: 'listProjects',
   locks: 'listLocks',

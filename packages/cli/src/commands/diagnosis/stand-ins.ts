@@ -18,6 +18,7 @@ const FIELDS: ReadonlyMap<string, string> = new Map(
     attribute: 'name',
     mountPoint: 'path',
     names: 'host',
+    hosts: 'host',
   }),
 );
 const LABELS = /^(?:labels|ownLabels|requireLabels|groups)$/;

@@ -13,6 +13,7 @@ import { guestText } from '../../output/guest-text.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
+import { volumeRef } from '../volume/reference.ts';
 import { parseReplicas } from './sets.ts';
 import { nameTaken } from './taken-name.ts';
 import { findEither, showSet } from './vm-or-set.ts';
@@ -29,7 +30,8 @@ export async function create(context: Context, args: readonly string[], options:
   context.refuseStale();
   const name = args[0] ?? '';
   const { env } = context.terminal;
-  const findVolume = (ref: string) => {
+  const findVolume = async (text: string) => {
+    const ref = await volumeRef(context, text);
     const query = { consistency: 'linearizable' } as const;
     return context.client.call('getVolume', { deadline: context.requestDeadline(), params: { ref }, query });
   };

@@ -1,16 +1,22 @@
 import { parseWholeNumber } from '../../arguments/number.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import type { RestoreVmFlags } from '../volume/restore.ts';
 import { findEither, showSet, showVm } from './vm-or-set.ts';
 
 /** `vm rollback NAME`. */
 export async function rollback(
   context: Context,
   args: readonly string[],
-  options: { readonly to?: string; readonly wait?: true },
+  options: RestoreVmFlags & { readonly to?: string; readonly wait?: true; readonly withData?: true },
 ): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
+  if (options.withData === true) return await (await import('../volume/restore.ts')).restoreVm(context, name, options);
+  if (options.snapshot !== undefined || options.keepBuild === true) {
+    throw new UsageError('--snapshot and --keep-build go with --with-data');
+  }
   const deadlines = waitDeadlines(context, options.wait === true);
   const until = options.wait === true ? deadlines.whole : undefined;
   const body = options.to === undefined ? {} : { to: parseWholeNumber('--to', options.to, 1, Number.MAX_SAFE_INTEGER) };

@@ -130,7 +130,11 @@ function failover(command: Command): void {
         'after its host fails, restart elsewhere or stay (default: restart; stay for VMs with volumes, their own flake or --host)',
       ).choices(FAILOVER_MODES),
     )
-    .option('--host-loss-grace <duration>', 'how long to wait for a failed host before the restart elsewhere');
+    .option('--host-loss-grace <duration>', 'how long to wait for a failed host before the restart elsewhere')
+    .option(
+      '--max-loss <duration>',
+      'replicate its volumes, and restart elsewhere if at most this much of its writes is lost',
+    );
 }
 
 function health(command: Command): void {

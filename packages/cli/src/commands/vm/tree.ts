@@ -8,6 +8,7 @@ import { addAnnotate } from '../annotate-verb.ts';
 import { addLogins } from '../guest/tree.ts';
 import { atOption } from '../moment.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
+import { withSnapshotFlags } from '../volume/snapshot-tree.ts';
 import { withRemovingChoices, withSetFlags, withSpecFlags } from './spec-flags.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
@@ -24,6 +25,8 @@ export function addVms(program: Command, terminal: Terminal): void {
   vm.commandsGroup('Change:');
   addChanges(add);
   addAnnotate(add, 'vm', async () => (await import('../annotate.ts')).annotateVm);
+  vm.commandsGroup('Data:');
+  addData(add);
   vm.commandsGroup('Placement:');
   addPlacement(add);
   vm.commandsGroup('Sets of VMs:');
@@ -157,6 +160,7 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   --label KEY-, --require KEY-        remove one label and keep the others
   --host any, --zone any, --system any
   --forward none                      also for every other option that is repeatable
+  --max-loss none
   --strategy default                  also for every other option with a default`,
           load: async () => (await import('./update.ts')).update,
         })
@@ -187,11 +191,16 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   add({
     name: 'rollback',
     description: 'go back to the last build that was ready, or to an older one',
-    examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3'],
+    examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3', 'n3xctl vm rollback web --with-data'],
+    notes: `With --with-data, a stopped VM goes back to the data and the build of a snapshot from "n3xctl vm snapshot".
+Its present volumes are kept, detached.`,
     load: async () => (await import('./rollback.ts')).rollback,
   })
     .argument(...VM_OR_SET)
     .option('--to <generation>', 'generation of the VM or revision of the set, from "n3xctl vm history"')
+    .addOption(new Option('--with-data', 'also restore all volumes from your newest snapshot of them').conflicts('to'))
+    .addOption(new Option('--snapshot <snapshot>', 'with --with-data: use this snapshot').conflicts('to'))
+    .addOption(new Option('--keep-build', 'with --with-data: restore only the volumes').conflicts('to'))
     .addOption(ready());
   add({
     name: 'history',
@@ -208,6 +217,34 @@ An option replaces the whole setting: --label app=web leaves that label only. To
     .argument(...VM)
     .addOption(repeated('--volume <name>', 'only this volume'))
     .option('--yes', 'do not ask');
+}
+
+function addData(add: AddVerb): void {
+  withSnapshotFlags(
+    add({
+      name: 'snapshot',
+      description: 'take a snapshot of all volumes of a VM at one moment',
+      examples: ['n3xctl vm snapshot web --all-volumes', 'n3xctl vm snapshot web before-upgrade --quiesce'],
+      notes: `A running guest is paused for a moment. Its memory is not saved.
+"n3xctl vm rollback --with-data" goes back to the snapshot, and "n3xctl volume snapshot list" shows it.`,
+      load: async () => (await import('../volume/snapshots.ts')).createOfVm,
+    })
+      .argument(...VM)
+      .argument('[name]', 'name of the snapshot (default: its id)')
+      .option('--all-volumes', 'take all volumes (the default)'),
+  );
+  add({
+    name: 'failover',
+    description: 'continue a VM whose host is lost on another host, from its newest replica',
+    examples: ['n3xctl vm failover web', 'n3xctl vm failover web --accept-loss --to n2 --wait'],
+    notes: `It says what would be lost. Unless that is within the VM's --max-loss, nothing changes without --accept-loss.
+The old host must have lost its lease, or have been removed. Its volumes are kept, detached.`,
+    load: async () => (await import('./failover.ts')).failover,
+  })
+    .argument(...VM)
+    .option('--accept-loss', 'continue without what was written after the replica')
+    .option('--to <host>', 'the new host (default: one that holds the replica)')
+    .addOption(wait('the guest has booted'));
 }
 
 function addPlacement(add: AddVerb): void {

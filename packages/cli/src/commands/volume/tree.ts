@@ -2,18 +2,18 @@
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
 import { type AddVerb, verbsOf } from '../verb.ts';
-
-const VOLUME = ['<volume>', 'uid of the volume, VM.NAME, or its name if it is unique'] as const;
+import { addSnapshots, VOLUME, withWaiting } from './snapshot-tree.ts';
 
 /** Adds the noun. */
 export function addVolumes(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('volume').description('manage the disks of VMs'), terminal);
+  const volume = program.command('volume').description('manage the disks of VMs, their snapshots and replicas');
+  const add = verbsOf(volume, terminal);
   add({
     name: 'list',
     description: 'list the volumes',
     examples: ['n3xctl volume list'],
     load: async () => (await import('./verbs.ts')).list,
-  });
+  }).option('-A, --all-projects', 'list the volumes of all projects, also when one is selected');
   add({
     name: 'show',
     description: 'show everything about a volume',
@@ -29,6 +29,8 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     .argument('<vm>', 'name of the VM')
     .argument('<new>', 'NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, keep');
   addAttach(add);
+  addSettings(add);
+  addSnapshots(volume, terminal);
   add({
     name: 'move',
     description: 'move a detached volume to another host',
@@ -48,6 +50,45 @@ export function addVolumes(program: Command, terminal: Terminal): void {
   })
     .argument(...VOLUME)
     .option('--yes', 'do not ask');
+}
+
+function addSettings(add: AddVerb): void {
+  withWaiting(
+    add({
+      name: 'grow',
+      description: 'make a volume larger',
+      examples: ['n3xctl volume grow web-data 50G', 'n3xctl volume grow web-data +10G'],
+      load: async () => (await import('./settings.ts')).grow,
+    })
+      .argument(...VOLUME)
+      .argument('<size>', 'the new size, or +SIZE to add that much'),
+    'the host has enlarged the image',
+  );
+  add({
+    name: 'set',
+    description: 'change the replicas or the scheduled snapshots of a volume',
+    examples: [
+      'n3xctl volume set web-data replicate=5m replicas=1',
+      'n3xctl volume set web-data snapshots=1h keep=24h,7d',
+      'n3xctl volume set web-data replicate=off snapshots=off',
+    ],
+    notes: `Settings:
+  replicate=DURATION|off   time between two replicas on other hosts (default: as its pool)
+  replicas=N               number of hosts that hold one, 1 to 4 (default: as its pool, or 1)
+  snapshots=DURATION|off   time between two scheduled snapshots (default: off)
+  keep=RULES               scheduled snapshots to keep (default: 24). 3,24h,7d,4w,12m,2y keeps the newest 3,
+                           and one each of the last 24 hours, 7 days, 4 weeks, 12 months and 2 years
+The value "default" removes a setting. A replica always has all volumes of the VM.`,
+    load: async () => (await import('./settings.ts')).set,
+  })
+    .argument(...VOLUME)
+    .argument('<setting...>', 'KEY=VALUE');
+  add({
+    name: 'pools',
+    description: 'list the pools of all hosts, and what each can do',
+    examples: ['n3xctl volume pools', 'n3xctl volume pools --host n1 -o wide'],
+    load: async () => (await import('./settings.ts')).pools,
+  }).option('--host <host>', 'only the pools of this host');
 }
 
 function addAttach(add: AddVerb): void {

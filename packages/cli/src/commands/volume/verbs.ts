@@ -5,15 +5,28 @@ import { agree } from '../../output/consent.ts';
 import { volumeDetails, volumeTable } from '../../output/volume-text.ts';
 import { showList } from '../listing.ts';
 import { findStale } from '../stale-lookup.ts';
+import { projectOfVolume, volumeAmong } from './reference.ts';
 
 /** `volume list`. */
-export async function list(context: Context): Promise<void> {
+export async function list(
+  context: Context,
+  _args: readonly string[],
+  flags: { readonly allProjects?: true },
+): Promise<void> {
   const deadline = context.requestDeadline();
   const answer = await context.client.call('listVolumes', { deadline, query: context.consistency });
-  await showList(context, answer, {
-    name: (volume) => volume.uid,
-    table: (volumes, paint, _nowMs, wide) => volumeTable(volumes, paint, wide),
-  });
+  const project = flags.allProjects === true ? undefined : context.chosenProject;
+  const items = answer.items.filter((volume) => project === undefined || projectOfVolume(volume) === project);
+  await showList(
+    context,
+    { ...answer, items },
+    {
+      name: (volume) => volume.uid,
+      table: (volumes, paint, nowMs, wide) => volumeTable(volumes, paint, nowMs, wide),
+    },
+  );
+  if (items.some(({ replaced }) => replaced !== undefined))
+    context.tell('"n3xctl volume show UID" says how to use or delete a replaced volume');
 }
 
 /** `volume show VOLUME`. */
@@ -23,13 +36,14 @@ export async function show(context: Context, args: readonly string[]): Promise<v
   const query = context.consistency;
   if (context.options.stale === true) {
     const answer = await context.client.call('listVolumes', { deadline, query });
-    const named = answer.items.map((volume) => ({ volume, name: volume.uid === ref ? ref : volume.name }));
+    const found = volumeAmong(ref, answer.items);
+    const named = found === undefined ? [] : [{ volume: found, name: ref }];
     const { item, mark } = findStale('volume', ref, { ...answer, items: named });
-    const text = () => volumeDetails(item.volume, context.paint);
+    const text = () => volumeDetails(item.volume, context.paint, Date.now());
     return context.show({ ...item.volume, ...mark }, { names: [item.volume.uid], text, mark });
   }
   const volume = await context.client.call('getVolume', { deadline, params: { ref }, query });
-  await context.show(volume, { names: [volume.uid], text: () => volumeDetails(volume, context.paint) });
+  await context.show(volume, { names: [volume.uid], text: () => volumeDetails(volume, context.paint, Date.now()) });
 }
 
 /** Flags of what cannot be taken back. */
@@ -40,7 +54,8 @@ export interface ConsentFlags {
 function dataText(volume: VolumeView): string {
   const where = volume.host === null ? '' : ` on ${volume.host}`;
   const writer = volume.writer === 0 ? 'It was never written to' : `It was last written at epoch ${volume.writer}`;
-  return `volume ${volume.uid} (${volume.name}${volume.formerVm === null ? '' : ` of the former VM ${volume.formerVm}`})${where} with its data. ${writer}`;
+  const snapshots = volume.snapshots === undefined ? '' : ` and its snapshots (${volume.snapshots})`;
+  return `volume ${volume.uid} (${volume.name}${volume.formerVm === null ? '' : ` of the former VM ${volume.formerVm}`})${where} with its data${snapshots}. ${writer}`;
 }
 
 /** `volume delete VOLUME`. */

@@ -16,6 +16,7 @@ import { table } from '../../parts/table.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
+import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
@@ -28,7 +29,7 @@ const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', '
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
 
 /** The reason for the state, and the way to its details. */
-function reasons({ name, phase, status, movingTo, moveFailure, overQuota }: VmView): View {
+function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced }: VmView): View {
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
   return [
@@ -42,6 +43,13 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota }: VmVi
     movingTo && notice('busy', `It moves to ${movingTo}`),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
+    replaced &&
+      notice(
+        'quiet',
+        `A restore or a failover has replaced ${count(replaced.length, 'volume')}`,
+        `The later writes are kept in ${replaced.map(({ uid }) => uid).join(', ')}.`,
+        link(`/volumes?q=${name}`, 'Show its volumes'),
+      ),
   ];
 }
 
@@ -63,6 +71,7 @@ function overview(vm: VmView): View {
           Set: memberOf && link(`/vms?q=set=${memberOf.set}`, memberOf.set),
           Addresses: code(allocatedTexts(vm.allocation.addresses).join(', ')),
           Ports: vm.ports.map((port) => `${port.hostPort} → ${port.guestPort}/${port.protocol}`).join(', '),
+          Replica: replicaState(vm.replicas),
           'Recent restarts': status.startedAgain,
           Created: age(vm.createdAtMs, ' ago'),
           Annotations: tags(vm.annotations),
@@ -105,6 +114,7 @@ function overview(vm: VmView): View {
           ],
         }),
       ),
+    vm.volumes && h(Snapshots, { vm: vm.name }),
     h(LastEvents, { about: { kind: 'vm', name: vm.name } }),
   ];
 }

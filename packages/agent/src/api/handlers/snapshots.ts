@@ -1,0 +1,214 @@
+/** Snapshots: listing, taking, deleting and restoring them, and failover by hand. */
+
+import { snapshotNeed, volumeNeed } from '@n3x/core/access/needs';
+import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { nearest } from '@n3x/core/base/near-miss';
+import type { Command } from '@n3x/core/machine/command';
+import { findProject } from '@n3x/core/machine/project/find';
+import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
+import { covers, newestReplica } from '@n3x/core/machine/snapshot/replicas';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { Caller } from '../../access/caller.ts';
+import type { Call } from '../call.ts';
+import { replacedViews, snapshotsOfVm, snapshotView } from '../snapshot-view.ts';
+import { unknownObject } from '../unknown-object.ts';
+import { vmView } from '../views.ts';
+import { changedVolume, findVolume, uidOf } from './volumes.ts';
+
+type Among = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;
+
+const isId = (ref: string): boolean => /^s\d{1,16}$/.test(ref);
+
+function findVm(state: ClusterState, name: string): Vm {
+  const vm = state.vm(name);
+  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  return vm;
+}
+
+/** The caller's snapshots of a volume, a VM or a project, the oldest first. */
+function snapshotsAmong(state: ClusterState, caller: Caller, { volume, vm, project }: Among): Snapshot[] {
+  const named = volume === undefined ? undefined : findVolume(state, volume, caller).volume;
+  const found = [...(named === undefined ? state.table('snapshot').all() : snapshotsOf(state, named))].filter((one) => {
+    const isMeant = (vm ?? one.vm) === one.vm && (project === undefined || project === projectOf(one.vm));
+    return isMeant && caller.seesIn('snapshot', projectOf(one.vm));
+  });
+  if (found.length === 0 && vm !== undefined && caller.sees('vm', vm)) findVm(state, vm);
+  if (project !== undefined && findProject(state, project) === undefined)
+    throw unknownObject(state, 'project', project);
+  return found.sort((a, b) => snapshotIndex(a.id) - snapshotIndex(b.id));
+}
+
+/** The snapshot with this id or name. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when several have the name. */
+function pick(snapshots: readonly Snapshot[], ref: string, { volume, vm }: Among): Snapshot {
+  const byId = snapshots.find(({ id }) => id === ref);
+  const named = snapshots.filter(({ name }) => name === ref);
+  const [only, ...others] = byId === undefined ? named : [byId];
+  if (only !== undefined && others.length === 0) return only;
+  if (only !== undefined) {
+    const which = named
+      .slice(0, 8)
+      .map((one) => `${one.id} of ${one.vm}/${one.parts.map(({ name }) => name).join(',')}`);
+    throw new N3xError('N3X_CONFLICT', `snapshot ${ref} is ambiguous (${which.join('; ')}): use one of these ids`);
+  }
+  const near = isId(ref)
+    ? undefined
+    : nearest(
+        ref,
+        snapshots.map(({ name }) => name),
+      );
+  const list = `n3xctl volume snapshot list${volume === undefined ? (vm === undefined ? '' : ` --vm ${vm}`) : ` ${volume}`}`;
+  const of = volume === undefined ? (vm === undefined ? '' : ` of VM ${vm}`) : ` of volume ${volume}`;
+  const hint = near === undefined ? `\`${list}\` shows those that do` : `did you mean ${near}?`;
+  throw new N3xError('N3X_NOT_FOUND', `snapshot ${ref}${of} does not exist: ${hint}`);
+}
+
+function findSnapshot(state: ClusterState, caller: Caller, ref: string, among: Among): Snapshot {
+  return pick(snapshotsAmong(state, caller, among), ref, among);
+}
+
+/** `GET /v1/snapshots` */
+function listSnapshots(call: Call<'listSnapshots'>): Promise<RouteResult<'listSnapshots'>> {
+  return call.list(call.query, (state) =>
+    snapshotsAmong(state, call.caller, call.query).map((one) => snapshotView(state, one)),
+  );
+}
+
+/** `GET /v1/snapshots/:ref` */
+async function getSnapshot(call: Call<'getSnapshot'>): Promise<RouteResult<'getSnapshot'>> {
+  const state = await call.stateFor(call.query.consistency);
+  const snapshot = findSnapshot(state, call.caller, call.params.ref, call.query);
+  call.caller.require(snapshotNeed(state, 'snapshot.get', snapshot.id));
+  return snapshotView(state, snapshot);
+}
+
+/** `DELETE /v1/snapshots/:ref`. An id is not looked up, so that a repeated request gets the same answer. */
+async function deleteSnapshot(call: Call<'deleteSnapshot'>): Promise<RouteResult<'deleteSnapshot'>> {
+  const { ref } = call.params;
+  const id = isId(ref) ? ref : findSnapshot(await call.stateFor('linearizable'), call.caller, ref, {}).id;
+  const { changed, index } = await call.command({ type: 'snapshotDelete', id });
+  return { changed, index };
+}
+
+type CreateCall = Call<'snapshotVolume'> | Call<'snapshotVm'>;
+
+function asked({ body: { name, quiesce } }: CreateCall): { as?: string; quiesce?: true } {
+  return { ...(name === undefined ? {} : { as: name }), ...(quiesce ? { quiesce } : {}) };
+}
+
+async function take(call: CreateCall, command: Command): Promise<RouteResult<'snapshotVm'>> {
+  const { changed, index, values } = await call.command(command);
+  const state = await call.stateAt(index);
+  const id = String(values?.['id']);
+  const snapshot = state.table('snapshot').get(id);
+  if (snapshot === undefined)
+    throw new N3xError('N3X_NOT_FOUND', `snapshot ${id} was requested, and is deleted already`);
+  return { snapshot: snapshotView(state, snapshot), changed, index };
+}
+
+/** `POST /v1/volumes/:ref/snapshots` */
+async function snapshotVolume(call: Call<'snapshotVolume'>): Promise<RouteResult<'snapshotVolume'>> {
+  return await take(call, { type: 'volumeSnapshot', uid: await uidOf(call, call.params.ref), ...asked(call) });
+}
+
+/** `POST /v1/vms/:name/snapshots` */
+function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapshotVm'>> {
+  return take(call, { type: 'vmSnapshot', name: call.params.name, ...asked(call) });
+}
+
+/** `POST /v1/volumes/:ref/restore` */
+async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'restoreVolume'>> {
+  const { caller, params, body } = call;
+  const before = await call.stateFor('linearizable');
+  const { uid } = findVolume(before, params.ref, caller).volume;
+  caller.require(volumeNeed(before, 'volume.restore', uid));
+  const snapshot = isId(body.snapshot)
+    ? body.snapshot
+    : findSnapshot(before, caller, body.snapshot, { volume: params.ref }).id;
+  const as = body.as === undefined ? {} : { as: body.as };
+  const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as });
+  const state = await call.stateAt(result.index);
+  const replaced = body.as === undefined ? replacedViews(state, (volume) => volume.uid === uid) : [];
+  return { ...changedVolume(state, String(result.values?.['uid']), result), replaced };
+}
+
+/** The newest snapshot that a user took of all volumes that the VM has now. */
+function newestOfAll(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
+  const found = snapshots.findLast((one) => one.purpose === 'user' && one.moment !== undefined && covers(one, vm));
+  if (found !== undefined) return found;
+  if (vmVolumes(vm).length === 0)
+    throw new N3xError('N3X_REFUSED', `VM ${vm.name} has no volumes, so it has no data to restore`);
+  const message = `no user took a snapshot of all volumes of VM ${vm.name}: \`n3xctl vm snapshot ${vm.name}\` takes one, and --snapshot names another`;
+  throw new N3xError('N3X_NOT_FOUND', message);
+}
+
+/** Makes a command take effect that gives a VM the volumes of a snapshot. */
+async function replaceVolumes(
+  call: Call<'restoreVm'> | Call<'failoverVm'>,
+  vm: Vm,
+  snapshot: Snapshot,
+  command: Command,
+) {
+  const { changed, index, values } = await call.command(command);
+  const state = await call.stateAt(index);
+  const replaced = replacedViews(state, ({ uid }) => vmVolumes(vm).some((old) => old.uid === uid));
+  const shown = snapshotView(state, state.table('snapshot').get(snapshot.id) ?? snapshot);
+  return { answer: { vm: vmView(state, findVm(state, vm.name)), snapshot: shown, replaced, changed, index }, values };
+}
+
+/** `POST /v1/vms/:name/restore` */
+async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreVm'>> {
+  const { name } = call.params;
+  const { snapshot: ref, withBuild } = call.body;
+  const state = await call.stateFor('linearizable');
+  const vm = findVm(state, name);
+  const own = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
+  const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
+  const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
+  return (await replaceVolumes(call, vm, snapshot, command)).answer;
+}
+
+function noReplica({ name, volumes, replication }: Vm): N3xError {
+  const [first] = volumes ?? [];
+  const wayOut =
+    replication === undefined
+      ? `While its host is up, \`n3xctl volume set ${first?.uid} replicate=5m\` makes replicas`
+      : `\`n3xctl vm show ${name}\` says why`;
+  const why =
+    first === undefined
+      ? `it has no volumes, so it needs no replica. \`n3xctl vm migrate ${name}\` moves it, and --failover restart does that when its host is lost`
+      : `no other host has a replica of all its volumes. ${wayOut}`;
+  return new N3xError('N3X_REFUSED', `VM ${name} cannot fail over: ${why}`, { details: { name } });
+}
+
+/** `POST /v1/vms/:name/failover` */
+async function failoverVm(call: Call<'failoverVm'>): Promise<RouteResult<'failoverVm'>> {
+  const { name } = call.params;
+  const { host, acceptLoss, snapshot: id } = call.body;
+  const state = await call.stateFor('linearizable');
+  const vm = findVm(state, name);
+  const snapshot =
+    id === undefined ? newestReplica(state, vm)?.snapshot : pick(snapshotsOfVm(state, vm), id, { vm: name });
+  if (snapshot === undefined) throw noReplica(vm);
+  const { answer, values } = await replaceVolumes(call, vm, snapshot, {
+    ...{ type: 'vmUseReplica', name, snapshot: snapshot.id },
+    ...(host === undefined ? {} : { host }),
+    ...(acceptLoss ? { acceptLoss } : {}),
+  });
+  return { ...answer, lossMs: Number(values?.['lossMs']) };
+}
+
+/** Handlers for snapshots, by operation id. */
+export const SNAPSHOT_HANDLERS = {
+  listSnapshots,
+  getSnapshot,
+  deleteSnapshot,
+  snapshotVolume,
+  snapshotVm,
+  restoreVolume,
+  restoreVm,
+  failoverVm,
+};

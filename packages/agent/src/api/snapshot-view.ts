@@ -1,0 +1,141 @@
+/** Snapshots, replicas and replaced volumes in the form for clients. */
+import type { ReplacedView, ReplicasView } from '@n3x/core/api/replica-schemas';
+import type { HostView, VmView } from '@n3x/core/api/schemas';
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import { type OwnedVolume, snapshotsOf } from '@n3x/core/machine/snapshot/find';
+import { lossMs, newestReplica, replicaPlan, replicaRounds } from '@n3x/core/machine/snapshot/replicas';
+import { poolProblem } from '@n3x/core/machine/snapshot/request';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { projectOf } from '@n3x/core/model/vm-name';
+import { madeAt, type StoredVolume } from '@n3x/core/model/volume';
+
+function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
+  const row = (id: number, stage: SnapshotView['hosts'][number]['state'], name = `host ${id}`, problem?: string) => {
+    const host = state.host(id);
+    const reachable = host?.reachable === true;
+    return {
+      host: host?.name ?? name,
+      state: host === undefined ? 'removed' : stage,
+      reachable,
+      problem: problem ?? null,
+    };
+  };
+  if (isPending(snapshot)) return [row(snapshot.hostId, 'taking')];
+  return [
+    ...snapshot.holders.map(({ hostId, host, missing }) => row(hostId, missing ? 'missing' : 'whole', host)),
+    ...snapshot.targets.map(({ hostId, problem }) => row(hostId, 'copying', undefined, problem)),
+  ];
+}
+
+function stateOf(snapshot: Snapshot, hosts: SnapshotView['hosts']): SnapshotView['state'] {
+  if (snapshot.moment === undefined) return isPending(snapshot) ? 'pending' : 'failed';
+  const whole = hosts.filter(({ state }) => state === 'whole');
+  if (whole.length === 0) return 'lost';
+  return whole.some(({ reachable }) => reachable) ? 'ready' : 'unreachable';
+}
+
+/** A snapshot with its state and the names of its hosts. */
+export function snapshotView(state: ClusterState, snapshot: Snapshot): SnapshotView {
+  const { kind, id, name, purpose, vm, atMs, moment, failure } = snapshot;
+  const hosts = hostsOf(state, snapshot);
+  return {
+    ...{ kind, id, name, purpose, state: stateOf(snapshot, hosts), vm, project: projectOf(vm) },
+    volumes: snapshot.parts.map(({ uid, line, name, sizeMib }) => ({ uid, line, name, sizeMib })),
+    atMs,
+    consistency: moment?.consistency ?? null,
+    pausedMs: moment?.pausedMs ?? null,
+    note: moment?.note ?? null,
+    failure: failure ?? null,
+    hosts,
+  };
+}
+
+/** The snapshots with any volume of a VM, the oldest first. */
+export function snapshotsOfVm(state: ClusterState, vm: Vm): Snapshot[] {
+  const all = new Set(vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume)));
+  return [...all].sort((a, b) => snapshotIndex(a.id) - snapshotIndex(b.id));
+}
+
+/** The snapshots of a volume that a user or its schedule took, the newest first. */
+export function keptSnapshots(state: ClusterState, volume: OwnedVolume['volume']): Snapshot[] {
+  return snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
+}
+
+/** Why a volume gets no scheduled snapshots although it has a schedule; undefined when it gets them. */
+export function scheduleProblem(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
+  if (volume.protection?.snapshotSeconds === undefined || !volume.created) return undefined;
+  const kept = keptSnapshots(state, volume);
+  if (kept.length >= SNAPSHOTS_MAX) return `it has ${SNAPSHOTS_MAX} snapshots, which is the limit: delete some`;
+  const last = kept.find((one) => one.purpose === 'schedule' && !isPending(one));
+  return poolProblem(state, volume, vm?.power === 'running') ?? last?.failure;
+}
+
+/** The replicas of a VM at the wall-clock time `nowMs`. Undefined when it has none and should have none. */
+export function replicasView(state: ClusterState, vm: Vm, nowMs: number): ReplicasView | undefined {
+  if (vm.volumes === undefined) return undefined;
+  const plan = replicaPlan(state, vm);
+  const all = replicaRounds(state, vm);
+  if (plan === undefined && all.length === 0) return undefined;
+  const newest = newestReplica(state, vm);
+  const ids = new Set([
+    ...(vm.replication?.hostIds ?? []),
+    ...all.flatMap(({ holders }) => holders.map((one) => one.hostId)),
+  ]);
+  ids.delete(vm.volumes[0]?.place?.hostId ?? 0);
+  const others = [...ids].flatMap((id) => state.host(id) ?? []);
+  const failure = all.find((one) => !isPending(one))?.failure;
+  return {
+    everySeconds: plan?.everySeconds ?? null,
+    wanted: plan?.count ?? 0,
+    problem: (failure === undefined ? vm.replication?.problem : `the last one failed: ${failure}`) ?? null,
+    newest:
+      newest === undefined
+        ? null
+        : {
+            snapshot: newest.snapshot.id,
+            atMs: newest.snapshot.atMs,
+            hosts: newest.hosts.map(({ name }) => name),
+            lossMs: lossMs(vm, newest.snapshot, nowMs),
+          },
+    hosts: others.map(({ id, name, reachable }) => ({
+      host: name,
+      reachable,
+      atMs: all.find((one) => holds(one, id))?.atMs ?? null,
+      problem: all.flatMap(({ targets }) => targets).find((one) => one.hostId === id && one.problem)?.problem ?? null,
+    })),
+  };
+}
+
+/** A volume that a failover or a restore has replaced; undefined for any other. */
+export function replacedView({ uid, name, formerVm, place, replaced }: StoredVolume): ReplacedView | undefined {
+  return replaced && { uid, name, vm: formerVm, host: place?.host ?? null, by: replaced.by, afterMs: replaced.afterMs };
+}
+
+/** The replaced volumes that `fits` accepts, the oldest first. */
+export function replacedViews(state: ClusterState, fits: (volume: StoredVolume) => boolean): ReplacedView[] {
+  const kept = [...state.table('volume').all()].filter((volume) => volume.deleting !== true && fits(volume));
+  return kept.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).flatMap((volume) => replacedView(volume) ?? []);
+}
+
+/** The replicas and the replaced volumes of one VM. It reads all volumes without a VM, so lists do not use it. */
+export function vmData(state: ClusterState, vm: Vm): Pick<VmView, 'replicas' | 'replaced'> {
+  const replicas = replicasView(state, vm, Date.now());
+  const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);
+  return { ...(replicas === undefined ? {} : { replicas }), ...(replaced.length === 0 ? {} : { replaced }) };
+}
+
+/** The replicas and the replaced volumes on one host, of the VMs that `sees` accepts. */
+export function hostData(
+  state: ClusterState,
+  host: { readonly id: number; readonly name: string },
+  sees: (vm: string) => boolean,
+): Pick<HostView, 'replicas' | 'replaced'> {
+  const replicas = [...state.vms()].flatMap((vm) => {
+    const held = replicasView(state, vm, 0)?.hosts.find((one) => one.host === host.name);
+    return held === undefined || !sees(vm.name) ? [] : { vm: vm.name, atMs: held.atMs, problem: held.problem };
+  });
+  const replaced = replacedViews(state, ({ place, formerVm }) => place?.hostId === host.id && sees(formerVm));
+  return { ...(replicas.length === 0 ? {} : { replicas }), ...(replaced.length === 0 ? {} : { replaced }) };
+}

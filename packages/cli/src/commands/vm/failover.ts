@@ -1,0 +1,49 @@
+import type { VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Context } from '../../context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { clockText, lossText, replacedNotes } from '../../output/replica-text.ts';
+import { vmLine } from '../../output/vm-text.ts';
+import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
+import { findEither, isSet } from './vm-or-set.ts';
+
+/** Flags of `vm failover`. */
+export interface FailoverFlags {
+  readonly acceptLoss?: true;
+  readonly to?: string;
+  readonly wait?: true;
+}
+
+/** A refusal, with the time of the newest replica and what a failover would lose. */
+function withReplica({ replicas }: VmView, error: unknown): unknown {
+  const newest = replicas?.newest ?? null;
+  if (newest === null || !(error instanceof N3xError) || error.code !== ERROR_CODES.refused) return error;
+  const has = `the replica on ${newest.hosts.join(', ')} has the data of ${clockText(newest.atMs, Date.now())}`;
+  const hint = `nothing was changed; ${has}, so a failover would lose ${lossText(newest.lossMs)}`;
+  return new CommandFailure(error.code, error.message, { hint, details: { ...error.details, replica: newest } });
+}
+
+/** `vm failover VM`. */
+export async function failover(context: Context, [name = '']: readonly string[], flags: FailoverFlags): Promise<void> {
+  context.refuseStale();
+  const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
+  const found = await findEither(context, name, deadline);
+  if ('set' in found) throw isSet(name);
+  const request = { deadline, params: { name } };
+  const body = { acceptLoss: flags.acceptLoss === true, ...(flags.to === undefined ? {} : { host: flags.to }) };
+  const answer = await context.client.call('failoverVm', { ...request, body }).catch((error: unknown) => {
+    throw withReplica(found.vm, error);
+  });
+  const { snapshot, lossMs, replaced } = answer;
+  // The removal of a host stops its VMs. The replica tells whether the guest ran before that.
+  const starts = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
+  const moved = starts ? (await context.client.call('startVm', { ...request, query: {} })).vm : answer.vm;
+  const waits = flags.wait === true && moved.power === 'running';
+  const vm = waits ? await waitForVm(context, { goal: 'running', vm: moved, deadline: whole }) : moved;
+  const nowMs = Date.now();
+  const text = () =>
+    vmLine(vm, `failed over with the data of ${clockText(snapshot.atMs, nowMs)}, and lacks ${lossText(lossMs)}`);
+  await context.show({ ...answer, vm }, { names: [name], text });
+  for (const note of replacedNotes(replaced, nowMs)) context.tell(note);
+  if (vm.power === 'stopped') context.tell(`start it with "n3xctl vm start ${name}"`);
+}

@@ -1,0 +1,75 @@
+/** The verbs that restore volumes from a snapshot. */
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { clockText, replacedNotes } from '../../output/replica-text.ts';
+import { vmLine } from '../../output/vm-text.ts';
+import { waitForImage } from '../../wait/snapshot-wait.ts';
+import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { findEither, isSet } from '../vm/vm-or-set.ts';
+import { findSnapshot } from './snapshots.ts';
+
+/** Flags of `volume snapshot restore`. */
+export interface RestoreFlags {
+  readonly as?: string;
+  readonly wait?: boolean;
+}
+
+function fromText({ name, atMs }: SnapshotView): string {
+  return `from snapshot ${name} of ${clockText(atMs, Date.now())}`;
+}
+
+/** The uid of the volume that has the snapshot today. */
+async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView): Promise<string> {
+  const [only, ...others] = volumes;
+  if (only === undefined || others.length > 0) {
+    throw new UsageError(
+      `snapshot ${name} has the volumes ${volumes.map((one) => one.name).join(', ')}: name one before the snapshot`,
+      `for all of them: n3xctl vm rollback ${vm} --with-data --snapshot ${name}`,
+    );
+  }
+  const { items } = await context.client.call('listVolumes', { deadline: context.requestDeadline(), query: {} });
+  return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
+}
+
+/** `volume snapshot restore [VOLUME] SNAPSHOT [--as NEW]`. */
+export async function restore(context: Context, args: readonly string[], flags: RestoreFlags): Promise<void> {
+  context.refuseStale();
+  const waits = flags.wait !== false;
+  const deadlines = waitDeadlines(context, waits);
+  const { snapshot, volume: named } = await findSnapshot(context, args);
+  const ref = named ?? (await onlyVolume(context, snapshot));
+  const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
+  const answer = await context.client.call('restoreVolume', { deadline: deadlines.request, params: { ref }, body });
+  const made = answer.volume;
+  const volume = waits && made !== null ? await waitForImage(context, 'restoring', made.uid, deadlines.whole) : made;
+  const uid = volume?.uid ?? ref;
+  const title = volume === null ? uid : `${volume.vm === null ? '' : `${volume.vm}/`}${volume.name} (${uid})`;
+  const text = () => `volume ${title}: ${waits ? 'restored' : 'restore requested'} ${fromText(snapshot)}\n`;
+  await context.show({ ...answer, volume }, { names: [uid], text });
+  for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);
+  if (flags.as !== undefined) context.tell(`it has no VM: use it with "n3xctl volume attach ${uid} VM --mount PATH"`);
+}
+
+/** Flags of `vm rollback --with-data`. */
+export interface RestoreVmFlags {
+  readonly snapshot?: string;
+  readonly keepBuild?: true;
+}
+
+/** `vm rollback VM --with-data`. It waits for the volumes. The VM stays stopped. */
+export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags): Promise<void> {
+  const deadlines = waitDeadlines(context, true);
+  if ('set' in (await findEither(context, name, deadlines.request))) throw isSet(name);
+  const body = {
+    withBuild: flags.keepBuild !== true,
+    ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
+  };
+  const answer = await context.client.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
+  for (const { uid } of answer.vm.volumes ?? []) await waitForImage(context, 'restoring', uid, deadlines.whole);
+  const vm = await context.client.call('getVm', { deadline: deadlines.whole, params: { name }, query: {} });
+  const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);
+  await context.show({ ...answer, vm }, { names: [name], text });
+  for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);
+  if (vm.power === 'stopped') context.tell(`start it with "n3xctl vm start ${name}"`);
+}

@@ -1,0 +1,66 @@
+/** The verbs that change the size and the protection of a volume, and show what its pool can do. */
+import { parseProtection } from '../../arguments/protection.ts';
+import { parseSize } from '../../arguments/volume.ts';
+import type { Context } from '../../context.ts';
+import { formatMemory } from '../../output/memory.ts';
+import { poolTable } from '../../output/pool-text.ts';
+import { planText, scheduleText } from '../../output/replica-text.ts';
+import { waitForImage } from '../../wait/snapshot-wait.ts';
+import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { showList } from '../listing.ts';
+
+/** `volume grow VOLUME SIZE`. */
+export async function grow(
+  context: Context,
+  [named = '', size = '']: readonly string[],
+  flags: { readonly wait?: boolean },
+): Promise<void> {
+  context.refuseStale();
+  const mib = parseSize('size', size.replace(/^\+/, ''));
+  const waits = flags.wait !== false;
+  const { request: deadline, whole } = waitDeadlines(context, waits);
+  const before = await context.client.call('getVolume', { deadline, params: { ref: named }, query: {} });
+  const { uid } = before;
+  const sizeMib = size.startsWith('+') ? before.sizeMib + mib : mib;
+  const answer = await context.client.call('growVolume', { deadline, params: { ref: uid }, body: { sizeMib } });
+  const volume = waits ? await waitForImage(context, 'growing', uid, whole) : answer.volume;
+  const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
+  const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
+  await context.show({ ...answer, volume }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
+}
+
+/** `volume set VOLUME KEY=VALUE...`. */
+export async function set(context: Context, [ref = '', ...settings]: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const body = parseProtection(settings);
+  const answer = await context.client.call('setVolume', { deadline: context.requestDeadline(), params: { ref }, body });
+  const { volume, changed } = answer;
+  const uid = volume?.uid ?? ref;
+  const now = `replicas: ${planText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
+  await context.show(answer, {
+    names: [uid],
+    text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${now})\n`,
+  });
+}
+
+/** `volume pools`. */
+export async function pools(
+  context: Context,
+  _args: readonly string[],
+  flags: { readonly host?: string },
+): Promise<void> {
+  const read = { deadline: context.requestDeadline(), query: context.consistency };
+  const answer = await context.client.call('listHosts', read);
+  const { host: name } = flags;
+  const hosts =
+    name === undefined ? answer.items : [await context.client.call('getHost', { ...read, params: { name } })];
+  const items = hosts.flatMap((host) => host.pools.map((pool) => ({ host: host.name, ...pool })));
+  await showList(
+    context,
+    { ...answer, items },
+    {
+      name: (pool) => `${pool.host}/${pool.name}`,
+      table: (rows, paint, _nowMs, wide) => poolTable(rows, paint, wide),
+    },
+  );
+}

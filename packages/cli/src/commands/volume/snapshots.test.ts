@@ -1,0 +1,181 @@
+/** The verbs of snapshots and replicas, against the real API and state machine. The test plays the hosts. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { guarded } from '@n3x/agent/access/test-access';
+import { withData } from '@n3x/agent/access/test-data';
+import t, { type Test } from 'tap';
+import { runCli, startCli } from '../../testing/run-cli.ts';
+
+async function setUp(t: Test) {
+  const lab = await guarded(t);
+  const data = withData(lab);
+  const words = (line: string): string[] => [...line.split(' '), '--socket', lab.one.socket];
+  const ctl = (line: string) => runCli(words(line));
+  /** Runs a command. `host` answers its first change. */
+  const answered = (line: string, host: (index: number) => unknown) => {
+    lab.one.host.afterCommand = (index) => {
+      lab.one.host.afterCommand = null;
+      setImmediate(() => host(index));
+      return index;
+    };
+    return ctl(line);
+  };
+  const restored = (index: number, count = 1): void => {
+    for (let at = 0; at < count; at++) lab.must({ type: 'volumeRestored', hostId: 1, uid: `v${index}-${at}` });
+  };
+  return { lab, data, words, ctl, answered, restored };
+}
+
+t.test('wrong input gets one line, and changes nothing', async (t) => {
+  const { data, ctl } = await setUp(t);
+  data.vm('web', ['data', 'logs']);
+  data.vm('db');
+  for (const vm of ['web', 'db']) data.snapshot(vm, 'old');
+  const { index } = data.state;
+  for (const [line, expected] of [
+    ['volume snapshot create data', /data is ambiguous \(v\d+-0 of VM db, v\d+-0 of VM web\)/],
+    ['volume snapshot create web-dta', /volume web-dta does not exist/],
+    ['volume snapshot create web-data Old!', /a name is 1 to 63 characters/],
+    ['volume snapshot delete old', /snapshot old is ambiguous \(s\d+ of web\/data,logs; s\d+ of db\/data\)/],
+    ['volume snapshot restore web-data', /name the snapshot after the volume web-data/],
+    ['volume snapshot restore web/data olt', /snapshot olt of volume web.data does not exist: did you mean old/],
+    ['volume grow web-data large', /size: .*large/],
+    ['volume set web-data keep=0', /keep: "0" does not work: it keeps nothing/],
+    ['volume set web-data replicate=5', /replicate: "5" has no unit/],
+    ['volume set web-data replicate=1s', /the shortest time is 5s/],
+    ['volume set web-data replicas=9', /replicas: .*4/],
+    ['volume set web-data snapshot=1h', /did you mean snapshots/],
+    ['volume set web-data keep=1 keep=2', /given twice/],
+    ['vm rollback web --snapshot old', /go with --with-data/],
+    ['vm rollback web --with-data --snapshot new', /snapshot new of VM web does not exist/],
+    ['vm failover web', /no other host has a replica.*replicate=5m/],
+    ['vm create new --max-loss 5s', /the least is 15s/],
+    ['vm update web --max-loss 1m --failover stay', /cannot go with --failover stay/],
+    ['volume grow web-data 1G --project shop', /volume web-data does not exist in project shop/],
+  ] as const) {
+    const { code, stdout, stderr } = await ctl(line);
+    t.match({ failed: code > 0, stdout, stderr }, { failed: true, stdout: /^$/, stderr: expected }, line);
+    t.match(stderr, /^n3xctl: .*\n(hint: .*\n)?$/);
+  }
+  t.equal(data.state.index, index);
+});
+
+t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
+  const { lab, data, ctl, answered, restored } = await setUp(t);
+  const old = data.vm('web', ['data', 'logs']);
+  const failing = (index: number) =>
+    lab.must({ type: 'snapshotFailed', hostId: 1, id: `s${index}`, failure: 'pool is full' });
+  t.match(await answered('volume snapshot create web-data one', failing), {
+    code: 1,
+    stderr: /failed: pool is full\n$/,
+  });
+  const taking = (index: number) => data.taken(`s${index}`);
+  t.match(
+    (await answered('volume snapshot create web/data one', taking)).stdout,
+    /^snapshot one \(s\d+\) of web\/data: ready on n1/,
+  );
+  t.match((await answered('vm snapshot web two --all-volumes', taking)).stdout, /of web\/data,logs: ready/);
+  t.match(
+    (await ctl('volume snapshot list logs')).stdout,
+    /^ID .*\ns\d+ +two +web +data,logs +ready +user +running +n1 +\d+s\n$/,
+  );
+  t.match((await ctl('volume snapshot restore one')).stderr, /VM web is .*stop it/);
+  t.match((await ctl('volume snapshot restore two')).stderr, /has the volumes data, logs: name one/);
+  t.match(await answered('volume snapshot restore web-data two --as copy', restored), {
+    stdout: /^volume copy .*: restored/,
+  });
+  data.stop('web');
+  const first = await answered('volume snapshot restore one', restored);
+  t.match(first, {
+    stdout: /^volume web\/data .* from snapshot one/,
+    stderr: /data of web, written after .* is kept on n1/,
+  });
+  t.match((await ctl(`volume show ${old}`)).stdout, /Replaced: +by a restore[\s\S]*n3xctl volume delete v/);
+  t.match(
+    (await ctl('volume show web.data')).stdout,
+    /State: +attached[\s\S]*Snapshots: +2/,
+    'the name means the new volume',
+  );
+  t.match(
+    (await answered('vm rollback web --with-data', (index) => restored(index, 2))).stdout,
+    /restored from snapshot two/,
+  );
+  t.equal((await ctl('vm show web')).stdout.match(/^Replaced v/gm)?.length, 3);
+  const stuck = (index: number) =>
+    lab.must({ type: 'volumeRestored', hostId: 1, uid: `v${index}-0`, problem: 'no room' });
+  t.match(await answered('volume snapshot restore logs two', stuck), {
+    code: 1,
+    stderr: /is not restored yet: no room/,
+  });
+  const typed = ['--socket', lab.one.socket, 'volume', 'snapshot', 'delete', 'web-data', 'o'];
+  t.equal((await runCli(['__complete', '--', ...typed])).stdout, 'one\t\n');
+});
+
+t.test('a project has its own volumes and snapshots, and a watch prints their changes', async (t) => {
+  const { data, ctl, words } = await setUp(t);
+  const [own] = [data.vm('shop.web'), data.vm('web')];
+  for (const ref of ['data', 'web-data', 'web/data', 'web.data', 'shop.web/data'])
+    t.equal((await ctl(`volume show ${ref} --project shop -q`)).stdout, `${own}\n`, ref);
+  t.equal((await ctl('volume list --project shop -q')).stdout, `${own}\n`);
+  const interrupt = new AbortController();
+  const watching = startCli(words('volume snapshot list --project shop --watch'), { interrupted: interrupt.signal });
+  const printed = async (text: string) => {
+    while (!watching.output().stdout.includes(text)) await sleep(10);
+  };
+  await printed('NAME');
+  for (const vm of ['web', 'shop.web']) data.snapshot(vm, 'old');
+  await printed('of shop.web/data: ready');
+  t.match((await ctl('volume snapshot delete old --project shop')).stdout, /of shop.web\/data: deleted/);
+  await printed('deleted');
+  interrupt.abort();
+  t.notMatch((await watching.result).stdout, /of web/);
+});
+
+t.test('settings, growth and pools', async (t) => {
+  const { lab, data, ctl, answered } = await setUp(t);
+  const uid = data.vm('web');
+  const set = async (settings: string) => (await ctl(`volume set web-data ${settings}`)).stdout;
+  t.match(
+    await set('replicate=5m replicas=2 snapshots=1h keep=24h,7d'),
+    'changed (replicas: every 5m to 2 hosts; snapshots: every 1h, keep 24h,7d)',
+  );
+  t.match(await set('replicate=off keep=default'), '(replicas: off; snapshots: every 1h, keep 24)');
+  await set('replicate=default replicas=default snapshots=off');
+  t.equal(data.state.vm('web')?.volumes?.[0]?.protection, undefined);
+  const grown = () => lab.must({ type: 'volumeGrown', hostId: 1, uid, sizeMib: 100 });
+  t.match((await answered('volume grow web-data +36M', grown)).stdout, 'grown from 64M to 100M');
+  t.match((await ctl('vm show web')).stdout, /Volume data: +100M/);
+  t.match((await ctl('volume pools --host n1')).stdout, /\nn1 +default +xfs +1G +100M +924M +instant +changes +-\n$/);
+  t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
+  await ctl('vm update web --max-loss 15m');
+  t.match(data.state.vm('web')?.spec, { maxLossSeconds: 900, failover: 'restart' });
+  t.match((await ctl('export')).stdout, /maxLossSeconds: 900/);
+  await ctl('vm update web --max-loss off');
+  t.equal(data.state.vm('web')?.spec.maxLossSeconds, undefined);
+});
+
+t.test('a failover says what it would lose, and waits for consent', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  const old = data.vm('web', ['data'], { failover: 'restart' });
+  await ctl('volume set web-data replicate=1m');
+  data.replica('web');
+  data.replica('web', 'pool is full');
+  for (const line of ['vm show web', 'vm explain web', 'volume show web-data', 'host show n2'])
+    t.match((await ctl(line)).stdout, /(on n2|Replica of web): +data of .*, \d+s old; pool is full/, line);
+  t.match((await ctl('volume list')).stdout, /\d+s old on n2 \(problem\)/);
+  t.match((await ctl('vm failover web --accept-loss')).stderr, /its host n1 is up/);
+  lab.must({ type: 'hostReachable', hostId: 1, reachable: false });
+  lab.must({ type: 'vmFailover', ...data.placed('web'), term: 1 });
+  const asked = await ctl('vm failover web');
+  t.match(
+    asked.stderr,
+    /--accept-loss.*\nhint: nothing was changed; the replica on n2 has the data of .* up to \d+s of writes/,
+  );
+  t.equal(data.state.vm('web')?.assignment, null);
+  const done = await ctl('vm failover web --accept-loss --to n2');
+  t.match(done, {
+    code: 0,
+    stdout: /^vm web: failed over with the data of .* on n2/,
+    stderr: new RegExp(`kept on n1.*${old}`),
+  });
+  t.match((await ctl('host show n1')).stdout, new RegExp(`Replaced ${old}: +data of web, written after`));
+});

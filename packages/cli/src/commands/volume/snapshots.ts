@@ -1,0 +1,128 @@
+/** The verbs that take, show and delete snapshots. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
+import { snapshotDetails, snapshotLine, snapshotTable, snapshotTitle } from '../../output/snapshot-text.ts';
+import { printable } from '../../output/table.ts';
+import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
+import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { showList } from '../listing.ts';
+import { refuseSet } from '../vm/vm-or-set.ts';
+import { volumeRef } from './reference.ts';
+import type { ConsentFlags } from './verbs.ts';
+
+/** Flags of the verbs that take a snapshot. */
+export interface CreateFlags {
+  readonly quiesce?: true;
+  readonly wait?: boolean;
+}
+
+type Ask = (request: {
+  readonly deadline: Deadline;
+  readonly body: { readonly name?: string; readonly quiesce: boolean };
+}) => Promise<RouteResult<'snapshotVm'>>;
+
+async function take(context: Context, name: string | undefined, flags: CreateFlags, ask: Ask): Promise<void> {
+  context.refuseStale();
+  const waits = flags.wait !== false;
+  const deadlines = waitDeadlines(context, waits);
+  const body = { ...(name === undefined ? {} : { name }), quiesce: flags.quiesce === true };
+  const answer = await ask({ deadline: deadlines.request, body });
+  const snapshot = waits ? await waitForSnapshot(context, answer.snapshot, deadlines.whole) : answer.snapshot;
+  if (snapshot.note !== null) context.warn([printable(snapshot.note)]);
+  const text = () => (answer.changed ? snapshotLine(snapshot) : `${snapshotTitle(snapshot)}: unchanged\n`);
+  await context.show({ ...answer, snapshot }, { names: [snapshot.id], text });
+}
+
+/** `volume snapshot create VOLUME [NAME]`. */
+export function create(context: Context, [ref = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
+  return take(context, name, flags, (request) =>
+    context.client.call('snapshotVolume', { ...request, params: { ref } }),
+  );
+}
+
+/** `vm snapshot VM [NAME]`. */
+export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
+  return take(context, name, flags, (request) =>
+    context.client.call('snapshotVm', { ...request, params: { name: vm } }).catch(async (error: unknown) => {
+      await refuseSet(context, vm, error);
+      throw error;
+    }),
+  );
+}
+
+/** Flags of `volume snapshot list`. */
+export interface ListFlags {
+  readonly vm?: string;
+  readonly all?: true;
+  readonly allProjects?: true;
+  readonly watch?: true;
+}
+
+/** `volume snapshot list [VOLUME]`. */
+export async function list(context: Context, [volume]: readonly string[], flags: ListFlags): Promise<void> {
+  const vm = flags.vm === undefined ? undefined : vmNameIn(context.project, flags.vm);
+  const project = flags.allProjects === true || (volume ?? vm) !== undefined ? undefined : context.chosenProject;
+  const read = async (): Promise<RouteResult<'listSnapshots'>> => {
+    const query = { ...context.consistency, volume, vm, project };
+    const answer = await context.client.call('listSnapshots', { deadline: context.requestDeadline(), query });
+    const items = answer.items.filter(
+      ({ purpose }) => flags.all === true || purpose === 'user' || purpose === 'schedule',
+    );
+    return { ...answer, items };
+  };
+  if (flags.watch === true) return await (await import('./snapshot-watch.ts')).watchSnapshots(context, read);
+  await showList(context, await read(), { name: ({ id }) => id, table: snapshotTable });
+}
+
+/** The snapshot that the arguments `[VOLUME] SNAPSHOT` name, and that volume as the API takes it. */
+export async function findSnapshot(
+  context: Context,
+  [first = '', second]: readonly string[],
+): Promise<{ readonly snapshot: SnapshotView; readonly volume: string | undefined }> {
+  const volume = second === undefined ? undefined : await volumeRef(context, first);
+  const ref = second ?? first;
+  const lacksSnapshot = (): UsageError =>
+    new UsageError(`name the snapshot after the volume ${first}`, `n3xctl volume snapshot list ${first}`);
+  if (second === undefined && /[./]/.test(first)) throw lacksSnapshot();
+  const project = volume !== undefined || /^s\d+$/.test(ref) ? undefined : context.chosenProject;
+  const request = { deadline: context.requestDeadline(), params: { ref } };
+  try {
+    const query = { ...context.consistency, volume, project };
+    return { snapshot: await context.client.call('getSnapshot', { ...request, query }), volume };
+  } catch (error) {
+    if (second !== undefined || !(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+    const asVolume = context.client.call('getVolume', { ...request, query: context.consistency });
+    throw await asVolume.then(lacksSnapshot, () => error);
+  }
+}
+
+/** `volume snapshot show [VOLUME] SNAPSHOT`. */
+export async function show(context: Context, args: readonly string[]): Promise<void> {
+  const { snapshot } = await findSnapshot(context, args);
+  const text = () => snapshotDetails(snapshot, context.paint, Date.now());
+  await context.show(snapshot, { names: [snapshot.id], text });
+}
+
+/** `volume snapshot delete [VOLUME] SNAPSHOT`. */
+export async function remove(context: Context, args: readonly string[], flags: ConsentFlags): Promise<void> {
+  context.refuseStale();
+  const { snapshot } = await findSnapshot(context, args);
+  const { id, name } = snapshot;
+  const title = snapshotTitle(snapshot);
+  if (context.terminal.stdin.isTTY === true)
+    await agree(context.terminal, `Deleting ${title}.`, name, flags.yes === true);
+  const answer = await context.client.call('deleteSnapshot', {
+    deadline: context.requestDeadline(),
+    params: { ref: id },
+  });
+  await context.show(
+    { id, ...answer },
+    { names: [id], text: () => `${title}: ${answer.changed ? 'deleted' : 'unchanged'}\n` },
+  );
+}

@@ -1,0 +1,50 @@
+/** What pools can do, as text for people. */
+import type { PoolView } from '@n3x/core/api/schemas';
+import { formatMemory } from './memory.ts';
+import { exactSpan } from './replica-text.ts';
+import { type Column, printable, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+const SNAPSHOTS = {
+  instant: { cell: 'instant', tone: 'good', text: 'instant snapshots' },
+  copy: { cell: 'when stopped', tone: 'busy', text: 'snapshots only of stopped VMs, as full copies' },
+  none: { cell: 'no', tone: 'bad', text: 'no snapshots' },
+} as const;
+
+function replicateText({ replicateSeconds, replicas = 1 }: PoolView): string | undefined {
+  return replicateSeconds === undefined ? undefined : `every ${exactSpan(replicateSeconds)} to ${replicas}`;
+}
+
+/** What a pool can do, in one line. Undefined until its host has reported that. */
+export function abilitiesText(pool: PoolView): string | undefined {
+  const { can } = pool;
+  if (can === undefined) return undefined;
+  const parts = [SNAPSHOTS[can.snapshots].text, can.changes ? 'copies read only the changes' : 'copies read all data'];
+  const replicate = replicateText(pool);
+  if (replicate !== undefined) parts.push(`replicas ${replicate} of the other hosts`);
+  return printable(`${can.backend}: ${parts.join('; ')}${can.note === undefined ? '' : ` (${can.note})`}`);
+}
+
+type Row = PoolView & { readonly host: string };
+
+/** The pools of several hosts as a table. */
+export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): string {
+  const size = (mib: number | null): string => (mib === null ? '-' : formatMemory(mib));
+  const columns: Column<Row>[] = [
+    { head: 'HOST', cell: ({ host }) => host },
+    { head: 'POOL', cell: ({ name }) => name },
+    { head: 'BACKEND', cell: ({ can }) => printable(can?.backend ?? '-') },
+    { head: 'SIZE', cell: ({ capacityMib }) => size(capacityMib) },
+    { head: 'USED', cell: ({ usedMib }) => size(usedMib) },
+    { head: 'FREE', cell: ({ freeMib }) => size(freeMib) },
+    {
+      head: 'SNAPSHOTS',
+      cell: ({ can }) => (can ? paint(SNAPSHOTS[can.snapshots].tone, SNAPSHOTS[can.snapshots].cell) : '-'),
+    },
+    { head: 'COPIES READ', cell: ({ can }) => (can === undefined ? '-' : can.changes ? 'changes' : 'all') },
+    { head: 'REPLICAS', cell: (pool) => replicateText(pool) ?? '-' },
+    { head: 'PATH', wide: true, cell: ({ path }) => printable(path ?? '-') },
+    { head: 'NOTE', cell: ({ can }) => printable(can?.note ?? '') },
+  ];
+  return renderTable(columns, pools, wide);
+}

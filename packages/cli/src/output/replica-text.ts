@@ -1,0 +1,123 @@
+/** Replicas, schedules and replaced volumes as text for people. */
+import type { ReplacedView, ReplicasView } from '@n3x/core/api/replica-schemas';
+import type { HostView, VmView } from '@n3x/core/api/schemas';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { roughDuration } from '@n3x/core/model/duration';
+import { formatAge, formatTime } from './age.ts';
+import { printable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+type Field = readonly [name: string, value: string | undefined];
+
+const SPAN_UNITS = [
+  [86_400, 'd'],
+  [3600, 'h'],
+  [60, 'm'],
+] as const;
+
+/** A setting in seconds, as a user would write it: `90s`, `5m`, `1d`. */
+export function exactSpan(seconds: number): string {
+  const [size, unit] = SPAN_UNITS.find(([one]) => seconds % one === 0) ?? [1, 's'];
+  return `${seconds / size}${unit}`;
+}
+
+/** A time in the user's time zone, with the date unless it is today. */
+export function clockText(atMs: number, nowMs: number): string {
+  const [date, time] = [formatTime(atMs).slice(0, 10), formatTime(atMs).slice(11, 19)];
+  return formatTime(nowMs).startsWith(date) ? time : `${date} ${time}`;
+}
+
+/** What a VM lacks after a failover. */
+export function lossText(lossMs: number): string {
+  return lossMs === 0 ? 'nothing' : `up to ${roughDuration(lossMs)} of writes`;
+}
+
+/** How often and to how many hosts a VM is replicated. */
+export function planText(replicas: ReplicasView | undefined): string {
+  if (replicas === undefined || replicas.everySeconds === null) return 'off';
+  return `every ${exactSpan(replicas.everySeconds)} to ${replicas.wanted} ${replicas.wanted === 1 ? 'host' : 'hosts'}`;
+}
+
+/** The scheduled snapshots of a volume; undefined when it has none. */
+export function scheduleText({ schedule }: VolumeView): string | undefined {
+  return schedule && `every ${exactSpan(schedule.everySeconds)}, keep ${schedule.keep}`;
+}
+
+/** The age of the newest replica, for a table. */
+export function replicaCell(replicas: ReplicasView | undefined, paint: Paint, nowMs: number): string {
+  if (replicas === undefined) return '-';
+  const { newest } = replicas;
+  const hasProblem = replicas.problem !== null || replicas.hosts.some((one) => one.problem !== null || !one.reachable);
+  const age = newest === null ? 'none yet' : newest.lossMs === 0 ? 'current' : `${formatAge(newest.atMs, nowMs)} old`;
+  const text = `${age}${newest === null ? '' : ` on ${newest.hosts.join(',')}`}`;
+  return hasProblem ? paint('bad', `${text} (problem)`) : text;
+}
+
+function heldText(
+  held: { readonly atMs: number | null; readonly problem: string | null },
+  paint: Paint,
+  nowMs: number,
+): string {
+  const { atMs, problem } = held;
+  const age = atMs === null ? 'none yet' : `data of ${clockText(atMs, nowMs)}, ${formatAge(atMs, nowMs)} old`;
+  return problem === null ? age : `${age}; ${paint('bad', printable(problem))}`;
+}
+
+/** The replicas of a VM, with a line for each host. */
+export function replicaFields(replicas: ReplicasView | undefined, paint: Paint, nowMs: number): Field[] {
+  if (replicas === undefined) return [];
+  const { problem, newest } = replicas;
+  const loss = newest && lossText(newest.lossMs);
+  return [
+    ['Replicas', `${planText(replicas)}${loss === null ? '' : `; a failover would lose ${loss}`}`],
+    ['  problem', problem === null ? undefined : paint('bad', printable(problem))],
+    ...replicas.hosts.map((one): Field => {
+      const problem = one.reachable ? one.problem : 'the host is unreachable';
+      return [`  on ${one.host}`, heldText({ ...one, problem }, paint, nowMs)];
+    }),
+  ];
+}
+
+/** What a replaced volume holds: `data of web, written after 12:03:10`. */
+export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number): string {
+  return `${name} of ${vm}, written after ${clockText(afterMs, nowMs)}`;
+}
+
+/** The ways to use a replaced volume, or to delete it. */
+export function replacedWays({ uid, host }: Pick<ReplacedView, 'uid' | 'host'>): Field[] {
+  return [
+    ['  to read it', `n3xctl vm create rescue --host ${host ?? 'HOST'} --volume name=old,from=${uid},mount=/old,keep`],
+    ['  to delete it', `n3xctl volume delete ${uid}`],
+  ];
+}
+
+function keptText(one: ReplacedView, nowMs: number): string {
+  return `${replacedText(one, nowMs)}, is kept${one.host === null ? '' : ` on ${one.host}`}`;
+}
+
+/** After a restore or a failover: one note for each volume that it has replaced. */
+export function replacedNotes(replaced: readonly ReplacedView[], nowMs: number): string[] {
+  return replaced.map((one) => `${keptText(one, nowMs)}: "n3xctl volume show ${one.uid}" says how to use or delete it`);
+}
+
+function replacedFields(replaced: readonly ReplacedView[] | undefined, nowMs: number): Field[] {
+  const newest = replaced?.at(-1);
+  if (replaced === undefined || newest === undefined) return [];
+  return [
+    ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
+    ...replacedWays(replaced.length === 1 ? newest : { uid: 'UID', host: null }),
+  ];
+}
+
+/** The replicas and the replaced volumes of a VM. */
+export function dataFields(vm: Pick<VmView, 'replicas' | 'replaced'>, paint: Paint, nowMs: number): Field[] {
+  return [...replicaFields(vm.replicas, paint, nowMs), ...replacedFields(vm.replaced, nowMs)];
+}
+
+/** The replicas and the replaced volumes that a host holds. */
+export function hostDataFields({ replicas = [], replaced }: HostView, paint: Paint, nowMs: number): Field[] {
+  return [
+    ...replicas.map((one): Field => [`Replica of ${one.vm}`, heldText(one, paint, nowMs)]),
+    ...replacedFields(replaced, nowMs),
+  ];
+}

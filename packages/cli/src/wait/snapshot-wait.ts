@@ -1,0 +1,73 @@
+/** Follows a snapshot until its host has taken it, and a volume until its host has restored or enlarged it. */
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { Deadline } from '../client/deadline.ts';
+import type { Context } from '../context.ts';
+import { CommandFailure } from '../output/error-report.ts';
+import { snapshotTitle } from '../output/snapshot-text.ts';
+import { printable } from '../output/table.ts';
+import type { Standing } from './early-end.ts';
+import { poll } from './poll.ts';
+import { startProgress } from './progress.ts';
+
+async function follow<T>(
+  context: Context,
+  deadline: Deadline,
+  standing: Standing,
+  look: () => Promise<T | undefined>,
+): Promise<T> {
+  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
+  try {
+    const told = async (): Promise<T | undefined> => {
+      const result = await look();
+      if (result === undefined) progress.update(`waiting for ${standing.what}`);
+      return result;
+    };
+    return await poll(context, {
+      deadline,
+      look: told,
+      onTrouble: (text) => progress.update(text),
+      standing: () => standing,
+    });
+  } finally {
+    progress.stop();
+  }
+}
+
+/** Gives the snapshot once it is taken. Rejects with `CommandFailure` when its host cannot take it. */
+export function waitForSnapshot(context: Context, asked: SnapshotView, deadline: Deadline): Promise<SnapshotView> {
+  const { id } = asked;
+  const standing = { what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` };
+  return follow(context, deadline, standing, async () => {
+    const request = { deadline, signal: context.terminal.interrupted, params: { ref: id }, query: {} };
+    const snapshot = await context.client.call('getSnapshot', request);
+    if (snapshot.failure === null) return snapshot.state === 'pending' ? undefined : snapshot;
+    const message = `${snapshotTitle(snapshot)} failed: ${printable(snapshot.failure)}`;
+    throw new CommandFailure(ERROR_CODES.driver, message, { details: { id } });
+  });
+}
+
+const DONE = { restoring: 'restored', growing: 'enlarged' } as const;
+
+/** Gives the volume once its host has done the work. Rejects with `CommandFailure` when its host reports a problem, or is gone. */
+export function waitForImage(
+  context: Context,
+  work: keyof typeof DONE,
+  uid: string,
+  deadline: Deadline,
+): Promise<VolumeView> {
+  const show = `n3xctl volume show ${uid}`;
+  return follow(context, deadline, { what: `volume ${uid} to be ${DONE[work]}`, show }, async () => {
+    const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
+    const volume = await context.client.call('getVolume', request);
+    const open = volume[work];
+    if (open === undefined) return volume;
+    const problem = open.problem ?? (volume.reachable ? null : `host ${volume.host} is unreachable`);
+    if (problem === null) return undefined;
+    throw new CommandFailure(ERROR_CODES.driver, `volume ${uid} is not ${DONE[work]} yet: ${printable(problem)}`, {
+      hint: `n3x tries again, see: ${show}`,
+      details: { uid },
+    });
+  });
+}

@@ -1,0 +1,62 @@
+/** Replicas and replaced volumes, as parts of the views of VMs, volumes and hosts. */
+import { z } from 'zod';
+
+/** The replicas of a VM. Times are in ms since 1970: a replica has everything that was written before its time. */
+export const replicasViewSchema = z.object({
+  /** Seconds between two replicas; null when it gets no new ones. */
+  everySeconds: z.int().nullable(),
+  /** Number of other hosts that should hold one. */
+  wanted: z.int(),
+  /** Why it has too few hosts for them, or why the last one could not be taken. */
+  problem: z.string().nullable(),
+  /** The replica that a failover would use; null when there is none. */
+  newest: z
+    .object({
+      snapshot: z.string(),
+      atMs: z.number(),
+      hosts: z.array(z.string()),
+      /** At most the writes of this time span would be lost now. 0 when the VM has not run since. */
+      lossMs: z.number(),
+    })
+    .nullable(),
+  /** Each host that holds a replica or should hold one, with the time of its newest. */
+  hosts: z.array(
+    z.object({
+      host: z.string(),
+      reachable: z.boolean(),
+      atMs: z.number().nullable(),
+      /** Why its attempts to copy a newer one fail. */
+      problem: z.string().nullable(),
+    }),
+  ),
+});
+/** The replicas of a VM. */
+export type ReplicasView = z.infer<typeof replicasViewSchema>;
+
+/** A volume that a failover or a restore has replaced. It has what was written after `afterMs`. */
+export const replacedViewSchema = z.object({
+  uid: z.string(),
+  name: z.string(),
+  vm: z.string(),
+  host: z.string().nullable(),
+  by: z.enum(['failover', 'restore']),
+  afterMs: z.number(),
+});
+/** A volume that a failover or a restore has replaced. */
+export type ReplacedView = z.infer<typeof replacedViewSchema>;
+
+/** The fields about the data of a VM. Each is absent when there is nothing to tell, and in lists and watches. */
+export const vmDataFields = {
+  replicas: replicasViewSchema.optional(),
+  /** Its former volumes. */
+  replaced: z.array(replacedViewSchema).optional(),
+};
+
+/** The fields about the data that a host keeps for VMs. Lists and watches leave them out. */
+export const hostDataFields = {
+  /** The newest replica that it holds of each VM. `atMs` is null until it has one. */
+  replicas: z
+    .array(z.object({ vm: z.string(), atMs: z.number().nullable(), problem: z.string().nullable() }))
+    .optional(),
+  replaced: z.array(replacedViewSchema).optional(),
+};

@@ -1,0 +1,204 @@
+/** Routes of snapshots, restores and failovers by hand; `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { nameSchema } from '../model/names.ts';
+import { consistencySchema, snapshotPurposeSchema } from '../model/snapshot.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { snapshotIdSchema } from '../model/volume.ts';
+import { replacedViewSchema } from './replica-schemas.ts';
+import { CHANGE, LIST, READ } from './route-errors.ts';
+import {
+  changeResponseSchema,
+  listQuerySchema,
+  listSchema,
+  readQuerySchema,
+  vmChangeResponseSchema,
+} from './schemas.ts';
+import { volumeChangeResponseSchema, volumeRefSchema } from './volume-routes.ts';
+
+/** A snapshot as clients see it. */
+export const snapshotViewSchema = z.object({
+  kind: z.literal('snapshot'),
+  id: z.string(),
+  /** The name that a user gave it, or else its id. */
+  name: z.string(),
+  purpose: snapshotPurposeSchema,
+  /** `pending`: its host has yet to take it. `unreachable`: no host that has it is up. `lost`: no host has it. */
+  state: z.enum(['pending', 'ready', 'failed', 'unreachable', 'lost']),
+  /** The VM of its volumes, or their last VM. */
+  vm: z.string(),
+  project: z.string(),
+  /** Its volumes, as they were then. A volume has the snapshots with its `line`. */
+  volumes: z.array(z.object({ uid: z.string(), line: z.string(), name: z.string(), sizeMib: z.int() })),
+  /** It has everything that was written before this time, in ms since 1970. */
+  atMs: z.number(),
+  /** The state of the guest; null until the snapshot is taken. */
+  consistency: consistencySchema.nullable(),
+  /** How long the guest was paused or frozen; null when it was not. */
+  pausedMs: z.int().nullable(),
+  /** Why it is less than was asked for. */
+  note: z.string().nullable(),
+  /** Why it could not be taken. */
+  failure: z.string().nullable(),
+  /** The hosts that have it or must get it. */
+  hosts: z.array(
+    z.object({
+      host: z.string(),
+      state: z.enum(['taking', 'copying', 'whole', 'missing', 'removed']),
+      reachable: z.boolean(),
+      /** Why its attempts to copy fail. It tries again. */
+      problem: z.string().nullable(),
+    }),
+  ),
+});
+/** A snapshot as clients see it. */
+export type SnapshotView = z.infer<typeof snapshotViewSchema>;
+
+const snapshotRefSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'name a snapshot by its name or its id');
+
+/** Only the snapshots of this volume, VM or project. */
+const among = {
+  volume: volumeRefSchema.optional(),
+  vm: vmNameSchema.optional(),
+  project: projectNameSchema.optional(),
+};
+const snapshotParams = z.strictObject({ ref: snapshotRefSchema });
+const volumeParams = z.strictObject({ ref: volumeRefSchema });
+const vmParams = z.strictObject({ name: vmNameSchema });
+
+const createBody = z.strictObject({
+  /** Default: its id. */
+  name: nameSchema.optional(),
+  /** Asks the guest to flush and freeze its file systems first. */
+  quiesce: z.boolean().default(false),
+});
+const created = {
+  type: 'json',
+  schema: changeResponseSchema.extend({ snapshot: snapshotViewSchema }),
+} as const;
+
+/** The volumes that the request has replaced. */
+const replaced = z.array(replacedViewSchema);
+
+/** The routes by operation id. */
+export const SNAPSHOT_ROUTES = {
+  listSnapshots: {
+    method: 'GET',
+    path: '/v1/snapshots',
+    tag: 'snapshots',
+    summary: 'List snapshots and replicas, the oldest first',
+    changes: false,
+    access: { action: 'read', resource: 'snapshot', verb: 'list', anywhere: true },
+    query: listQuerySchema.extend(among),
+    answer: { type: 'json', schema: listSchema(snapshotViewSchema) },
+    errors: [...LIST, 'N3X_NOT_FOUND', 'N3X_CONFLICT'],
+  },
+  getSnapshot: {
+    method: 'GET',
+    path: '/v1/snapshots/:ref',
+    tag: 'snapshots',
+    summary: 'Show one snapshot, by id or by name',
+    description: 'A name must be unique among the snapshots of `volume`, `vm` or `project`.',
+    changes: false,
+    access: { action: 'read', resource: 'snapshot', verb: 'get', anywhere: true },
+    params: snapshotParams,
+    query: readQuerySchema.extend(among),
+    answer: { type: 'json', schema: snapshotViewSchema },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT'],
+  },
+  deleteSnapshot: {
+    method: 'DELETE',
+    path: '/v1/snapshots/:ref',
+    tag: 'snapshots',
+    summary: 'Delete a snapshot, for all its volumes and on all hosts',
+    changes: true,
+    access: { action: 'write', resource: 'snapshot', verb: 'delete', anywhere: true },
+    params: snapshotParams,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  snapshotVolume: {
+    method: 'POST',
+    path: '/v1/volumes/:ref/snapshots',
+    tag: 'snapshots',
+    summary: 'Take a snapshot of one volume',
+    description: 'Answers once the request is durable. The snapshot is `pending` until its host has taken it.',
+    changes: true,
+    access: { action: 'write', resource: 'snapshot', verb: 'create', anywhere: true },
+    params: volumeParams,
+    body: createBody,
+    answer: created,
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  snapshotVm: {
+    method: 'POST',
+    path: '/v1/vms/:name/snapshots',
+    tag: 'snapshots',
+    summary: 'Take a snapshot of all volumes of a VM at one moment',
+    description: 'Answers once the request is durable. The snapshot is `pending` until its host has taken it.',
+    changes: true,
+    access: { action: 'write', resource: 'snapshot', verb: 'create' },
+    params: vmParams,
+    body: createBody,
+    answer: created,
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  restoreVolume: {
+    method: 'POST',
+    path: '/v1/volumes/:ref/restore',
+    tag: 'snapshots',
+    summary: 'Restore a volume from a snapshot',
+    description:
+      'A new volume takes its place, and the old one stays as a volume without a VM. The VM must be stopped. With `as`, ' +
+      'the new volume gets that name and no VM, and the old one does not change. The answer has the new volume.',
+    changes: true,
+    access: { action: 'write', resource: 'volume', verb: 'restore', anywhere: true },
+    params: volumeParams,
+    body: z.strictObject({ snapshot: snapshotRefSchema, as: nameSchema.optional() }),
+    answer: { type: 'json', schema: volumeChangeResponseSchema.extend({ replaced }) },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  restoreVm: {
+    method: 'POST',
+    path: '/v1/vms/:name/restore',
+    tag: 'snapshots',
+    summary: 'Restore all volumes of a stopped VM from one snapshot',
+    description:
+      'The default is the newest snapshot of all its volumes that a user took. With `withBuild`, the VM also goes back to ' +
+      'the build that it had then. The old volumes stay as volumes without a VM.',
+    changes: true,
+    access: { action: 'write', resource: 'volume', verb: 'restore' },
+    params: vmParams,
+    body: z.strictObject({ snapshot: snapshotRefSchema.optional(), withBuild: z.boolean().default(false) }),
+    answer: { type: 'json', schema: vmChangeResponseSchema.extend({ snapshot: snapshotViewSchema, replaced }) },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  failoverVm: {
+    method: 'POST',
+    path: '/v1/vms/:name/failover',
+    tag: 'snapshots',
+    summary: 'Continue a VM on another host, with the data of its newest replica',
+    description:
+      "Refused while the VM may still run on its old host. Without `acceptLoss`, the replica must be within the VM's " +
+      '`maxLossSeconds`. With `snapshot`, it is refused unless that is the newest replica. The old volumes stay as ' +
+      'volumes without a VM.',
+    changes: true,
+    access: { action: 'write', resource: 'vm', verb: 'failover' },
+    params: vmParams,
+    body: z.strictObject({
+      host: nameSchema.optional(),
+      acceptLoss: z.boolean().default(false),
+      snapshot: snapshotIdSchema.optional(),
+    }),
+    answer: {
+      type: 'json',
+      schema: vmChangeResponseSchema.extend({
+        /** The replica that it continues with. */
+        snapshot: snapshotViewSchema,
+        /** The VM lacks at most the writes of this time span. */
+        lossMs: z.number(),
+        replaced,
+      }),
+    },
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+} as const;

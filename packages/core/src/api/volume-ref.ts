@@ -1,0 +1,42 @@
+/** How users name volumes. n3xctl uses this too, so it loads no schemas. */
+
+/** The names of a volume. */
+export interface VolumeNames {
+  readonly uid: string;
+  readonly name: string;
+  /** Its VM, or its last VM. */
+  readonly owner: string;
+  /** Whether a restore or a failover has put another volume in its place. */
+  readonly isReplaced: boolean;
+}
+
+/** Whether a text is the uid of a volume. */
+export function isVolumeUid(ref: string): boolean {
+  return /^v\d+-\d+$/.test(ref);
+}
+
+/**
+ * The volumes that `ref` means: by uid, by name, by `VM.NAME` or by `VM-NAME`, where the VM may lack its project. The
+ * first of these ways that fits decides. A replaced volume has the names of its successor, so it comes last.
+ */
+export function volumesCalled<T extends VolumeNames>(ref: string, volumes: readonly T[]): T[] {
+  const short = (owner: string): string => owner.slice(owner.indexOf('.') + 1);
+  const ways: readonly ((volume: T) => boolean)[] = [
+    ({ uid }) => ref === uid,
+    ({ owner, name }) => ref === name || ref === `${owner}.${name}`,
+    ({ owner, name }) => [`${owner}-${name}`, `${short(owner)}-${name}`, `${short(owner)}.${name}`].includes(ref),
+  ];
+  for (const isReplaced of [false, true]) {
+    for (const fits of ways) {
+      const found = volumes.filter((volume) => volume.isReplaced === isReplaced && fits(volume));
+      if (found.length > 0) return found;
+    }
+  }
+  return [];
+}
+
+/** Why `ref` cannot be used for several volumes. */
+export function ambiguousText(ref: string, found: readonly { uid: string; vm: string | null }[]): string {
+  const uids = found.slice(0, 8).map(({ uid, vm }) => `${uid}${vm === null ? '' : ` of VM ${vm}`}`);
+  return `${ref} is ambiguous (${uids.join(', ')}): use one of these uids`;
+}
