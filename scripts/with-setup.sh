@@ -74,6 +74,7 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container
   have nft || need 'nftables' nftables
   have dnsmasq || need 'dnsmasq' dnsmasq-base
+  have qemu-ga || need 'qemu-ga' qemu-guest-agent
   have mkfs.xfs || need 'xfsprogs' xfsprogs
   have mkfs.btrfs || need 'btrfs-progs' btrfs-progs
   have conntrack || need 'conntrack' conntrack

@@ -53,6 +53,32 @@ if [ -n "$bytes" ] && [ -n "$first" ] && [ ! -e "$first/bytes" ]; then
   sync
 fi
 
+# Writes a growing number to the file `count` of each volume in turn, and waits for the disk each time.
+if has tiny.write; then
+  while :; do
+    written=$((${written:-0} + 1))
+    for entry in $mounts; do
+      path=${entry#*:}
+      path=${path%%:*}
+      seq $written $((written + 2000)) >"$path/other.$((written % 50))"
+      printf '%12d\n' $written | dd of="$path/count" conv=notrunc,fsync 2>/dev/null
+    done
+    [ $written != 1 ] || say "writes to its volumes"
+  done &
+fi
+
+if [ -x /bin/qemu-ga ]; then
+  mkdir -p /run/n3x-agent
+  (
+    until port=$(grep -l . /sys/class/virtio-ports/*/name 2>/dev/null); do sleep 1; done
+    port=${port%/name}
+    hook=
+    [ ! -s /etc/freeze-hook ] || hook=--fsfreeze-hook=/etc/freeze-hook
+    say "starts qemu-ga"
+    exec qemu-ga --path="/dev/${port##*/}" --statedir=/run/n3x-agent --pidfile=/run/n3x-agent/pid $hook
+  ) &
+fi
+
 # Does the work of systemd-networkd: addresses, routes and name servers of one interface, as `MAC|ADDRESSES|ROUTES|SERVERS|MTU|DOMAINS`.
 static() {
   old_ifs=$IFS

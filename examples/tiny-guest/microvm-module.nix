@@ -135,6 +135,7 @@
           inherit (config.networking) hostName;
           networks = config.systemd.network.networks or { };
           secretsScript = config.systemd.services.n3x-secrets.script or "";
+          freezeHook = config.environment.etc."n3x/freeze-hook".text or "";
           sshKeys =
             if config.services.openssh.enable or false then
               config.users.users.root.openssh.authorizedKeys.keys or [ ]

@@ -5,6 +5,7 @@
 #   N3X_GUEST_MODULES  its directory of modules
 #   N3X_GUEST_BUSYBOX  a statically linked busybox
 #   N3X_GUEST_DROPBEAR an ssh server, for guests with logins
+#   N3X_GUEST_AGENT    qemu-ga, for guests with the parameter tiny.agent
 #   N3X_KVM            yes or no, if it is already known whether KVM works
 set -eu
 PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin
@@ -38,26 +39,35 @@ cp "$busybox" $root/bin/busybox
 cp @init@ $root/init
 cp @guestConfig@ $root/etc/tiny-guest.conf
 chmod 755 $root/init
-# Copy the ssh server with the libraries that its loader lists.
+# Copies a program with the libraries that its loader lists.
+add_program() {
+  cp "$1" "$root/bin/$2"
+  LD_TRACE_LOADED_OBJECTS=1 "$1" | grep -o '/[^ ]*' | while read -r library; do
+    mkdir -p "$root${library%/*}"
+    cp -L "$library" "$root$library"
+  done
+}
 keys=@authorizedKeys@
 if [ -n "$keys" ]; then
   dropbear=${N3X_GUEST_DROPBEAR:-$(command -v dropbear || true)}
   if [ -x "$dropbear" ]; then
     home=$root/root
     mkdir -p "$home/.ssh"
-    cp "$dropbear" $root/bin/dropbear
+    add_program "$dropbear" dropbear
     cp "$keys" "$home/.ssh/authorized_keys"
-    LD_TRACE_LOADED_OBJECTS=1 "$dropbear" | grep -o '/[^ ]*' | while read -r library; do
-      mkdir -p "$root${library%/*}"
-      cp -L "$library" "$root$library"
-    done
   else
     echo "microvm-run: no ssh server for $name: install dropbear or set N3X_GUEST_DROPBEAR" >&2
   fi
 fi
+hook=@freezeHook@
+if [ -n "$hook" ]; then
+  agent=${N3X_GUEST_AGENT:-$(command -v qemu-ga)} || fail "no qemu-ga: install it or set N3X_GUEST_AGENT"
+  add_program "$agent" qemu-ga
+  install -m 755 "$hook" $root/etc/freeze-hook
+fi
 order=
 if [ -r "$modules/modules.dep" ]; then
-  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk button evdev; do
+  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk button evdev ${hook:+virtio_console}; do
     line=$(grep -m 1 "/$wanted\.ko[.a-z]*:" "$modules/modules.dep" || true)
     needed=
     for dependency in ${line#*:}; do needed="$dependency $needed"; done

@@ -12,6 +12,8 @@
   sshKeys ? [ ],
   # The script of the service that unpacks the VM's secrets.
   secretsScript ? "",
+  # The script that qemu-ga calls around a freeze.
+  freezeHook ? "",
 }:
 let
   arch = builtins.head (builtins.split "-" system);
@@ -131,6 +133,8 @@ let
     init = "${./guest-init.sh}";
     guestConfig = "${guestConfig}";
     authorizedKeys = if sshKeys == [ ] then "" else "${authorizedKeys}";
+    freezeHook =
+      if builtins.elem "tiny.agent" microvm.kernelParams then "${builtins.toFile "freeze-hook" freezeHook}" else "";
     preStart = microvm.preStart;
     inherit createVolumes;
   };

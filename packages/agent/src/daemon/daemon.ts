@@ -51,6 +51,7 @@ export class Daemon {
   readonly #driver: MicrovmDriver;
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
+  readonly #snapshots: Drivers['snapshots'];
   readonly #system: SystemDriver;
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
@@ -80,6 +81,7 @@ export class Daemon {
     this.#driver = parts.driver;
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
+    this.#snapshots = parts.snapshots;
     this.#system = parts.system;
     this.#facts = parts.facts;
     this.remote = new RemoteApi(
@@ -127,6 +129,7 @@ export class Daemon {
       await daemon.metrics.outlets.configure(config.metrics);
       driver.start();
       volumes.start();
+      drivers.snapshots.start();
       void system.start();
       daemon.#api = await startApiServer({
         backend: new DaemonBackend(daemon),
@@ -332,7 +335,7 @@ export class Daemon {
     await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
-    await this.#driver.close();
+    await Promise.all([this.#snapshots.close(), this.#driver.close()]);
     await this.#volumes.close();
     await this.#system.close();
     await this.#member?.stop();
@@ -381,6 +384,7 @@ export class Daemon {
         fence: this.#fencing.port,
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
+        snapshots: this.#snapshots,
         system: this.#system,
         pace: this.#pace,
         tracing: this.tracing,
@@ -395,13 +399,14 @@ export class Daemon {
     );
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
+    this.#snapshots.observeAgain();
     this.#system.observeAgain();
     this.#journal.log('info', 'daemon.member', { cluster: membership.clusterId, hostId: membership.hostId });
   }
 
   async #forgetCluster(member: Member): Promise<void> {
     this.#member = null;
-    await this.#volumes.abortCopies();
+    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches()]);
     await member.leave();
     await member.stop();
     await this.#data.leaveCluster();
@@ -425,7 +430,7 @@ export class Daemon {
   async #changeCluster(membership: ClusterMembership): Promise<DataDirectory['stored']> {
     const member = this.#member;
     this.#member = null;
-    await this.#volumes.abortCopies();
+    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches()]);
     await member?.stop();
     try {
       return await this.#data.changeCluster(membership);

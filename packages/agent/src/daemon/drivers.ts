@@ -10,6 +10,7 @@ import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { probeKvm } from '../drivers/kvm.ts';
 import { findOwner } from '../drivers/microvm/layout.ts';
 import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
+import { SnapshotDriver } from '../drivers/snapshots/snapshot-driver.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import { SystemDriver } from '../drivers/system/system-driver.ts';
 import { PoolMarks } from '../drivers/volumes/pool-marks.ts';
@@ -26,6 +27,7 @@ export interface Drivers {
   readonly driver: MicrovmDriver;
   readonly fencing: Fencing;
   readonly volumes: VolumeDriver;
+  readonly snapshots: SnapshotDriver;
   readonly system: SystemDriver;
   readonly facts: HostFacts;
 }
@@ -68,7 +70,8 @@ export async function createDrivers(
   const owner = await findOwner();
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));
-  const volumes = new VolumeDriver({
+  const volumes: VolumeDriver = new VolumeDriver({
+    guests: () => driver.guests,
     pools,
     hostName: config.name,
     marks,
@@ -99,6 +102,12 @@ export async function createDrivers(
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'driverDone', token, outcome }),
     onObserved: (vms) => daemon()?.member?.observed(vms),
   });
+  const snapshots = new SnapshotDriver({
+    ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests: driver.guests, journal },
+    fetch: () => Promise.reject(new N3xError(ERROR_CODES.unreachable, 'this host cannot fetch snapshots')),
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
+    onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
+  });
   const system = await SystemDriver.create({
     ...{ places: hostPlaces(config.dataDir), journal },
     hostName: () => daemon()?.config.name ?? config.name,
@@ -117,5 +126,5 @@ export async function createDrivers(
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
     daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
   );
-  return { driver, volumes, system, fencing, facts };
+  return { driver, volumes, snapshots, system, fencing, facts };
 }

@@ -11,6 +11,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
+import type { SnapshotPort } from '@n3x/core/ports/snapshots';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { SystemPort } from '@n3x/core/ports/system';
 import type { VolumePort } from '@n3x/core/ports/volumes';
@@ -67,6 +68,7 @@ export interface MemberComponents {
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
   readonly volumes: VolumePort & { readonly store: VolumeStore };
+  readonly snapshots: SnapshotPort;
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
   readonly pace: Pace;
@@ -161,6 +163,7 @@ export class Member {
         audit: this.#recorder,
         transport,
         fence,
+        snapshots: components.snapshots,
         networks: this.networks,
         system,
         journal,

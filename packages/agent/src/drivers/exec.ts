@@ -1,5 +1,6 @@
 /** The only module that starts other programs: argument arrays (never a shell), time limits, output limits. */
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 
 /** How a program is run. */
@@ -178,6 +179,19 @@ export async function execUnlessRefused(
   await closed;
   clearTimeout(timer);
   return { child, refusal: refusal.text().trim() };
+}
+
+/** Starts a program that outlives the daemon. It has `socket` as descriptor 3, and its input ends with the daemon. */
+export function execSharing(argv: readonly [string, ...string[]], socket: Socket): Promise<ChildProcess> {
+  const [command, ...args] = argv;
+  const child = spawn(command, args, {
+    env: toolEnvironment(),
+    stdio: ['pipe', 'ignore', 'ignore', socket],
+    detached: true,
+  });
+  // Node stops reading from a socket that it has passed on.
+  socket.resume();
+  return untilSpawned(child);
 }
 
 function spawnDetached(

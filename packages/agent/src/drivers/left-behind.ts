@@ -9,6 +9,7 @@ import { DriverFailure } from './microvm/failure.ts';
 import { findForeignProcesses } from './microvm/foreign-process.ts';
 import type { Layout } from './microvm/layout.ts';
 import type { Orphan } from './microvm/orphans.ts';
+import type { SnapshotStore } from './snapshots/snapshot-store.ts';
 import type { LeftVolume, VolumeStore } from './volumes/volume-store.ts';
 
 /** A volume left by another cluster or host, and the microVM that still uses it. */
@@ -19,9 +20,13 @@ export interface LeftBehind extends LeftVolume {
   readonly usedBy?: string;
 }
 
-/** Volumes that other clusters or hosts left. */
-export async function findLeftVolumes(layout: Layout, store: VolumeStore): Promise<LeftBehind[]> {
-  const volumes = await store.left();
+/** Volumes and snapshots that other clusters or hosts left. */
+export async function findLeftVolumes(
+  layout: Layout,
+  store: VolumeStore,
+  snapshots?: SnapshotStore,
+): Promise<LeftBehind[]> {
+  const volumes = [...(await store.left()), ...((await snapshots?.left()) ?? [])];
   if (volumes.length === 0) return [];
   const images = await linkedImages(layout);
   return volumes.map((volume) => {
@@ -47,7 +52,17 @@ async function linkedImages(layout: Layout): Promise<{ readonly vm: string; read
  * Deletes one thing that others left, with its data: a microVM by its name, or a volume by its pool and directory, such
  * as `default/v5-0`. Rejects with a `DriverFailure` when it does not exist or is in use.
  */
-export async function cleanLeft(layout: Layout, store: VolumeStore, what: string): Promise<Orphan> {
+export async function cleanLeft(
+  layout: Layout,
+  store: VolumeStore,
+  what: string,
+  snapshots?: SnapshotStore,
+): Promise<Orphan> {
+  const snapshot = (await snapshots?.left())?.find((one) => one.what === what);
+  if (snapshot !== undefined) {
+    await snapshots?.erase(snapshot.pool, snapshot.path);
+    return { kind: 'image', what, why: `was left by ${markText(snapshot.mark)}`, ours: true };
+  }
   if (what.includes('/')) {
     const volume = (await findLeftVolumes(layout, store)).find((one) => one.what === what);
     if (volume === undefined) throw unknown(what);

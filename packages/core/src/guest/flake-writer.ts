@@ -23,6 +23,7 @@ import { guestNetwork } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
 import { type LabelledMount, mountsByLabel, SYSTEM_LINK } from './runner-modules.ts';
 import { SECRETS_MODULE } from './secrets.ts';
+import { AGENT_MODULE, growAndTrim } from './volume-care.ts';
 
 /** Everything needed to write a flake. */
 export interface FlakeInput {
@@ -72,6 +73,13 @@ export function writeFlake(input: FlakeInput): WrittenFlake {
   if (input.spec.secrets !== undefined) {
     files['modules/secrets.nix'] = SECRETS_MODULE;
     modules.push(expression('./modules/secrets.nix'));
+  }
+  if (source.volumes.some(({ mountPoint }) => mountPoint !== undefined)) {
+    modules.push(growAndTrim(source.volumes));
+    if (source.hypervisor === 'qemu') {
+      files['modules/agent.nix'] = AGENT_MODULE;
+      modules.push(expression('./modules/agent.nix'));
+    }
   }
   if (source.forwards.length > 0) modules.unshift(openPorts(source.forwards));
   if (source.sshKeys !== undefined) modules.unshift(sshLogin(source, source.sshKeys));

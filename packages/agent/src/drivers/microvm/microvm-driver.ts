@@ -17,6 +17,9 @@ import { UsageMeter } from '../../usage/usage-meter.ts';
 import { closeVmFiles } from '../close-file.ts';
 import { exec } from '../exec.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
+import { thawGuest } from '../guests/guest-agent.ts';
+import { resumeGuest } from '../guests/guest-pause.ts';
+import { RunningGuests } from '../guests/running-guests.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from '../left-behind.ts';
 import type { MemberView } from '../mark.ts';
 import type { PoolMarks } from '../volumes/pool-marks.ts';
@@ -87,7 +90,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   /** Recognises the disk of `stateDir`. */
   readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
   /** Prepares volumes for a start. */
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'store'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'store' | 'snapshots'>;
   readonly secrets?: SecretDisks;
   /** Called when an action is done. */
   readonly onDone: (token: number, outcome: DriverOutcome) => void;
@@ -119,6 +122,7 @@ export class MicrovmDriver implements DriverPort {
   readonly #systemd: SystemdSupervisor;
   #watched: readonly DriverVm[] = [];
   readonly choice: SupervisorChoice;
+  readonly guests: RunningGuests;
   /** Measures the host, and the VMs that n3x manages on it. */
   readonly usage = new UsageMeter(() => this.#observer.processes);
 
@@ -126,6 +130,7 @@ export class MicrovmDriver implements DriverPort {
     this.#options = options;
     this.#layout = layout;
     this.choice = choice;
+    this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
       options.journal.log('warn', event, fields);
     this.#direct = new DirectSupervisor({
@@ -267,12 +272,14 @@ export class MicrovmDriver implements DriverPort {
 
   /** Volumes that others left on this host. */
   async findLeft(): Promise<LeftBehind[]> {
-    return await findLeftVolumes(this.#layout, this.#options.volumes.store);
+    const { store, snapshots } = this.#options.volumes;
+    return await findLeftVolumes(this.#layout, store, snapshots);
   }
 
   /** Deletes something that others left, by name, with its data. */
   async cleanLeft(what: string): Promise<Orphan> {
-    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, this.#options.volumes.store, what));
+    const { store, snapshots } = this.#options.volumes;
+    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, store, what, snapshots));
     this.#options.journal.log('info', 'microvm.leftCleaned', { ...cleaned });
     await this.#observer.observe();
     return cleaned;
@@ -323,6 +330,7 @@ export class MicrovmDriver implements DriverPort {
   /** Starts to watch. The first report follows. */
   start(): void {
     void this.#closeFiles();
+    void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
     this.#observer.start();
   }
 
@@ -346,7 +354,8 @@ export class MicrovmDriver implements DriverPort {
     void this.#queue.run(name, async () => {
       let outcome: DriverOutcome = { ok: true };
       try {
-        const work = this.#actions.perform(action, AbortSignal.any([this.#abort.signal, cancelled.signal]));
+        const act = () => this.#actions.perform(action, AbortSignal.any([this.#abort.signal, cancelled.signal]));
+        const work = action.type === 'build' ? act() : this.guests.turns.run(name, act);
         // A guest may take minutes to shut down. The next daemon waits for it.
         await (action.type === 'stop' ? Promise.race([work, this.#closing]) : work);
       } catch (error) {

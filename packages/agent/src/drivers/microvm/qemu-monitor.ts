@@ -16,8 +16,11 @@ export async function valuesOf(pid: number, flag: string): Promise<string[]> {
 export async function controlSocket(pid: number): Promise<string | undefined> {
   const qmp = (await valuesOf(pid, '-qmp')).find((value) => value.startsWith('unix:'));
   const path = qmp?.slice('unix:'.length).split(',')[0];
-  if (path === undefined || path === '') return undefined;
-  // A relative path starts at QEMU's working directory. This form is also short enough for a socket address.
+  return path === undefined || path === '' ? undefined : pathOf(pid, path);
+}
+
+/** A path in the arguments of a process, for use by this one. The result is short enough for a socket address. */
+export function pathOf(pid: number, path: string): string {
   return path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
 }
 

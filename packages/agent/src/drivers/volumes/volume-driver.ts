@@ -5,9 +5,12 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type Exec, exec } from '../exec.ts';
+import { announceSize } from '../guests/guest-disks.ts';
+import type { Guests } from '../guests/running-guests.ts';
 import type { MemberView } from '../mark.ts';
 import { DriverFailure, failedOutcome } from '../microvm/failure.ts';
 import { Slots } from '../microvm/slots.ts';
+import { SnapshotStore } from '../snapshots/snapshot-store.ts';
 import type { Pool } from './pool.ts';
 import type { PoolMarks } from './pool-marks.ts';
 import { copyVolume, type VolumeSource } from './volume-copy.ts';
@@ -34,12 +37,15 @@ export interface VolumeDriverOptions {
   readonly member?: MemberView;
   /** The host to copy a volume from. */
   readonly source: (hostId: NodeId) => VolumeSource;
+  /** The guests that are told when a volume has grown. */
+  readonly guests?: () => Guests;
   readonly exec?: Exec;
 }
 
 /** The volume driver. */
 export class VolumeDriver implements VolumePort {
   readonly store: VolumeStore;
+  readonly snapshots: SnapshotStore;
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
   readonly #working = new Set<Promise<void>>();
@@ -60,6 +66,7 @@ export class VolumeDriver implements VolumePort {
       ...(marks === undefined ? {} : { marks }),
       ...(member === undefined ? {} : { member }),
     });
+    this.snapshots = new SnapshotStore(this.store, member);
   }
 
   /**
@@ -154,6 +161,10 @@ export class VolumeDriver implements VolumePort {
     switch (action.type) {
       case 'create':
         return await this.store.create(action.volume);
+      case 'restore':
+        return await this.#restore(action);
+      case 'grow':
+        return await this.#grow(action);
       case 'remove':
         return await this.store.remove(action.volume);
       case 'copy':
@@ -162,6 +173,29 @@ export class VolumeDriver implements VolumePort {
         return await this.store.accept(action.volume, action.move);
       case 'discard':
         return await this.store.discard(action.volume);
+    }
+  }
+
+  async #restore({ volume, from }: Extract<VolumeAction, { type: 'restore' }>): Promise<void> {
+    await this.store.restore(volume, async () => {
+      const part = await this.snapshots.part(from);
+      if (part === undefined) {
+        throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
+      }
+      if (part.pool === volume.pool) return part.directory;
+      const message = `the snapshot ${from.snapshot} is in the pool ${part.pool}, and can be restored only there`;
+      throw new DriverFailure('Unsupported', message, false);
+    });
+  }
+
+  async #grow({ volume, vm }: Extract<VolumeAction, { type: 'grow' }>): Promise<void> {
+    const { image, bytes } = await this.store.grow(volume);
+    if (vm === undefined) return;
+    try {
+      await this.#options.guests?.().hold(vm, async (guest) => guest && (await announceSize(guest, image, bytes)));
+    } catch (error) {
+      // The guest sees the size at its next start.
+      this.#options.journal.log('warn', 'volume.growthNotAnnounced', { volume: volume.uid, vm, error: String(error) });
     }
   }
 

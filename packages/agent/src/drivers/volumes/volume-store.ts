@@ -218,11 +218,11 @@ export class VolumeStore {
   }
 
   /** The same, with the data of a snapshot in the same pool. `from` finds the directory of that image, or rejects. */
-  restore(volume: HostVolume, from: () => Promise<{ directory: string; sizeMib: number }>): Promise<void> {
+  restore(volume: HostVolume, from: () => Promise<string>): Promise<void> {
     return this.#make(volume, async (driver, to) => {
-      const { directory, sizeMib } = await from();
-      await driver.clone({ from: directory, to });
-      return sizeMib;
+      await driver.clone({ from: await from(), to });
+      // A driver may round the size up.
+      return Math.min(volume.sizeMib, Math.ceil(((await driver.size(to))?.bytes ?? MIB) / MIB));
     });
   }
 

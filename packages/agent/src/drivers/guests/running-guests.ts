@@ -1,0 +1,105 @@
+/** Gives snapshots and growth access to the guests of a host, while nothing starts or stops them. */
+import { rm } from 'node:fs/promises';
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { DriverFailure } from '../microvm/failure.ts';
+import { findForeignProcesses } from '../microvm/foreign-process.ts';
+import { KeyedQueue } from '../microvm/keyed-queue.ts';
+import { exists, type Layout } from '../microvm/layout.ts';
+import type { Marker } from '../microvm/marker.ts';
+import { readRunner } from '../microvm/runner.ts';
+import type { Supervisor } from '../microvm/supervisor.ts';
+
+/** What n3xd may have done to a guest and must undo. */
+export type Held = 'paused' | 'frozen';
+
+/** A guest whose process runs. */
+export interface RunningGuest {
+  readonly name: string;
+  readonly pid: number;
+  readonly hypervisor: string;
+  /** Leaves or removes a note for the next n3xd, in case this one is killed together with its guard. */
+  note(what: Held, isSo: boolean): Promise<void>;
+}
+
+/** The guests of a host. */
+export interface Guests {
+  isRunning(name: string): Promise<boolean>;
+  /**
+   * Runs `work` with the guest, or with undefined if it does not run. Starts and stops of the VM wait for it, and it
+   * waits for them. Rejects if somebody else has started the VM meanwhile.
+   */
+  hold<T>(name: string, work: (guest: RunningGuest | undefined) => Promise<T>): Promise<T>;
+}
+
+/** The guests in a state directory. */
+export class RunningGuests implements Guests {
+  /** Starts and stops of VMs take their turn here. Builds do not: they may take an hour. */
+  readonly turns = new KeyedQueue();
+  readonly #layout: Layout;
+  readonly #supervisorOf: (marker: Marker) => Supervisor;
+
+  constructor(layout: Layout, supervisorOf: (marker: Marker) => Supervisor) {
+    this.#layout = layout;
+    this.#supervisorOf = supervisorOf;
+  }
+
+  async isRunning(name: string): Promise<boolean> {
+    return (await this.#pid(name)) !== undefined;
+  }
+
+  hold<T>(name: string, work: (guest: RunningGuest | undefined) => Promise<T>): Promise<T> {
+    return this.turns.run(name, async () => {
+      const pid = await this.#pid(name);
+      const result = await work(pid === undefined ? undefined : await this.#guest(name, pid));
+      const now = await this.#pid(name);
+      if (now === undefined || now === pid) return result;
+      throw new DriverFailure('HostError', `${name} was started without n3x meanwhile: try again`, true);
+    });
+  }
+
+  /** Undoes what the notes of an earlier n3xd name. Never rejects. */
+  async recover(
+    undo: Readonly<Record<Held, (guest: RunningGuest) => Promise<void>>>,
+    journal: JournalPort,
+  ): Promise<void> {
+    const failed = (error: unknown) => journal.log('warn', 'microvm.notResumed', { error: describeError(error) });
+    const recoverOne = async (name: string): Promise<void> => {
+      // A paused guest cannot thaw.
+      for (const what of ['paused', 'frozen'] as const) {
+        if (!(await exists(this.#layout.path(name, noteFile(what))))) continue;
+        await this.hold(name, async (guest) => {
+          if (guest !== undefined) await undo[what](guest).catch(failed);
+          await rm(this.#layout.path(name, noteFile(what)), { force: true });
+        });
+      }
+    };
+    try {
+      await Promise.all((await this.#layout.names()).map((name) => recoverOne(name).catch(failed)));
+    } catch (error) {
+      failed(error);
+    }
+  }
+
+  async #pid(name: string): Promise<number | undefined> {
+    const claim = await this.#layout.claim(name);
+    if (claim.kind === 'free') return undefined;
+    if (claim.kind === 'managed') return (await this.#supervisorOf(claim.marker).inspect(name, claim.marker))?.pid;
+    return (await findForeignProcesses(this.#layout.directory(name)))[0]?.pid;
+  }
+
+  async #guest(name: string, pid: number): Promise<RunningGuest> {
+    const layout = this.#layout;
+    const runner = (await layout.readLink(name, 'booted')) ?? layout.path(name, 'current');
+    const { hypervisor = 'qemu' } = await readRunner(runner);
+    const note = async (what: Held, isSo: boolean): Promise<void> => {
+      if (isSo) await layout.writeFile(name, noteFile(what), '');
+      else await rm(layout.path(name, noteFile(what)), { force: true });
+    };
+    return { name, pid, hypervisor, note };
+  }
+}
+
+function noteFile(what: Held): string {
+  return `.n3x-${what}`;
+}

@@ -1,0 +1,35 @@
+/** A process that undoes a pause or a freeze when n3xd dies or hangs. See undo.sh. */
+import { execSharing, signalGroup } from '../exec.ts';
+import { inlineScript } from '../inline-script.ts';
+import type { Conversation } from './conversation.ts';
+
+const SCRIPT = inlineScript(new URL('./undo.sh', import.meta.url));
+
+/** A request that undoes something, and a text in its answer. */
+export interface Undo {
+  readonly request: string;
+  readonly answer: string;
+}
+
+/** A running guard. */
+export interface Guard {
+  /** Whether it surely has not sent its request. */
+  isWaiting(): boolean;
+  /** Ends it. Unless `isUndone`, it sends its request first. */
+  end(isUndone: boolean): void;
+}
+
+/** Starts a guard that sends `undo` after `limitMs`, or when n3xd dies. Rejects when it cannot start. */
+export async function startGuard(conversation: Conversation, undo: Undo, limitMs: number): Promise<Guard> {
+  const deadline = performance.now() + limitMs;
+  const seconds = String(Math.ceil(limitMs / 1000));
+  const child = await execSharing([...SCRIPT, seconds, undo.request, undo.answer], conversation.socket);
+  const lives = () => child.exitCode === null && child.signalCode === null;
+  return {
+    isWaiting: () => lives() && performance.now() < deadline,
+    end(isUndone) {
+      if (isUndone && lives()) signalGroup(child.pid, 'SIGKILL');
+      child.stdin?.destroy();
+    },
+  };
+}

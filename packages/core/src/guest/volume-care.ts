@@ -1,0 +1,75 @@
+/** The guest's side of volumes: it grows and trims its file systems, and freezes them for a snapshot. */
+import type { Volume } from '../model/vm.ts';
+import { expression, type NixExpression, nixString } from './nix-text.ts';
+
+/** Name of the serial port of the guest agent. It leaves the usual name to an agent of the user. */
+export const AGENT_PORT = 'n3x.agent';
+
+/** NixOS refuses `autoResize` for other file systems (nixos/modules/tasks/filesystems.nix). */
+const GROWING = ['ext3', 'ext4', 'xfs', 'btrfs'];
+
+/** Grows each file system to its volume at boot, and returns free blocks to the pool. Any other definition wins. */
+export function growAndTrim(volumes: readonly Volume[]): NixExpression {
+  const lines = volumes.flatMap(({ mountPoint, fsType }) =>
+    mountPoint !== undefined && GROWING.includes(fsType)
+      ? [`fileSystems.${nixString(mountPoint)}.autoResize = lib.mkOverride 1200 true;`]
+      : [],
+  );
+  return expression(`({ lib, ... }: {
+          ${[...lines, 'services.fstrim.enable = lib.mkOverride 1200 true;'].join('\n          ')}
+        })`);
+}
+
+/** A module for guests on QEMU. A serial port is closed to the guest's users, unlike a vsock. */
+export const AGENT_MODULE = `# Lets the host freeze this guest's file systems for a snapshot.
+{ config, pkgs, ... }:
+let
+  bus = if builtins.elem config.microvm.qemu.machine [ "microvm" "virt" ] then "device" else "pci";
+in
+{
+  microvm.qemu.extraArgs = [
+    "-chardev"
+    "socket,id=n3x-agent,path=n3x-agent.sock,server=on,wait=off"
+    "-device"
+    "virtio-serial-\${bus},id=n3x-serial,max_ports=2"
+    "-device"
+    "virtserialport,bus=n3x-serial.0,chardev=n3x-agent,name=${AGENT_PORT}"
+  ];
+
+  services.udev.extraRules = ''
+    SUBSYSTEM=="virtio-ports", ATTR{name}=="${AGENT_PORT}", TAG+="systemd", ENV{SYSTEMD_WANTS}+="n3x-agent.service"
+  '';
+
+  systemd.services.n3x-agent = {
+    description = "n3x: freezes file systems for snapshots";
+    path = [ pkgs.util-linux ];
+    serviceConfig = {
+      ExecStart = "\${pkgs.qemu_kvm.ga}/bin/qemu-ga --path=/dev/virtio-ports/${AGENT_PORT} --statedir=/run/n3x-agent --pidfile=/run/n3x-agent/pid --fsfreeze-hook=/etc/n3x/freeze-hook";
+      RuntimeDirectory = "n3x-agent";
+      Restart = "always";
+      # The timer must outlive an agent that crashes.
+      KillMode = "process";
+    };
+  };
+
+  # Thaws the guest after a minute if the host does not.
+  environment.etc."n3x/freeze-hook" = {
+    mode = "0555";
+    text = ''
+      #!/bin/sh
+      timer=/run/n3x-agent/timer
+      if [ -e $timer ]; then kill "$(cat $timer)" 2>/dev/null; fi
+      rm -f $timer
+      [ "$1" = freeze ] || exit 0
+      (
+        sleep 60
+        rm -f $timer
+        while read -r device path _; do
+          case $device in /dev/*) fsfreeze --unfreeze "$(printf %b "$path")" ;; esac
+        done </proc/mounts
+      ) </dev/null >/dev/null 2>&1 &
+      echo $! >$timer
+    '';
+  };
+}
+`;
