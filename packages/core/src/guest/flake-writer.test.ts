@@ -46,7 +46,7 @@ t.test('a flake reads like one that a person wrote', async (t) => {
   );
   t.same(unsupported, []);
   t.equal(lockable, true);
-  t.same(Object.keys(files), ['modules/0-my-module.nix', 'flake.nix']);
+  t.same(Object.keys(files), ['modules/0-my-module.nix', 'modules/agent.nix', 'flake.nix']);
   t.equal(
     files['flake.nix'],
     `# Written by n3x for the microVM web. Changes here are lost at its next build.
@@ -163,6 +163,11 @@ t.test('a flake reads like one that a person wrote', async (t) => {
         ./modules/0-my-module.nix
         inputs.module1.nixosModules.web
         inputs.module2.lib.modules.db
+        ({ lib, ... }: {
+          fileSystems."/data".autoResize = lib.mkOverride 1200 true;
+          services.fstrim.enable = lib.mkOverride 1200 true;
+        })
+        ./modules/agent.nix
       ];
     };
   };
