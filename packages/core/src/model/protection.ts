@@ -23,6 +23,9 @@ export const maxLossSecondsSchema = z
   .min(3 * INTERVAL_MIN_SECONDS)
   .max(366 * 86_400);
 
+/** What users are told when they give a VM a limit for lost data. */
+export const LEASE_NOTE = 'with --max-loss, a VM runs under a lease: it ends whenever the cluster has no quorum';
+
 /** The settings of one volume. An absent field takes its default. */
 export const protectionSchema = z.strictObject({
   /** Seconds between two replicas, or 0 for none. Default: the setting of its pool. */

@@ -2,6 +2,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
+import { LEASE_NOTE } from '@n3x/core/model/protection';
 import type { VmChangeFlags } from '../../arguments/removals.ts';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -67,6 +68,8 @@ async function change(
     const spec = { ...asked, ...kept };
     const tell = () => {
       for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
+      if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)
+        context.note(`note: ${LEASE_NOTE}`);
       if (kept.failover === undefined) return;
       context.note(`note: ${name} keeps --failover ${kept.failover}, which cannot change while it has a host`);
     };

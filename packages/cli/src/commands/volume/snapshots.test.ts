@@ -146,7 +146,9 @@ t.test('settings, growth and pools', async (t) => {
   t.match((await ctl('vm show web')).stdout, /Volume data: +100M/);
   t.match((await ctl('volume pools --host n1')).stdout, /\nn1 +default +xfs +1G +100M +924M +instant +changes +-\n$/);
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
-  t.match(await ctl('vm update web --max-loss 15m'), { code: 0, stderr: /^$/ });
+  t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
+  data.stop('web');
+  t.match(await ctl('vm update web --max-loss 15m'), { code: 0, stderr: /ends whenever the cluster has no quorum/ });
   t.match(data.state.vm('web')?.spec, { maxLossSeconds: 900, failover: 'restart' });
   t.match((await ctl('export')).stdout, /maxLossSeconds: 900/);
   await ctl('vm update web --max-loss off');

@@ -100,7 +100,7 @@ t.test('what its networks and its failover cannot do in place', (t) => {
   t.match(
     cluster.update('fenced', { failover: 'stay' }),
     refused(
-      'fenced was started under failover restart, which cannot change while it has a host: say --failover restart, or make it anew',
+      'fenced was started under failover restart, which cannot change while it may run: stop it first, `n3xctl vm stop fenced --wait`',
     ),
   );
   cluster.create('free');

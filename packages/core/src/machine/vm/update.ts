@@ -14,6 +14,7 @@ import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
@@ -110,6 +111,28 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   );
 }
 
+/**
+ * Why a VM cannot begin or cease to need a lease. A process keeps the rule that it was started under, so the host must
+ * have confirmed that there is none.
+ */
+function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | undefined {
+  const { name, assignment } = vm;
+  if (assignment === null || isFenced(vm.spec) === isFenced(spec)) return undefined;
+  if (notStoppedRefusal(state, vm, '') !== undefined) {
+    const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
+    return refused(
+      vm,
+      `${name} was started under failover ${vmFailover(vm.spec)}, which cannot change while it may run: ${wayOut}`,
+    );
+  }
+  const host = state.host(assignment.hostId);
+  if (!isFenced(spec) || host?.facts?.fence?.works === true) return undefined;
+  return refused(
+    vm,
+    `${name} cannot fail over: the dead-man's switch of ${host?.name} does not work, see \`n3xctl host show ${host?.name}\``,
+  );
+}
+
 /** The result of drafting an update. */
 export type UpdateDraft = { readonly vm: Vm } | { readonly refusal: Verdict };
 
@@ -123,8 +146,12 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     const message = `VM ${vm.name} is changing hosts: wait until it is where it goes`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
+  // Before format 5, the failover of a VM with a host never changes.
+  const mayChange = inForce(tx.state, 5);
   const refusal =
-    specRefusal(tx.state, vm.name, next.spec) ?? inPlaceRefusal(tx.state, vm, next.spec, next.restores !== undefined);
+    specRefusal(tx.state, vm.name, next.spec) ??
+    inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
+    (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
   const changed = withSpec(tx, vm, next);
   const allocated = reallocate(tx.state, vm, next.spec);
