@@ -49,6 +49,19 @@ t.test('a VM goes elsewhere a whole lease after the last renewal that was grante
   t.end();
 });
 
+t.test('a host that is back has the time of one lease to get a new one', (t) => {
+  const { cluster, keeper } = lab();
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  keeper.clock(20_000);
+  t.equal(keeper.plan(cluster.state, 1).length, 1);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+  keeper.clock(26_309);
+  t.same(keeper.plan(cluster.state, 1), []);
+  keeper.clock(26_310);
+  t.equal(keeper.plan(cluster.state, 1).length, 1);
+  t.end();
+});
+
 t.test('a new leader lets every lease run out that another may have granted', (t) => {
   const { cluster, keeper } = lab();
   renew(keeper, cluster, 1_000);

@@ -52,6 +52,8 @@ export class LeaseKeeper {
   #proving: { readonly renewals: ReadonlyMap<NodeId, Renewal>; readonly term: Term } | null = null;
   /** For each host, when the last granted renewal was received. */
   readonly #renewedMs = new Map<NodeId, number>();
+  /** For each host, when it last was unreachable after the end of its lease. */
+  readonly #awayMs = new Map<NodeId, number>();
   /** When this leader learned of each restart, by the index of its promise. Null until the clock is read again. */
   readonly #restarts = new Map<LogIndex, number | null>();
 
@@ -68,6 +70,7 @@ export class LeaseKeeper {
     this.#waiting.clear();
     this.#proving = null;
     this.#renewedMs.clear();
+    this.#awayMs.clear();
     this.#restarts.clear();
   }
 
@@ -133,9 +136,11 @@ export class LeaseKeeper {
   /** Returns overdue restarts, and VMs to start elsewhere because their host has lost its lease. */
   plan(state: ClusterState, term: Term): LeaseDecision[] {
     const decisions: LeaseDecision[] = this.#planRestarts(state);
-    for (const { id, drain, restarting } of state.hosts()) {
+    for (const { id, drain, restarting, reachable } of state.hosts()) {
       const endsMs = this.endsMs(state, id);
       if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;
+      if (!reachable) this.#awayMs.set(id, this.#nowMs);
+      else if (this.#hasJustReturned(state, id)) continue;
       for (const vm of state.vmsOnHost(id)) {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
@@ -147,6 +152,15 @@ export class LeaseKeeper {
       }
     }
     return decisions;
+  }
+
+  /**
+   * A host that is back gets its waiting VMs before it has renewed its lease. It needs time for that. Otherwise they would
+   * be taken and given back without end, and each time it would be refused a lease.
+   */
+  #hasJustReturned(state: ClusterState, hostId: NodeId): boolean {
+    const awayMs = this.#awayMs.get(hostId);
+    return awayMs !== undefined && this.#nowMs < awayMs + leaderLimitMs(leaseTimingOf(state.cluster?.settings));
   }
 
   /**
