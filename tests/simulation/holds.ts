@@ -10,9 +10,10 @@ export function holds(
   workload: string,
   profiles: readonly string[],
   least: Readonly<Record<string, number>>,
+  durationMs = 15_000,
 ): void {
   const results = profiles.map((profile, at) => {
-    const options = resolveRequest({ seed: at + 1, hosts: 'auto', durationMs: 15_000, profile, workload });
+    const options = resolveRequest({ seed: at + 1, hosts: 'auto', durationMs, profile, workload });
     const result = simulate(options);
     t.equal(result.verdict, 'passed', describeResult(options, result, 0));
     return result;

@@ -10,6 +10,7 @@ import type { ClusterSettings } from '@n3x/core/model/cluster';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
 import { CONVERGENCE, CONVERGENCE_MS, whyNotConverged } from './checkers/convergence.ts';
+import { DataRules } from './checkers/data-rules.ts';
 import { FullDisks } from './checkers/full-disk.ts';
 import { GuestNetworks } from './checkers/guest-networks.ts';
 import { GuestReach } from './checkers/guest-reach.ts';
@@ -48,6 +49,7 @@ import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
 import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
+import { poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -93,7 +95,11 @@ class Run {
     state: () => this.#state,
     host: (id) => this.#world.hostById(id),
   });
-  readonly #checkers = new SafetyCheckers(this.#stateCodec, (changes) => this.#rollouts.applied(changes));
+  readonly #checkers = new SafetyCheckers(this.#stateCodec, (changes, proposal) => {
+    this.#rollouts.applied(changes);
+    this.#volumeData.applied(changes);
+    this.#data?.applied(changes, proposal);
+  });
   readonly #trace: Trace;
   readonly #history: History;
   readonly #judge: LinearizabilityJudge;
@@ -101,7 +107,8 @@ class Run {
   readonly #guestTime = new GuestTime((id) => this.#world.hostById(id));
   readonly #fullDisks = new FullDisks();
   readonly #once: VmOnce;
-  readonly #volumeData = new VolumeData(() => this.#state);
+  readonly #volumeData: VolumeData;
+  readonly #data: DataRules | undefined;
   readonly #leftAlone = new LeftAlone();
   readonly #others = new OthersLeftAlone();
   readonly #rules: MembershipRules;
@@ -139,6 +146,9 @@ class Run {
     this.#compaction = compaction;
     const trustsLeases = options.enforceVmOnce ?? profile.driftPpm <= DEFAULT_LEASE_TIMING.clockError * 1_000_000;
     this.#once = new VmOnce(trustsLeases);
+    this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
+    const view = { state: () => this.#state, hosts: () => this.#world.hosts };
+    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs);
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -174,6 +184,7 @@ class Run {
       codec: profile.codec ?? 'reference',
       ...{ cluster, clusterId: '5'.repeat(32), formats: profile.upgradesFrom ?? COMMAND_FORMATS },
       stateCodec: this.#stateCodec,
+      snapshots: (host) => poolsOf(options.workload, host),
       observer: new Observers([
         this.#trace,
         this.#checkers,
@@ -182,6 +193,7 @@ class Run {
         this.#restarts,
         this.#guestTime,
         this.#volumeData,
+        ...(this.#data?.observers ?? []),
         new GuestNetworks(),
         new GuestReach(() => this.#world.timeline.nowMs, trustsLeases),
         this.#leftAlone,
@@ -328,24 +340,13 @@ class Run {
     }
     const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
     if (workload.collections === true) appliers.start();
+    const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload.data);
+    if (workload.data !== undefined) savers.start();
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
-    clients.finish();
-    membership.finish();
-    locks.finish();
-    networks.finish();
-    placers.finish();
-    casualties.finish();
-    movers.finish();
-    rollers.finish();
-    volumeKeepers.finish();
-    attachers.finish();
-    keepers.finish();
-    adopters.finish();
-    reinstalls.finish();
-    secrets.finish();
-    appliers.finish();
+    const users = [clients, membership, locks, networks, placers, casualties, movers, rollers, volumeKeepers];
+    for (const group of [...users, attachers, keepers, adopters, reinstalls, secrets, appliers, savers]) group.finish();
     this.#agents?.finish();
     this.#access?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
@@ -393,7 +394,8 @@ class Run {
 
   #whyNotConverged(): string | undefined {
     const state = this.#state;
-    return state === undefined ? 'there is no state yet' : whyNotConverged(this.#world, state, this.#restarts);
+    if (state === undefined) return 'there is no state yet';
+    return whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
   }
 
   #until(ready: () => boolean, limitMs: number, why: () => string): void {
@@ -416,6 +418,7 @@ class Run {
       this.#nextLookMs += SECOND_MS;
       checkQueues(this.#world, this.#checkers.views, this.#compaction.lagEntries);
       if (this.#state !== undefined) this.#fullDisks.look(this.#world, this.#state);
+      this.#data?.failovers.look(this.#world.leader, this.#checkers.views);
       this.#judge.judge();
       this.#world.discardGone((id) => this.#state?.host(id) !== undefined);
       this.#options.onSecond?.(timeline.nowMs, this.#world);
@@ -465,6 +468,7 @@ class Run {
         ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
+        ...this.#data?.counts,
         ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),

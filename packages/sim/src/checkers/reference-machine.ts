@@ -58,7 +58,7 @@ export interface AppliedProposal {
 }
 
 /** Receives the changes of each entry, and its proposal if it has one. */
-type Watch = (changes: readonly ObjectChange[], applied?: AppliedProposal) => void;
+export type Watch = (changes: readonly ObjectChange[], applied?: AppliedProposal) => void;
 
 /** The reference state, with which all hosts are compared. */
 export class ReferenceMachine {

@@ -8,6 +8,7 @@ const HOST: ObservedHost = {
   id: 1,
   name: 'n1',
   loop: undefined,
+  clock: { wallMs: 0 },
   disk: { keeps: () => true },
   networks: { hasMade: () => true, admits: () => true },
 };

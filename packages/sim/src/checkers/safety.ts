@@ -1,7 +1,6 @@
 /** Combines the safety checkers and calls them in the right order. */
 import type { HostLoop, LoopStatus } from '@n3x/core/loop/host-loop';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
-import type { ObjectChange } from '@n3x/core/model/object';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -19,7 +18,7 @@ import { LockRules } from './locks.ts';
 import { LogMatching } from './log-matching.ts';
 import { LogViews } from './log-views.ts';
 import { Quorums } from './quorums.ts';
-import { ReferenceMachine } from './reference-machine.ts';
+import { ReferenceMachine, type Watch } from './reference-machine.ts';
 import { SecretRules } from './secrets.ts';
 import { SetRules } from './sets.ts';
 
@@ -56,10 +55,10 @@ export class SafetyCheckers implements WorldObserver {
   #committed: CommittedLog | undefined;
   #reference: ReferenceMachine | undefined;
 
-  readonly #applied: (changes: readonly ObjectChange[]) => void;
+  readonly #applied: Watch;
 
   /** `codec` decodes the hosts' writes. `applied` is called with the changes of each agreed entry. */
-  constructor(codec: StateCodec, applied: (changes: readonly ObjectChange[]) => void = () => undefined) {
+  constructor(codec: StateCodec, applied: Watch = () => undefined) {
     this.#codec = codec;
     this.#applied = applied;
   }
@@ -90,7 +89,7 @@ export class SafetyCheckers implements WorldObserver {
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);
-        this.#applied(changes);
+        this.#applied(changes, proposal);
       });
     }
     this.#committed?.started(host);

@@ -4,11 +4,17 @@
  * after a VM has run with it on another host, or while two unused copies exist. The data of a detached volume is
  * removed only while another host has all of it, or when the volume must be deleted. No two VMs have a volume at the
  * same time, and no VM writes to a volume that the cluster has taken from it.
+ *
+ * A restored volume begins with the data that its snapshot had when it was taken.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { vmVolumes } from '@n3x/core/model/vm';
+import type { PartRef } from '@n3x/core/ports/snapshots';
 import {
   type ObservedHost,
+  type SnapshotEvent,
   Violation,
   type VmCourse,
   type VolumeEvent,
@@ -51,12 +57,21 @@ export class VolumeData implements WorldObserver {
   readonly #users = new Map<string, Map<string, User>>();
   /** The last VM that had a volume. */
   readonly #lastUser = new Map<string, string>();
+  /** The volumes of each snapshot as it was taken, by its id. */
+  readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
+  /** The source of each restored volume, as the log has named it first. */
+  readonly #origins = new Map<string, PartRef>();
+  readonly #isLeaseTrusted: boolean;
   #handedOn = 0;
   #starts = 0;
   #moved = 0;
 
-  /** `state` returns the latest agreed state of the cluster. */
-  constructor(state: () => ClusterState | undefined) {
+  /**
+   * `state` returns the latest agreed state of the cluster. Without `isLeaseTrusted`, clocks are so wrong that
+   * a VM may still run after its failover.
+   */
+  constructor(state: () => ClusterState | undefined, isLeaseTrusted: boolean) {
+    this.#isLeaseTrusted = isLeaseTrusted;
     this.#state = state;
   }
 
@@ -73,6 +88,23 @@ export class VolumeData implements WorldObserver {
   /** Number of starts with a volume that another VM had before. */
   get handedOn(): number {
     return this.#handedOn;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object } of changes) {
+      for (const { uid, origin } of object?.kind === 'vm'
+        ? vmVolumes(object)
+        : object?.kind === 'volume'
+          ? [object]
+          : []) {
+        if (origin?.type === 'snapshot' && !this.#origins.has(uid)) this.#origins.set(uid, origin);
+      }
+    }
+  }
+
+  snapshot(_host: ObservedHost, event: SnapshotEvent): void {
+    if (event.type === 'taken') this.#snapshots.set(event.id, event.contents);
   }
 
   course(host: ObservedHost, course: VmCourse): void {
@@ -125,6 +157,11 @@ export class VolumeData implements WorldObserver {
         this.#copies.delete(uid);
         this.#movedAlone.delete(uid);
         return;
+      case 'restored':
+        this.#restored(host, uid, content);
+        return;
+      case 'based':
+        return;
       case 'copied':
         this.#copied(host, uid, content);
         return;
@@ -143,6 +180,7 @@ export class VolumeData implements WorldObserver {
     const known = state === undefined ? undefined : volumeOf(state, uid);
     const place = known?.volume.place;
     if (known === undefined || place === undefined || state?.host(place.hostId) === undefined) return;
+    if (!this.#isLeaseTrusted && state.table('volume').get(uid)?.replaced?.by === 'failover') return;
     for (const user of this.#users.get(uid)?.values() ?? []) {
       if (user.host !== host.name || user.vm === known.vm?.uid) continue;
       const whose = known.vm === undefined ? 'no VM' : `VM ${known.vm.name}`;
@@ -151,8 +189,21 @@ export class VolumeData implements WorldObserver {
     }
   }
 
+  #restored(host: ObservedHost, uid: string, content: number): void {
+    const origin = this.#origins.get(uid);
+    const due = origin && this.#snapshots.get(origin.snapshot)?.get(origin.uid);
+    if (content !== due) {
+      const what = origin === undefined ? 'it has no origin' : `snapshot ${origin.snapshot} has it at ${due}`;
+      throw new Violation(VOLUME_DATA, `${host.name} restores volume ${uid} at ${content}, but ${what}`);
+    }
+    if (!this.#last.has(uid)) this.#last.set(uid, { content, host: host.name, isThere: true });
+  }
+
   #found(host: ObservedHost, uid: string, content: number): void {
     const last = this.#last.get(uid);
+    if (last === undefined && this.#origins.has(uid)) {
+      throw new Violation(VOLUME_DATA, `a VM starts on ${host.name} with volume ${uid}, which no host has restored`);
+    }
     const due = last?.content ?? 0;
     if (content !== due) {
       const where = last === undefined ? 'and nothing was ever written' : `${due} was written last, on ${last.host}`;

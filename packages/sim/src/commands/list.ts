@@ -10,6 +10,7 @@ import { CAUGHT_UP, ONE_CHANGE } from '../checkers/configuration-changes.ts';
 import { CONVERGENCE } from '../checkers/convergence.ts';
 import { DURABLE_PROMISES } from '../checkers/durable-promises.ts';
 import { ELECTION_SAFETY } from '../checkers/election-safety.ts';
+import { FAILS_OVER } from '../checkers/failover-time.ts';
 import { FULL_DISK } from '../checkers/full-disk.ts';
 import { CLUSTER_ADDRESS, GUEST_NETWORKS } from '../checkers/guest-networks.ts';
 import { GUEST_ADDRESS, GUEST_REACH } from '../checkers/guest-reach.ts';
@@ -22,6 +23,7 @@ import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
 import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts';
+import { REPLACED_KEPT, REPLICA_LOSS, REPLICA_NEWEST, REPLICA_REMAINS } from '../checkers/replicas.ts';
 import { RESTART_POLICY } from '../checkers/restarts.ts';
 import {
   ROLLOUT_LIMIT,
@@ -33,6 +35,7 @@ import {
 } from '../checkers/rollouts.ts';
 import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
+import { SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
 import { SCENARIOS } from '../explore/scenarios.ts';
@@ -86,6 +89,13 @@ export const RULES: Readonly<Record<string, string>> = {
   [GUEST_REACH]: 'within 6 s, a guest gets exactly the connections that the rules of its network allow',
   [GUEST_ADDRESS]: 'no two guests run with the same address',
   [VOLUME_DATA]: 'a VM always finds the latest data on its volumes, and wanted data always exists somewhere',
+  [SNAPSHOT_MOMENT]: 'a snapshot has all its volumes at one moment, and every copy of it has the same content',
+  [SNAPSHOT_HELD]: 'a host that the log calls a holder has the whole snapshot on its disk',
+  [SNAPSHOT_KEPT]: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
+  [REPLICA_NEWEST]: 'a VM fails over to the newest replica that the log knows',
+  [REPLICA_LOSS]: 'a VM that fails over by itself loses no more than its limit',
+  [REPLICA_REMAINS]: 'a VM that had a replica always has one',
+  [REPLACED_KEPT]: 'a volume that a failover or a restore has replaced stays until a user deletes it',
   [INVARIANTS]: 'capacity, allocation and bookkeeping hold at every index',
   [ROLLOUT_LIMIT]: 'a rollout changes no more hosts at the same time than its limit',
   [ROLLOUT_QUORUM]: 'a rollout takes no voter that the cluster cannot spare',
@@ -100,6 +110,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [SET_AVAILABLE]: 'an update of a set never takes down more VMs than allowed',
   [SET_GATE]: 'a revision that failed on one VM of a set reaches no other VM',
   [CONVERGENCE]: 'once faults stop, the cluster settles with every VM in the requested state',
+  [FAILS_OVER]: 'a VM that has lost its host continues from a replica within its limit of loss',
   [COMMANDS_READABLE]: 'every voter can read every command in force',
   'no-crash': 'no daemon ends because of a broken invariant or an unexpected error',
   'no-malformed-entry': 'every committed entry can be read',

@@ -164,6 +164,46 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'The VM found other data, another VM writes to the volume too, or the last copy was removed. Look at which VM got the volume on which host, and at what that host knew at the time.',
     shows: ['clients', 'applies'],
   },
+  'S5 snapshot-moment': {
+    promise: 'A snapshot has all its volumes at one moment after its request. Every copy of it has the same content.',
+    broken: 'The snapshot has other data. Look at where its volumes were, and at which VM the host paused.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 snapshot-held': {
+    promise: 'A host that the log calls a holder has the whole snapshot on its disk.',
+    broken: 'The log counts on a copy that does not exist. Look at what the host knew when it reported or deleted it.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 snapshot-kept': {
+    promise: 'A snapshot stays until its user or its retention gives it up.',
+    broken: 'Nobody asked for this loss. Look at the last entry, and at the moves of the volume before it.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 replica-newest': {
+    promise: 'A VM fails over to the newest replica that the log knows.',
+    broken: 'The VM got older data. Look at which replicas were reported before its failover.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 replica-loss': {
+    promise: 'A VM that fails over by itself loses no more than its limit.',
+    broken: 'The replica was too old. Look at when it was taken, and at how long the guest ran afterwards.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 replica-remains': {
+    promise: 'A VM that had a replica has one until its holders are removed or a user gives it up.',
+    broken: 'The last replica was deleted. Look at whether a newer one was whole on another host.',
+    shows: ['clients', 'applies'],
+  },
+  'S5 replaced-kept': {
+    promise: 'A volume that a failover or a restore has replaced stays until a user deletes it.',
+    broken: 'What was written after the snapshot is gone. Look at what the old host knew when it came back.',
+    shows: ['clients', 'applies'],
+  },
+  'L1 fails-over': {
+    promise: 'A VM that has lost its host continues by itself if its newest replica is within its limit of loss.',
+    broken: 'The leader was idle for seconds, and the VM still waited. Look at why the leader found no host for it.',
+    shows: ['clients', 'applies'],
+  },
   'sets max-unavailable': {
     promise: 'An update of a set never takes down more VMs than the set allows.',
     broken:

@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
-import type { ObservedHost, WorldObserver } from '../world/observer.ts';
+import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 
 /** Chances in permille. */
@@ -24,6 +24,12 @@ export interface AimedRates {
   readonly snapshot?: number;
   /** The leader is killed right after any host has told a client that its change took effect. */
   readonly answer?: number;
+  /** A host fails briefly, is cut off or runs out of room during a step of a snapshot, a copy or a restore. */
+  readonly step?: number;
+  /** A host is away for longer than a lease, right after its guest has written. Some replicas are made in between. */
+  readonly writer?: number;
+  /** The same, right after it has restored a volume. */
+  readonly restored?: number;
 }
 
 /** Maximum time in ms from the message to the failure, and from the failure to the restart. */
@@ -33,6 +39,12 @@ const DOWN_MS = 400;
 const CUT_OFF_MS = [300, 2_500] as const;
 /** Time in ms between a leader's wake-up and the recovery of the network. */
 const AWAKE_MS = 200;
+/** In ms: maximum time from the start of a step to its fault, and duration of that fault and of a long absence. */
+const STEP_MS = 300;
+const BRIEF_MS = [300, 4_000] as const;
+const AWAY_MS = [8_000, 16_000] as const;
+/** Least number of fetched snapshots between two absences of writers. */
+const FETCHES = 7;
 
 /** Aims faults at hosts while it is switched on. */
 export class AimedFaults implements WorldObserver {
@@ -41,6 +53,7 @@ export class AimedFaults implements WorldObserver {
   readonly #later: (delayMs: number, fault: Fault) => void;
   readonly #names: () => readonly { readonly id: NodeId; readonly name: string }[];
   #isOn = false;
+  #fetches = 0;
 
   /** `later` schedules a fault, and `names` lists all hosts. */
   constructor(
@@ -83,6 +96,33 @@ export class AimedFaults implements WorldObserver {
     if (!this.#isOn || answer === 0 || outcome.type !== 'result' || !outcome.result.ok) return;
     if (this.#random.below(1_000) >= answer) return;
     this.#later(0, { type: 'crash', host: 'leader', downMs: 1 + this.#random.below(DOWN_MS) });
+  }
+
+  snapshot(host: ObservedHost, { type }: SnapshotEvent): void {
+    if (type === 'fetched') this.#fetches += 1;
+    if (type !== 'incremental') this.#disturb(host, this.#rates.step, BRIEF_MS, 4);
+  }
+
+  volume(host: ObservedHost, _uid: string, event: VolumeEvent): void {
+    const mayLeave = event === 'written' && this.#fetches >= FETCHES;
+    if (mayLeave && this.#disturb(host, this.#rates.writer, AWAY_MS, 3)) this.#fetches = 0;
+    if (event === 'restored') this.#disturb(host, this.#rates.restored, AWAY_MS, 3);
+    if (event === 'restored' || event === 'copied') this.#disturb(host, this.#rates.step, BRIEF_MS, 4);
+  }
+
+  /** Draws one of the first `kinds` faults of its list. Returns whether the chance has hit. */
+  #disturb({ name: host }: ObservedHost, rate = 0, [least, most]: readonly [number, number], kinds: number): boolean {
+    if (!this.#isOn || rate === 0 || this.#random.below(1_000) >= rate) return false;
+    const forMs = least + this.#random.below(most - least);
+    const faults: readonly Fault[] = [
+      { type: 'power', host, downMs: forMs },
+      { type: 'crash', host, downMs: forMs },
+      { type: 'isolate', host, forMs },
+      { type: 'full-driver', host, forMs },
+    ];
+    const fault = faults[this.#random.below(kinds)];
+    if (fault !== undefined) this.#later(this.#random.below(STEP_MS), fault);
+    return true;
   }
 
   #powerOff(host: ObservedHost, rate: number): void {

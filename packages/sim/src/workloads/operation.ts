@@ -103,6 +103,8 @@ export interface Workload {
   readonly secrets?: true;
   /** Adds users who apply files. */
   readonly collections?: true;
+  /** Pools can take snapshots. Adds users who mostly work with those, or with replicas. */
+  readonly data?: 'snapshots' | 'replicas';
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

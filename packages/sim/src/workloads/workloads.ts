@@ -367,6 +367,23 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'secrets', summary: 'VMs with secrets that rotate, on servers and agents' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, agents: 2, secrets: true, next: vmRead },
   },
+  snapshots: {
+    ...{
+      name: 'snapshots',
+      summary: 'snapshots that are taken, restored and deleted, while their volumes grow and move',
+    },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'snapshots', aims: { step: 40 }, next: vmRead },
+  },
+  replicas: {
+    ...{ name: 'replicas', summary: 'VMs with replicas whose hosts fail, sometimes two in a row' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', next: vmRead },
+    aims: { step: 20, writer: 200, restored: 250 },
+  },
+  'replica-returns': {
+    ...{ name: 'replica-returns', summary: 'VMs with replicas whose hosts are removed, and return with their disks' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', reinstalls: true, next: vmRead },
+    aims: { step: 20 },
+  },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },
     ...{ clients: 1, pauseMs: 3_000, membership: false },

@@ -2,6 +2,8 @@
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '@n3x/core/model/host';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
 
 /** Facts that every simulated host reports. */
 export const SIMULATED_FACTS: HostFacts = {
@@ -15,9 +17,15 @@ export const SIMULATED_FACTS: HostFacts = {
   fence: { works: true, message: 'the simulated switch' },
 };
 
-/** The facts of a host whose build reads the command formats `formats`. */
-export function factsOf(formats: FormatRange): HostFacts {
-  return { ...SIMULATED_FACTS, n3xVersion: `0.${formats[1]}.0`, commandFormats: [...formats] };
+/** The first command format that knows what pools can do. */
+const ABILITIES_SINCE = 5;
+
+/** The facts of a host whose build reads the command formats `formats`. With `snapshots`, it reports its pool. */
+export function factsOf(formats: FormatRange, snapshots?: PoolAbilities['snapshots']): HostFacts {
+  const facts: HostFacts = { ...SIMULATED_FACTS, n3xVersion: `0.${formats[1]}.0`, commandFormats: [...formats] };
+  if (snapshots === undefined || formats[1] < ABILITIES_SINCE) return facts;
+  const can = { backend: 'simulated', snapshots, changes: snapshots === 'instant' };
+  return { ...facts, pools: [{ name: DEFAULT_POOL, sizeMib: 1_048_576, can }] };
 }
 
 /** Settings that every simulated host reports. */

@@ -6,12 +6,14 @@ import type { LoopOptions } from '@n3x/core/loop/options';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
 import type { HostSettings } from '@n3x/core/model/host';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { DiskLatency } from './disk.ts';
 import type { SimNetwork } from './network.ts';
 import type { Violation, WorldObserver } from './observer.ts';
+import type { Source } from './pool-disk.ts';
 import type { DriverProfile } from './simulated-driver.ts';
-import type { Source } from './simulated-volumes.ts';
 import type { Tampering } from './tampering.ts';
 import type { Timeline } from './timeline.ts';
 
@@ -41,8 +43,10 @@ export interface HostParts<Host> {
   readonly settings: HostSettings;
   /** Called when a rule is violated. */
   readonly onViolation: (violation: Violation) => void;
-  /** Reads a volume of another machine on behalf of this one. */
-  readonly readVolume: (reader: Host, sourceId: NodeId, request: VolumeRequest) => Source;
+  /** What its pools can do. Without it, the host knows no snapshots. */
+  readonly snapshots: PoolAbilities['snapshots'] | undefined;
+  /** Reads a volume of another machine, or one in its snapshot, on behalf of this one. */
+  readonly read: (reader: Host, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined) => Source;
   /** Called when the daemon cannot run until an operator has dealt with `error`. */
   readonly onRefused: (host: Host, error: N3xError) => void;
 }

@@ -10,9 +10,16 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 
 /**
  * Events of a volume's data: a starting VM finds it, a running VM changes it, it is copied or removed, or its copy is
- * discarded.
+ * discarded. `restored`: it is made from a snapshot. `based`: a copy needs only the difference from a snapshot.
  */
-export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarded';
+export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarded' | 'restored' | 'based';
+
+/** An event of a snapshot on one machine. */
+export type SnapshotEvent =
+  /** An action begins, a fetch needs only a difference, or a whole snapshot is deleted. */
+  | { readonly type: 'began' | 'incremental' | 'dropped'; readonly id: string }
+  /** It is whole. `contents` has its volumes by uid. */
+  | { readonly type: 'taken' | 'fetched'; readonly id: string; readonly contents: ReadonlyMap<string, number> };
 
 /** A host in the view of an observer. */
 export interface ObservedHost {
@@ -20,6 +27,7 @@ export interface ObservedHost {
   readonly name: string;
   /** Undefined while no daemon runs, and during its creation. */
   readonly loop: HostLoop | undefined;
+  readonly clock: { readonly wallMs: number };
   readonly disk: {
     /** Whether the entry, or a snapshot that covers it, would survive a power cut now. */
     keeps(index: LogIndex, term: Term): boolean;
@@ -65,6 +73,8 @@ export interface WorldObserver {
   course?(host: ObservedHost, course: VmCourse): void;
   /** An event of a volume's data on this machine. */
   volume?(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void;
+  /** An event of a snapshot on this machine. */
+  snapshot?(host: ObservedHost, event: SnapshotEvent): void;
   /** The daemon of this machine changes or uses something that another member of a cluster left on its disks. */
   touched?(host: ObservedHost, what: string, owner: Mark): void;
   /** A change of this machine's NixOS system begins to affect it, or is over. */
@@ -106,6 +116,7 @@ export class Observers implements Required<WorldObserver> {
   readonly #acting: readonly Telling<'acting'>[];
   readonly #course: readonly Telling<'course'>[];
   readonly #volume: readonly Telling<'volume'>[];
+  readonly #snapshot: readonly Telling<'snapshot'>[];
   readonly #touched: readonly Telling<'touched'>[];
   readonly #system: readonly Telling<'system'>[];
   readonly #address: readonly Telling<'address'>[];
@@ -122,6 +133,7 @@ export class Observers implements Required<WorldObserver> {
     this.#acting = told(list, 'acting');
     this.#course = told(list, 'course');
     this.#volume = told(list, 'volume');
+    this.#snapshot = told(list, 'snapshot');
     this.#touched = told(list, 'touched');
     this.#system = told(list, 'system');
     this.#address = told(list, 'address');
@@ -166,6 +178,10 @@ export class Observers implements Required<WorldObserver> {
 
   volume(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
     for (const observer of this.#volume) observer.volume(host, uid, event, content);
+  }
+
+  snapshot(host: ObservedHost, event: SnapshotEvent): void {
+    for (const observer of this.#snapshot) observer.snapshot(host, event);
   }
 
   touched(host: ObservedHost, what: string, owner: Mark): void {

@@ -8,8 +8,8 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
+import type { HostFacts } from '@n3x/core/model/host';
 import type { Ports } from '@n3x/core/ports/ports';
-import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { HostClock } from './clock.ts';
@@ -18,11 +18,13 @@ import { type AskedCommand, type CommandDone, HostClients, type ReadDone, type R
 import { factsOf } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
 import { Inbox } from './inbox.ts';
+import { observedPorts } from './observed-ports.ts';
 import { type ObservedHost, Violation } from './observer.ts';
 import { OrderlyStop } from './orderly-stop.ts';
 import { SimulatedDriver } from './simulated-driver.ts';
 import { SimulatedFence } from './simulated-fence.ts';
 import { SimulatedNetworks } from './simulated-networks.ts';
+import { SimulatedSnapshots } from './simulated-snapshots.ts';
 import { SimulatedSystem } from './simulated-system.ts';
 import { SimulatedVolumes } from './simulated-volumes.ts';
 import type { Tenant } from './tenant.ts';
@@ -47,6 +49,7 @@ export class SimulatedHost implements ObservedHost {
   readonly #parts: HostParts<SimulatedHost>;
   /** Latency of the disk, changed in place by {@link SimulatedHost.slowDisk}. */
   readonly #latency: { minMs: number; maxMs: number; slowPermille: number; slowMs: number };
+  readonly #snapshots: SimulatedSnapshots | undefined;
   readonly #clients: HostClients;
   readonly #inbox: Inbox;
   #id: NodeId = 0;
@@ -89,7 +92,7 @@ export class SimulatedHost implements ObservedHost {
       timeline,
       random.fork('volumes'),
       (uid, event, content) => parts.observer.volume?.(this, uid, event, content),
-      (sourceId, uid, move) => parts.readVolume(this, sourceId, { uid, move }),
+      (sourceId, uid, move, base) => parts.read(this, sourceId, { uid, move }, base),
     );
     this.driver = new SimulatedDriver(
       ...([timeline, random.fork('driver'), () => this.clock.nowMs, parts.driver] as const),
@@ -98,6 +101,16 @@ export class SimulatedHost implements ObservedHost {
       () => this.fence.holds,
       this.volumes,
     );
+    if (parts.snapshots !== undefined) {
+      this.volumes.isFull = () => this.driver.isFull;
+      this.#snapshots = new SimulatedSnapshots({
+        ...{ time: timeline, random: random.fork('snapshots'), volumes: this.volumes, can: parts.snapshots },
+        wallMs: () => this.clock.wallMs,
+        runs: (vm) => this.driver.runs(vm),
+        read: (sourceId, part, base) => parts.read(this, sourceId, part, base),
+        happened: (event) => parts.observer.snapshot?.(this, event),
+      });
+    }
     const tenant: Tenant = {
       mark: { cluster: parts.clusterId, host: name },
       touched: (what, owner) => parts.observer.touched?.(this, what, owner),
@@ -151,6 +164,11 @@ export class SimulatedHost implements ObservedHost {
   /** Command formats that its build reads. */
   get formats(): FormatRange {
     return this.#formats;
+  }
+
+  /** What it reports about itself. */
+  get facts(): HostFacts {
+    return factsOf(this.#formats, this.#parts.snapshots);
   }
 
   /** Installs this build, or else a later build with one more format, and restarts it like a supervisor. */
@@ -260,7 +278,7 @@ export class SimulatedHost implements ObservedHost {
     });
     if (this.#loop === undefined) return;
     const addresses = [`/memory/${this.name}`];
-    deliver({ type: 'hostInfo', addresses, settings: this.#parts.settings, facts: factsOf(this.#formats) });
+    deliver({ type: 'hostInfo', addresses, settings: this.#parts.settings, facts: this.facts });
     const tick = (): void => {
       if (!alive()) return;
       if (!this.isStalled) deliver({ type: 'tick', nowMs: this.clock.nowMs, wallMs: this.clock.wallMs });
@@ -293,6 +311,7 @@ export class SimulatedHost implements ObservedHost {
   /** Ends the daemon. With `power`, ends everything on this machine. */
   crash(kind: CrashKind): void {
     this.fence.detach(kind);
+    this.#snapshots?.detach();
     if (kind === 'power') {
       this.orderly.forget();
       this.driver.detach('power');
@@ -440,6 +459,10 @@ export class SimulatedHost implements ObservedHost {
       observed: (volumes, copies) => deliver({ type: 'volumesObserved', volumes, copies }),
       done: (token, outcome) => deliver({ type: 'volumeDone', token, outcome }),
     });
+    const snapshots = this.#snapshots?.attach({
+      observed: (snapshots) => deliver({ type: 'snapshotsObserved', snapshots }),
+      done: (token, outcome) => deliver({ type: 'snapshotDone', token, outcome }),
+    });
     const system = this.system.attach({
       observed: (system) => deliver({ type: 'systemObserved', system }),
       done: (token, outcome) => deliver({ type: 'systemDone', token, outcome }),
@@ -450,6 +473,7 @@ export class SimulatedHost implements ObservedHost {
       driver,
       fence: this.fence.attach((deadlineMs, outcome) => deliver({ type: 'fenceArmed', deadlineMs, outcome })),
       volumes,
+      ...(snapshots === undefined ? {} : { snapshots }),
       networks: this.networks.attach((networks) => deliver({ type: 'networksObserved', networks, facts: {} })),
       system,
       client: this.#clients,
@@ -461,30 +485,6 @@ export class SimulatedHost implements ObservedHost {
       },
       random: random.fork(`boot/${boot}`),
     };
-    const ports = tampering.ports?.(this, world, deliver) ?? world;
-    return {
-      ...ports,
-      storage: {
-        write: (write: StorageWrite) => {
-          observer.writing?.(this, write);
-          ports.storage.write(write);
-        },
-      },
-      driver: {
-        perform: (token, action) => {
-          observer.acting?.(this, action);
-          ports.driver.perform(token, action);
-        },
-        cancel: (token) => ports.driver.cancel(token),
-        watch: (vms) => ports.driver.watch(vms),
-      },
-      transport: {
-        send: (to, message) => {
-          observer.sending?.(this, to, message);
-          ports.transport.send(to, message);
-        },
-        setPeers: (peers) => ports.transport.setPeers(peers),
-      },
-    };
+    return observedPorts(tampering.ports?.(this, world, deliver) ?? world, this, observer);
   }
 }

@@ -5,16 +5,17 @@
  *
  * A copy is read in parts from a reachable source, each part in its current state. Parts from an earlier attempt are
  * compared. If parts differ, the copy is torn: its content never existed.
- *
- * Things that other members left on a disk stay next to this host's own, possibly under the same uids.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
+import { refusal } from './driver-failures.ts';
 import type { VolumeEvent } from './observer.ts';
+import { type Copy, Directory, type Image, NO_ROOM, NOT_MOUNTED, received, type Source, TORN } from './pool-disk.ts';
 import type { DriverTime } from './simulated-driver.ts';
-import { isOf, NOBODY, type Tenant } from './tenant.ts';
+import { NOBODY, type Tenant } from './tenant.ts';
 
 /** Callbacks to the loop. */
 export interface VolumeListener {
@@ -22,59 +23,12 @@ export interface VolumeListener {
   done(token: number, outcome: VolumeOutcome): void;
 }
 
-interface Image {
-  readonly mark: Tenant['mark'];
-  readonly uid: string;
-  readonly pool: string;
-  epoch: number;
-  /** Number of writes. 0 when it is empty. */
-  content: number;
-}
-
-interface Copy {
-  readonly mark: Tenant['mark'];
-  readonly uid: string;
-  readonly pool: string;
-  readonly move: number;
-  epoch: number;
-  content: number;
-  /** Number of existing parts. */
-  parts: number;
-  /** The attempt that read the last part. */
-  attempt: string;
-}
-
-/** The content of a directory for volumes. */
-class Directory {
-  readonly images = new Map<string, Image>();
-  readonly copies = new Map<string, Copy>();
-  /** Things that other members left. */
-  readonly others: { readonly images: Image[]; readonly copies: Copy[] } = { images: [], copies: [] };
-
-  clear(): void {
-    this.images.clear();
-    this.copies.clear();
-    this.others.images.length = 0;
-    this.others.copies.length = 0;
-  }
-}
-
-/** The current state of a volume that another host allows this one to read, or the reason for its refusal. */
-export type Source = { readonly epoch: number; readonly content: number } | { readonly refusal: string };
-
 /** Asks the host with this id. */
-export type ReadSource = (sourceId: NodeId, uid: string, move: number) => Source;
+export type ReadSource = (sourceId: NodeId, uid: string, move: number, base: PartRef | undefined) => Source;
 
 /** Number of parts of a copy, and time in ms for each. */
 const COPY_PARTS = 4;
 const PART_MS: readonly [number, number] = [20, 1_500];
-/** The content of a torn copy. */
-const TORN = -1_000_000;
-
-/** A host recognises its pools, and creates nothing in a directory where a disk should be mounted. */
-const NOT_MOUNTED: VolumeOutcome = {
-  ...{ ok: false, reason: 'PoolMissing', message: 'the disk of the simulated pool is not mounted', retriable: true },
-};
 
 /**
  * In ms: time between two regular checks, duration of an action, and time until a disk is mounted after a power cut.
@@ -105,6 +59,10 @@ export class SimulatedVolumes {
   tenant: Tenant = NOBODY;
   /** Whether actions fail now and then. */
   isFlaky = true;
+  /** Whether the disk has no room. */
+  isFull: () => boolean = () => false;
+  /** Called when the disk appears. */
+  onMount: () => void = () => undefined;
 
   constructor(
     time: DriverTime,
@@ -143,7 +101,8 @@ export class SimulatedVolumes {
     if (kind === 'process') return;
     this.#power++;
     this.#mount();
-    if (this.#disk.images.size > 0 && this.#random.below(1_000) < LATE_PERMILLE) this.#isMounted = false;
+    const { images, snapshots } = this.#disk;
+    if (images.size + snapshots.size > 0 && this.#random.below(1_000) < LATE_PERMILLE) this.#isMounted = false;
   }
 
   /** The machine has disappeared. */
@@ -159,16 +118,26 @@ export class SimulatedVolumes {
 
   /** Takes over the disks of another machine, or of this one before its reinstallation. */
   inherit(former: SimulatedVolumes): void {
-    const { images, copies, others } = former.#disk;
-    const here = this.#disk;
-    for (const image of [...images.values(), ...others.images]) {
-      if (isOf(this.tenant, image.mark)) here.images.set(image.uid, image);
-      else here.others.images.push(image);
-    }
-    for (const copy of [...copies.values(), ...others.copies]) {
-      if (isOf(this.tenant, copy.mark)) here.copies.set(copy.uid, copy);
-      else here.others.copies.push(copy);
-    }
+    this.#disk.inherit(former.#disk, this.tenant);
+  }
+
+  /** The content of its disk, whether that is mounted or not. */
+  get disk(): Directory {
+    return this.#disk;
+  }
+
+  /** What the daemon finds in the place of its pools. */
+  get visible(): Directory {
+    return this.#isMounted ? this.#disk : this.#beneath;
+  }
+
+  get isMounted(): boolean {
+    return this.#isMounted;
+  }
+
+  /** Whether the next write finds no room. That also happens by chance. */
+  lacksRoom(): boolean {
+    return this.isFull() || (this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE);
   }
 
   /** The image or copy of another member with the same uid as one of this member. */
@@ -178,9 +147,18 @@ export class SimulatedVolumes {
     return found;
   }
 
-  /** The current state of a volume for a reader. */
-  image(uid: string): { readonly epoch: number; readonly content: number } | undefined {
-    return this.#here.images.get(uid);
+  /** What another host gets of the volume with this uid, or of one in a snapshot. */
+  send(what: string | PartRef, base: PartRef | undefined): Source {
+    const { visible } = this;
+    const image = typeof what === 'string' ? visible.images.get(what) : visible.part(what);
+    if (image === undefined)
+      return { refusal: `${this.tenant.mark.host} does not have volume ${typeof what === 'string' ? what : what.uid}` };
+    return { epoch: 0, ...image, base: base && visible.part(base)?.content };
+  }
+
+  /** The current state of a volume. */
+  image(uid: string): Readonly<Image> | undefined {
+    return this.visible.images.get(uid);
   }
 
   /**
@@ -188,12 +166,13 @@ export class SimulatedVolumes {
    * creates an empty image in place of a missing one. Other code must prevent that case.
    */
   open(volumes: readonly AttachedVolume[], epoch: number): void {
-    for (const { uid, pool } of volumes) {
+    for (const { uid, pool, sizeMib } of volumes) {
       const { mark } = this.tenant;
-      const { images, others } = this.#here;
-      const image = images.get(uid) ?? this.#other(uid, others.images) ?? { mark, uid, pool, epoch, content: 0 };
+      const { images, others } = this.visible;
+      const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };
+      const image = images.get(uid) ?? this.#other(uid, others.images) ?? empty;
       image.epoch = epoch;
-      this.#here.images.set(uid, image);
+      this.visible.images.set(uid, image);
       this.#onData(uid, 'found', image.content);
     }
     this.#tell();
@@ -202,21 +181,18 @@ export class SimulatedVolumes {
   /** The guest writes to its volumes. */
   write(volumes: readonly AttachedVolume[]): void {
     for (const { uid } of volumes) {
-      const image = this.#here.images.get(uid);
+      const image = this.visible.images.get(uid);
       if (image === undefined) continue;
       image.content += 1;
       this.#onData(uid, 'written', image.content);
     }
   }
 
-  get #here(): Directory {
-    return this.#isMounted ? this.#disk : this.#beneath;
-  }
-
   #mount(): void {
     this.#isMounted = true;
     this.#beneath.clear();
     this.#tell();
+    this.onMount();
   }
 
   #between([from, to]: readonly [number, number]): number {
@@ -230,10 +206,10 @@ export class SimulatedVolumes {
   }
 
   #tell(): void {
-    const { images, copies, others } = this.#here;
+    const { images, copies, others } = this.visible;
     this.#listener?.observed(
-      [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content }) => ({
-        ...{ mark, uid, pool, epoch, usedBytes: Math.max(0, content) },
+      [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib }) => ({
+        ...{ mark, uid, pool, epoch, sizeMib, usedBytes: Math.max(0, content) },
       })),
       [...copies.values(), ...others.copies].map(({ mark, uid, pool, move, epoch, parts }) => ({
         ...{ mark, uid, pool, move, epoch, copiedBytes: parts, isWhole: parts === COPY_PARTS },
@@ -250,9 +226,7 @@ export class SimulatedVolumes {
     this.#time.after(this.#between(ACTION_MS), () => {
       if (power !== this.#power) return;
       const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
-      const outcome: VolumeOutcome = fails
-        ? { ok: false, reason: 'DiskFull', message: 'the simulated disk is full', retriable: true }
-        : this.#do(action);
+      const outcome = fails ? NO_ROOM : this.#do(action);
       if (outcome.ok) this.#tell();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
@@ -260,7 +234,7 @@ export class SimulatedVolumes {
 
   /** Reads the next part, until the copy is complete or the source cannot be read. */
   #copyPart(incarnation: number, token: number, action: Extract<VolumeAction, { type: 'copy' }>): void {
-    const { volume, move, sourceId } = action;
+    const { volume, move, sourceId, base } = action;
     const { uid, pool } = volume;
     const end = (outcome: VolumeOutcome): void => {
       this.#tell();
@@ -269,44 +243,64 @@ export class SimulatedVolumes {
     this.#time.after(this.#between(PART_MS), () => {
       // The daemon does the copying. When it ends, so does the copy, but existing parts stay.
       if (incarnation !== this.#incarnation) return;
-      if (!this.#isMounted) {
-        end(NOT_MOUNTED);
+      if (!this.#isMounted || this.isFull()) {
+        end(this.#isMounted ? NO_ROOM : NOT_MOUNTED);
         return;
       }
-      const source = this.#read(sourceId, uid, move);
+      const source = this.#read(sourceId, uid, move, base);
       if ('refusal' in source) {
         end({ ok: false, reason: 'SourceUnreachable', message: source.refusal, retriable: true });
         return;
       }
-      const { copies } = this.#here;
+      const { copies } = this.visible;
       const before = copies.get(uid);
+      const { content, isIncremental } = received(source, base && this.visible.part(base));
       const attempt = `${incarnation}.${token}`;
       // An attempt compares existing parts with the source, but does not read its own parts again.
-      const goesOn = before?.move === move && (before.attempt === attempt || before.content === source.content);
+      const goesOn = before?.move === move && (before.attempt === attempt || before.content === content);
       const { mark } = this.tenant;
-      const { epoch, content } = source;
-      const copy = goesOn ? before : { mark, uid, pool, move, epoch, content, parts: 0, attempt };
-      if (copy.content !== source.content) copy.content = TORN;
+      const { epoch, sizeMib } = source;
+      const copy = goesOn ? before : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
+      if (copy.content !== content) copy.content = TORN;
       copy.attempt = attempt;
-      copy.parts += 1;
+      copy.parts = isIncremental ? COPY_PARTS : copy.parts + 1;
       copies.set(uid, copy);
       if (copy.parts >= COPY_PARTS) {
+        if (isIncremental) this.#onData(uid, 'based', copy.content);
         this.#onData(uid, 'copied', copy.content);
         end({ ok: true });
       } else this.#copyPart(incarnation, token, action);
     });
   }
 
+  /** Creates an image, but never overwrites one. */
+  #make(action: Extract<VolumeAction, { type: 'create' | 'restore' }>): VolumeOutcome {
+    const { uid, pool, sizeMib } = action.volume;
+    if (!this.#isMounted) return NOT_MOUNTED;
+    if (this.#disk.images.has(uid)) return { ok: true };
+    if (this.isFull()) return NO_ROOM;
+    const data = action.type === 'create' ? { content: 0, sizeMib } : this.#disk.part(action.from);
+    if (data === undefined) return refusal('SnapshotMissing', `the snapshot for volume ${uid} is not here`);
+    this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, ...data });
+    if (action.type === 'restore') this.#onData(uid, 'restored', data.content);
+    return { ok: true };
+  }
+
   #do(action: Exclude<VolumeAction, { type: 'copy' }>): VolumeOutcome {
     const { uid, pool } = action.volume;
-    const { images, copies, others } = this.#here;
+    const { images, copies, others } = this.visible;
     const { mark } = this.tenant;
     switch (action.type) {
       case 'create':
-        if (!this.#isMounted) return NOT_MOUNTED;
-        // Never overwrite an existing image.
-        if (!images.has(uid)) images.set(uid, { mark, uid, pool, epoch: 0, content: 0 });
+      case 'restore':
+        return this.#make(action);
+      case 'grow': {
+        const image = images.get(uid);
+        if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
+        if (this.isFull()) return NO_ROOM;
+        image.sizeMib = Math.max(image.sizeMib, action.volume.sizeMib);
         return { ok: true };
+      }
       case 'remove': {
         const image = images.get(uid);
         if (image === undefined && !copies.has(uid) && !this.#removed.has(uid)) this.#other(uid, others.images);
@@ -331,7 +325,7 @@ export class SimulatedVolumes {
           return { ok: false, reason: 'VolumeMissing', message: 'there is no complete copy', retriable: true };
         }
         copies.delete(uid);
-        images.set(uid, { mark, uid, pool, epoch: copy.epoch, content: copy.content });
+        images.set(uid, { mark, uid, pool, epoch: copy.epoch, content: copy.content, sizeMib: copy.sizeMib });
         return { ok: true };
       }
     }

@@ -13,17 +13,18 @@ import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
 import type { ClusterSettings } from '@n3x/core/model/cluster';
 import type { Host, HostRole } from '@n3x/core/model/host';
+import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { DiskLatency } from './disk.ts';
-import { factsOf, SIMULATED_SETTINGS } from './host-facts.ts';
+import { SIMULATED_SETTINGS } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
 import type { LinkProfile } from './link-profile.ts';
 import { type NetworkEvent, SimNetwork } from './network.ts';
 import type { Violation, WorldObserver } from './observer.ts';
+import type { Source } from './pool-disk.ts';
 import type { DriverProfile } from './simulated-driver.ts';
 import { SimulatedHost } from './simulated-host.ts';
-import type { Source } from './simulated-volumes.ts';
 import type { Tampering } from './tampering.ts';
 import { Timeline } from './timeline.ts';
 
@@ -37,6 +38,8 @@ export interface WorldOptions {
   readonly cluster: ClusterSettings;
   /** Command formats that the first hosts read. Default: the formats of this build. */
   readonly formats?: FormatRange;
+  /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
+  readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
   /** See the network's option. */
   readonly codec: 'wire' | 'reference';
   readonly stateCodec: StateCodec;
@@ -126,7 +129,7 @@ export class World {
       atMs: host.clock.wallMs,
       host: {
         ...{ name: host.name, uid: `uid-${host.name}`, peerId: `sim-${host.name}`, addresses },
-        ...{ settings: { ...SIMULATED_SETTINGS, role: 'server' }, facts: factsOf(host.formats) },
+        ...{ settings: { ...SIMULATED_SETTINGS, role: 'server' }, facts: host.facts },
       },
     });
     host.disk.reset({ meta: { ...BOOTSTRAP_POSITION, confState: BOOTSTRAP_CONF_STATE }, records });
@@ -163,7 +166,7 @@ export class World {
       const join: Command = {
         ...{ type: 'hostJoin', tokenId, secretHash, peerId: `sim-${host.name}` },
         ...{ uid: `uid-${turn}`, name: host.name, addresses: [`/memory/${host.name}`] },
-        ...{ settings: { ...SIMULATED_SETTINGS, role }, facts: factsOf(host.formats) },
+        ...{ settings: { ...SIMULATED_SETTINGS, role }, facts: host.facts },
       };
       this.#persist(join, `join.${turn}`, (result, member) => {
         const id = Number(result.values?.['hostId']);
@@ -231,18 +234,22 @@ export class World {
       ...{ name, timeline: this.timeline, network: this.network, random: random.fork(`host/${label}`) },
       ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
       ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation },
-      readVolume: (reader, sourceId, request) => this.#readVolume(reader, sourceId, request),
+      snapshots: this.#options.snapshots?.(name),
+      read: (reader, sourceId, what, base) => this.#read(reader, sourceId, what, base),
     });
   }
 
-  /** The volume that the daemon of one machine allows another one to read. */
-  #readVolume(reader: SimulatedHost, sourceId: NodeId, request: VolumeRequest): Source {
+  /** The image that the daemon of one machine allows another one to read. */
+  #read(reader: SimulatedHost, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined): Source {
     const source = this.hostById(sourceId);
     const isThere = source?.loop !== undefined && !source.isStalled && this.network.isOpen(sourceId, reader.id);
     if (!isThere) return { refusal: `host ${sourceId} cannot be reached` };
-    const served = source.loop.mayServe(reader.id, request);
-    if (!served.ok) return { refusal: served.message };
-    return source.volumes.image(request.uid) ?? { refusal: `${source.name} does not have volume ${request.uid}` };
+    if ('snapshot' in what) {
+      const refusal = source.loop.maySendSnapshot(reader.id, what.snapshot);
+      return refusal === undefined ? source.volumes.send(what, base) : { refusal };
+    }
+    const served = source.loop.mayServe(reader.id, what);
+    return served.ok ? source.volumes.send(what.uid, base) : { refusal: served.message };
   }
 
   /** The machine whose daemon has this Raft id. */

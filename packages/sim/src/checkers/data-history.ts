@@ -1,0 +1,56 @@
+/** What has really happened on the disks of all hosts, in true time: writes of guests, and snapshots. */
+import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
+
+/** A snapshot as its host has taken it. */
+export interface Taken {
+  readonly atMs: number;
+  /** Its volumes, by uid. */
+  readonly contents: ReadonlyMap<string, number>;
+}
+
+/** The newest data of a volume. */
+export interface Newest {
+  readonly content: number;
+  /** When a guest wrote it. Undefined when it is from a snapshot. */
+  readonly atMs: number | undefined;
+}
+
+/** Records writes and snapshots. It judges nothing. */
+export class DataHistory implements WorldObserver {
+  readonly nowMs: () => number;
+  readonly #newest = new Map<string, Newest>();
+  /** The time of each write, by volume and content. */
+  readonly #writes = new Map<string, Map<number, number>>();
+  readonly #taken = new Map<string, Taken>();
+
+  constructor(nowMs: () => number) {
+    this.nowMs = nowMs;
+  }
+
+  /** Undefined while the volume is empty. */
+  newest(uid: string): Newest | undefined {
+    return this.#newest.get(uid);
+  }
+
+  /** When a guest wrote this content. Undefined when none has. */
+  writtenMs(uid: string, content: number): number | undefined {
+    return this.#writes.get(uid)?.get(content);
+  }
+
+  /** The last time that a host took the snapshot with this id. */
+  taken(id: string): Taken | undefined {
+    return this.#taken.get(id);
+  }
+
+  volume(_host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
+    if (event === 'restored' && !this.#newest.has(uid)) this.#newest.set(uid, { content, atMs: undefined });
+    if (event !== 'written') return;
+    const atMs = this.nowMs();
+    this.#newest.set(uid, { content, atMs });
+    this.#writes.set(uid, (this.#writes.get(uid) ?? new Map<number, number>()).set(content, atMs));
+  }
+
+  snapshot(_host: ObservedHost, event: SnapshotEvent): void {
+    if (event.type === 'taken') this.#taken.set(event.id, { atMs: this.nowMs(), contents: event.contents });
+  }
+}

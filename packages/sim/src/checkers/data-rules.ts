@@ -1,0 +1,52 @@
+/** Combines the checkers of snapshots and replicas. */
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { WorldObserver } from '../world/observer.ts';
+import { DataHistory } from './data-history.ts';
+import { whyDataNotSettled } from './data-settled.ts';
+import { FailoverTimes } from './failover-time.ts';
+import type { AppliedProposal } from './reference-machine.ts';
+import { ReplicaRules } from './replicas.ts';
+import { type DataWorld, SnapshotRules } from './snapshots.ts';
+
+/** All rules about snapshots and replicas. */
+export class DataRules {
+  readonly failovers = new FailoverTimes();
+  readonly #view: DataWorld;
+  readonly #snapshots: SnapshotRules;
+  readonly #replicas: ReplicaRules;
+  readonly #leavers = new Set<number>();
+
+  constructor(view: Pick<DataWorld, 'state' | 'hosts'>, nowMs: () => number) {
+    this.#view = { ...view, history: new DataHistory(nowMs), hasLeft: (hostId) => this.#leavers.has(hostId) };
+    this.#snapshots = new SnapshotRules(this.#view);
+    this.#replicas = new ReplicaRules(this.#view);
+  }
+
+  /** They must see the world's events in this order. */
+  get observers(): readonly WorldObserver[] {
+    return [this.#snapshots, this.#replicas, this.#view.history];
+  }
+
+  /** How often the run has reached what the rules are about. */
+  get counts(): Readonly<Record<string, number>> {
+    return { ...this.#snapshots.counts, ...this.#replicas.counts };
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
+    const state = this.#view.state();
+    if (state === undefined) return;
+    const proposal = applied?.result.ok === true ? applied.proposal : undefined;
+    const command = proposal?.command;
+    if (command?.type === 'hostLeave') this.#leavers.add(state.hostByName(command.name)?.id ?? 0);
+    if (command?.type === 'hostRemove') this.#leavers.delete(state.hostByName(command.name)?.id ?? 0);
+    this.#snapshots.applied(state, changes, command);
+    this.#replicas.applied(state, changes, proposal);
+  }
+
+  /** The first reason why snapshots and replicas have not settled. Undefined when they have. */
+  whyNotSettled(): string | undefined {
+    const state = this.#view.state();
+    return state && whyDataNotSettled(state, this.#view);
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * L1 for snapshots and replicas. Once faults stop, replicas are fresh, snapshots are with their volumes, and nothing is
+ * left over on a disk or in the log.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import { poolAbilities } from '@n3x/core/model/pool';
+import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
+import { holds, isPending, type Snapshot } from '@n3x/core/model/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { DEFAULT_POOL, lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import { otherHolders, replicasOf, wantsReplicas } from './replicas.ts';
+import { type DataWorld, volumesFor } from './snapshots.ts';
+
+/** Age in ms of a fresh replica or scheduled snapshot. Workloads ask for one every 5 to 8 s. */
+const FRESH_MS = 15_000;
+/** Most replicas of a VM in the log: one that is being made, and the newest and its predecessor. */
+const REPLICAS_MAX = 3;
+
+/** A settled cluster, as far as these rules look at it. */
+interface Scene {
+  readonly state: ClusterState;
+  readonly history: DataWorld['history'];
+  readonly snapshots: readonly Snapshot[];
+  /** The machines of the members that have not failed permanently, by id. */
+  readonly living: ReadonlyMap<number, SimulatedHost>;
+}
+
+function first<T>(items: Iterable<T>, why: (item: T) => string | undefined): string | undefined {
+  for (const item of items) {
+    const reason = why(item);
+    if (reason !== undefined) return reason;
+  }
+  return undefined;
+}
+
+/** The first reason why snapshots and replicas have not settled. Undefined when they have. */
+export function whyDataNotSettled(state: ClusterState, { history, hosts }: DataWorld): string | undefined {
+  const members = hosts().filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
+  const living = new Map(members.map((host) => [host.id, host]));
+  const scene = { state, history, living, snapshots: [...state.table('snapshot').all()] };
+  const stored = [...state.table('volume').all()];
+  return (
+    first(scene.snapshots, (snapshot) => whySnapshot(scene, snapshot)) ??
+    first(members, (host) => whyDisk(scene, host)) ??
+    first([...[...state.vms()].flatMap(vmVolumes), ...stored], (volume) => whyVolume(scene, volume)) ??
+    first(state.vms(), (vm) => whySchedules(scene, vm) ?? whyReplicas(scene, vm))
+  );
+}
+
+function canTake(host: Host | undefined): boolean {
+  return host !== undefined && poolAbilities(host, DEFAULT_POOL)?.snapshots === 'instant';
+}
+
+function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | undefined {
+  const { id, purpose, holders } = snapshot;
+  if (isPending(snapshot)) return `snapshot ${id} is still pending`;
+  if (purpose === 'move') return `snapshot ${id} has outlived its move`;
+  const volumes = volumesFor(state, snapshot);
+  const isNeeded = (volume: VmVolume | StoredVolume) =>
+    volume.origin?.type === 'snapshot' && volume.origin.snapshot === id;
+  const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
+  if (all.some((volume) => isNeeded(volume) || ('replaced' in volume && volume.replaced?.snapshot === id)))
+    return undefined;
+  if (volumes.length === 0) return `snapshot ${id} has outlived its volumes`;
+  const missing = holders.find(
+    ({ hostId, missing }) => missing === true && living.get(hostId)?.volumes.disk.snapshots.has(id),
+  );
+  if (missing !== undefined) return `${missing.host} has snapshot ${id}, but counts as missing it`;
+  if (purpose === 'replica' || !holders.some(({ hostId }) => living.has(hostId) && holds(snapshot, hostId)))
+    return undefined;
+  const homes = volumes.flatMap(({ place }) => place ?? []);
+  const lacking = homes.find(({ hostId }) => living.has(hostId) && !holds(snapshot, hostId));
+  if (lacking !== undefined) return `snapshot ${id} has not followed its volume to ${lacking.host}`;
+  if (!homes.every(({ hostId }) => living.has(hostId)) || volumes.some(({ former }) => former !== undefined))
+    return undefined;
+  const spare = holders.find(({ hostId }) => living.has(hostId) && !homes.some((home) => home.hostId === hostId));
+  return spare && `${spare.host} still holds snapshot ${id}, but none of its volumes`;
+}
+
+function whyDisk({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
+  return first(volumes.disk.snapshots.keys(), (id) => {
+    const known = state.table('snapshot').get(id);
+    const wanted = [...(known?.holders ?? []), ...(known?.targets ?? [])];
+    return wanted.some((one) => one.hostId === hostId) ? undefined : `snapshot ${id} is left over on ${name}`;
+  });
+}
+
+function whyVolume(
+  { state, living }: Scene,
+  { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
+): string | undefined {
+  const host = living.get(place?.hostId ?? 0);
+  if (host === undefined) return undefined;
+  if (origin?.type === 'snapshot') {
+    const holders = state.table('snapshot').get(origin.snapshot)?.holders;
+    return holders?.every(({ hostId }) => !living.has(hostId)) ? undefined : `volume ${uid} is not restored yet`;
+  }
+  const has = host.volumes.disk.images.get(uid)?.sizeMib ?? sizeMib;
+  return has === sizeMib ? undefined : `volume ${uid} has ${has} of ${sizeMib} MiB`;
+}
+
+function isFresh({ history }: Scene, { id }: Snapshot): boolean {
+  return history.nowMs() - (history.taken(id)?.atMs ?? Number.NEGATIVE_INFINITY) <= FRESH_MS;
+}
+
+function whySchedules(scene: Scene, vm: Vm): string | undefined {
+  return first(vmVolumes(vm), (volume) => {
+    const { uid, protection, place } = volume;
+    if (protection?.snapshotSeconds === undefined) return undefined;
+    const own = scene.snapshots.filter(
+      ({ purpose, parts }) => purpose === 'schedule' && parts[0]?.line === lineOf(volume),
+    );
+    const { last = 1 } = protection.retention ?? DEFAULT_RETENTION;
+    if (own.length > last + 1) return `volume ${uid} has ${own.length} scheduled snapshots, and keeps ${last}`;
+    const isDue = vm.status.phase === 'running' && canTake(scene.state.host(place?.hostId ?? 0));
+    return isDue && !own.some((one) => isFresh(scene, one))
+      ? `volume ${uid} has no fresh scheduled snapshot`
+      : undefined;
+  });
+}
+
+function whyReplicas(scene: Scene, vm: Vm): string | undefined {
+  const { state, living, history } = scene;
+  const { name } = vm;
+  const volumes = vmVolumes(vm);
+  // A failover keeps the base for the volumes that it has replaced.
+  const bases = [...state.table('volume').all()].map(({ replaced }) => replaced?.snapshot);
+  const isOwn = ({ line }: Snapshot['parts'][number]) => volumes.some((volume) => lineOf(volume) === line);
+  const all = scene.snapshots.filter(
+    ({ id, purpose, parts }) => purpose === 'replica' && parts.every(isOwn) && !bases.includes(id),
+  );
+  if (!wantsReplicas(vm))
+    return all.length > 0 ? `VM ${name} still has replica ${all[0]?.id}, and wants none` : undefined;
+  if (all.length > REPLICAS_MAX) return `VM ${name} has ${all.length} replicas in the log`;
+  const home = volumes[0]?.place?.hostId ?? 0;
+  if (!living.has(home) || !canTake(state.host(home))) return undefined;
+  if (volumes.some(({ created, origin }) => !created || origin !== undefined) || vm.assignment === null)
+    return undefined;
+  const others = [...state.hosts()].filter(
+    (host) => host.id !== home && canTake(host) && host.cordonedSinceMs === undefined,
+  );
+  const due = Math.min(others.length, Math.max(...volumes.map(({ protection }) => protection?.replicas ?? 1)));
+  const isCurrent = (snapshot: Snapshot) =>
+    volumes.every(({ uid }) => history.taken(snapshot.id)?.contents.get(uid) === (history.newest(uid)?.content ?? 0));
+  const fresh = replicasOf(state, vm).filter((one) => isFresh(scene, one) || isCurrent(one));
+  const holders = new Set(fresh.flatMap((one) => otherHolders(state, vm, one).map(({ hostId }) => hostId)));
+  return holders.size >= due ? undefined : `VM ${name} has a fresh replica on ${holders.size} of ${due} hosts`;
+}

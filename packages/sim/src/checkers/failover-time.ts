@@ -1,0 +1,54 @@
+/**
+ * A VM that has lost its host and has a young replica does not wait. Only seconds with an idle leader count, because
+ * nothing else can hold the failover back then. Checked every virtual second.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { Violation } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { LogViews } from './log-views.ts';
+import { otherHolders, replicasOf } from './replicas.ts';
+
+/** Name of the rule. */
+export const FAILS_OVER = 'L1 fails-over';
+
+/** Number of consecutive checks at which a VM may be found waiting. */
+const LOOKS_MAX = 4;
+
+/** The name of a host on which the VM could continue by itself; undefined when it must wait. */
+function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
+  const { maxLossSeconds } = vm.spec;
+  if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
+  if (state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable === true) return undefined;
+  const [newest] = replicasOf(state, vm);
+  if (newest === undefined || Math.abs(wallMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
+  return otherHolders(state, vm, newest).find(({ hostId, missing }) => {
+    const host = state.host(hostId);
+    const isMember = host?.membership === 'voter' || host?.membership === 'learner';
+    return missing !== true && isMember && host.reachable && host.cordonedSinceMs === undefined;
+  })?.host;
+}
+
+/** Watches VMs that could continue from a replica. */
+export class FailoverTimes {
+  /** Number of consecutive checks, by term and VM. */
+  #looks = new Map<string, number>();
+
+  /** Throws the violation that it finds. */
+  look(leader: SimulatedHost | undefined, views: LogViews): void {
+    const before = this.#looks;
+    this.#looks = new Map();
+    if (leader?.loop === undefined || leader.isStalled) return;
+    const { state, status } = leader.loop;
+    if (!status.hasQuorum || status.appliedIndex !== views.of(leader).lastIndex) return;
+    for (const vm of state.vms()) {
+      const taker = takerOf(state, vm, leader.clock.wallMs);
+      if (taker === undefined) continue;
+      const key = `${status.term}/${vm.uid}`;
+      const looks = (before.get(key) ?? 0) + 1;
+      this.#looks.set(key, looks);
+      if (looks > LOOKS_MAX)
+        throw new Violation(FAILS_OVER, `VM ${vm.name} waits, although ${taker} has a young replica`);
+    }
+  }
+}

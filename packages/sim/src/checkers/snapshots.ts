@@ -1,0 +1,174 @@
+/**
+ * S5 for snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same content.
+ * A host that the log calls a holder has the snapshot on its disk. A user's snapshot stays until a user gives it up.
+ */
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
+import { holds, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
+import { vmVolumes } from '@n3x/core/model/vm';
+import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
+import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { DataHistory } from './data-history.ts';
+
+/** Names of the rules. */
+export const SNAPSHOT_MOMENT = 'S5 snapshot-moment';
+export const SNAPSHOT_HELD = 'S5 snapshot-held';
+export const SNAPSHOT_KEPT = 'S5 snapshot-kept';
+
+/** What the rules about snapshots and replicas look at. */
+export interface DataWorld {
+  readonly history: DataHistory;
+  /** The latest agreed state. */
+  state(): ClusterState | undefined;
+  /** All machines that were ever members. */
+  hosts(): readonly SimulatedHost[];
+  /** Whether this host was asked to leave, and no user has removed it by force. */
+  hasLeft(hostId: number): boolean;
+}
+
+/** The volumes that continue the lines of a snapshot, and that no user has deleted. */
+export function volumesFor(state: ClusterState, { parts }: Snapshot): (VmVolume | StoredVolume)[] {
+  const ofVms = [...state.vms()].flatMap((vm) => (vm.deleting ? [] : vmVolumes(vm)));
+  const stored = [...state.table('volume').all()].filter(({ deleting }) => deleting !== true);
+  return [...ofVms, ...stored].filter((volume) => parts.some(({ line }) => line === lineOf(volume)));
+}
+
+/** Commands with which a user gives up volumes. */
+const DELETIONS: ReadonlySet<Command['type'] | undefined> = new Set(['volumeDelete', 'vmDelete'] as const);
+
+/** Watches snapshots on the disks and in the log. */
+export class SnapshotRules implements WorldObserver {
+  readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0 };
+  readonly #view: DataWorld;
+  /** For each pending snapshot, the content of its volumes at its request. */
+  readonly #least = new Map<string, ReadonlyMap<string, number>>();
+  /** Users' snapshots that had a volume before the entry. */
+  #owned = new Set<string>();
+
+  constructor(view: DataWorld) {
+    this.#view = view;
+  }
+
+  snapshot(host: ObservedHost, event: SnapshotEvent): void {
+    const known = this.#view.state()?.table('snapshot').get(event.id);
+    if (event.type === 'incremental') this.counts.fetchesByBase += 1;
+    if (known === undefined) return;
+    if (event.type === 'taken') this.#taken(host, known, event.contents);
+    if (event.type === 'fetched') this.#fetched(host, known, event.contents);
+    if (event.type === 'dropped' && known.holders.some(({ hostId }) => hostId === host.id)) {
+      throw new Violation(SNAPSHOT_HELD, `${host.name} deletes snapshot ${known.id}, and the log counts on it there`);
+    }
+  }
+
+  #taken(host: ObservedHost, { id, parts, moment, of }: Snapshot, contents: ReadonlyMap<string, number>): void {
+    const { history } = this.#view;
+    const wrong = (what: string) => new Violation(SNAPSHOT_MOMENT, `${host.name} takes snapshot ${id} ${what}`);
+    if (moment !== undefined) throw wrong('a second time');
+    let [fromMs, untilMs] = [0, Number.POSITIVE_INFINITY];
+    for (const { uid } of parts) {
+      const content = contents.get(uid);
+      if (content === undefined) throw wrong(`without volume ${uid}`);
+      const least = this.#least.get(id)?.get(uid) ?? 0;
+      if (content < least) throw wrong(`of volume ${uid} at ${content}, but ${least} was written before its request`);
+      if (content > least && of?.stopped === true) throw wrong(`of a stopped VM, which has written to ${uid} since`);
+      fromMs = Math.max(fromMs, history.writtenMs(uid, content) ?? 0);
+      untilMs = Math.min(untilMs, history.writtenMs(uid, content + 1) ?? untilMs);
+    }
+    if (fromMs >= untilMs) throw wrong('while a guest writes between two of its volumes');
+    this.counts.snapshotsTaken += 1;
+  }
+
+  #fetched(host: ObservedHost, { id, parts }: Snapshot, contents: ReadonlyMap<string, number>): void {
+    for (const { uid } of parts) {
+      const [got, due] = [contents.get(uid), this.#view.history.taken(id)?.contents.get(uid)];
+      if (got !== undefined && got === due) continue;
+      throw new Violation(SNAPSHOT_MOMENT, `${host.name} has volume ${uid} of snapshot ${id} at ${got}, not at ${due}`);
+    }
+    this.counts.snapshotsFetched += 1;
+  }
+
+  /** An entry was applied. `command` is undefined when it has none. */
+  applied(state: ClusterState, changes: readonly ObjectChange[], command: Command | undefined): void {
+    for (const { object, before } of changes) {
+      const [was, now] = [before, object].map((one) => (one?.kind === 'snapshot' ? one : undefined));
+      if (now !== undefined && was === undefined) this.#requested(state, now, command);
+      if (now !== undefined) this.#checkHolders(now, was);
+      if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#least.delete(was.id);
+      if (was !== undefined && was.holders.length > 0 && (now?.holders.length ?? 0) === 0)
+        this.#gone(state, was, command);
+      if (before?.kind === 'host' && object === null && this.#view.hasLeft(before.id)) this.#left(state, before);
+    }
+    if (changes.some(({ kind }) => kind === 'vm' || kind === 'volume' || kind === 'snapshot'))
+      this.#checkLines(state, command);
+  }
+
+  /** A snapshot goes with its last volume. So only a deletion may take that from it. */
+  #checkLines(state: ClusterState, command: Command | undefined): void {
+    const before = this.#owned;
+    this.#owned = new Set();
+    for (const snapshot of state.table('snapshot').all()) {
+      if (snapshot.purpose !== 'user') continue;
+      if (volumesFor(state, snapshot).length > 0) this.#owned.add(snapshot.id);
+      else if (before.has(snapshot.id) && !DELETIONS.has(command?.type)) {
+        throw new Violation(SNAPSHOT_KEPT, `snapshot ${snapshot.id} loses its last volume by ${command?.type}`);
+      }
+    }
+  }
+
+  #requested(state: ClusterState, { id, vm, parts, purpose }: Snapshot, command: Command | undefined): void {
+    this.#least.set(id, new Map(parts.map(({ uid }) => [uid, this.#view.history.newest(uid)?.content ?? 0])));
+    if (command?.type !== 'vmSnapshot' && purpose !== 'replica') return;
+    const left = vmVolumes(state.vm(vm) ?? {}).find(
+      ({ uid, created }) => created && !parts.some((part) => part.uid === uid),
+    );
+    if (left !== undefined) throw new Violation(SNAPSHOT_MOMENT, `snapshot ${id} of VM ${vm} lacks volume ${left.uid}`);
+  }
+
+  #checkHolders({ id, holders }: Snapshot, was: Snapshot | undefined): void {
+    for (const { hostId, host, missing } of holders) {
+      if (missing === true || was?.holders.some((old) => old.hostId === hostId && old.missing !== true)) continue;
+      const machine = this.#view.hosts().find((one) => one.id === hostId);
+      if (machine === undefined || machine.isRetired || machine.volumes.disk.snapshots.get(id)?.isWhole === true)
+        continue;
+      throw new Violation(SNAPSHOT_HELD, `the log says that ${host} has snapshot ${id}, but it is not whole there`);
+    }
+  }
+
+  /** The log no longer knows a host with this snapshot. */
+  #gone(state: ClusterState, was: Snapshot, command: Command | undefined): void {
+    const { id, purpose, parts } = was;
+    if (command?.type === 'snapshotDelete' && command.id === id) return;
+    if (was.holders.every(({ hostId }) => state.host(hostId) === undefined)) return;
+    const [volume] = volumesFor(state, was);
+    if (volume === undefined) return;
+    if (purpose === 'user')
+      throw new Violation(SNAPSHOT_KEPT, `snapshot ${id} of volume ${volume.uid} is lost unasked`);
+    if (purpose !== 'schedule') return;
+    const { last = 1 } = volume.protection?.retention ?? DEFAULT_RETENTION;
+    const newer = [...state.table('snapshot').all()].filter(
+      (other) =>
+        other.purpose === purpose &&
+        other.moment !== undefined &&
+        other.parts[0]?.line === parts[0]?.line &&
+        snapshotIndex(other.id) > snapshotIndex(id),
+    );
+    this.counts.snapshotsExpired += 1;
+    if (newer.length >= last) return;
+    const message = `snapshot ${id} expires with ${newer.length} newer ones, but volume ${volume.uid} keeps ${last}`;
+    throw new Violation(SNAPSHOT_KEPT, message);
+  }
+
+  /** A host has left in order, so nothing may go with it. */
+  #left(state: ClusterState, { id: hostId, name }: Host): void {
+    for (const snapshot of state.table('snapshot').all()) {
+      const { id, purpose, holders } = snapshot;
+      if (purpose !== 'user' || !holds(snapshot, hostId) || volumesFor(state, snapshot).length === 0) continue;
+      if (holders.some((holder) => state.host(holder.hostId) !== undefined)) continue;
+      throw new Violation(SNAPSHOT_KEPT, `${name} leaves the cluster, but only it has snapshot ${id}`);
+    }
+  }
+}

@@ -1,0 +1,237 @@
+/**
+ * Users of snapshots and replicas. They decide by the state of one host, which may be outdated, and some of their
+ * requests must be refused.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
+import { type Vm, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
+import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
+import type { Trace } from '../trace/trace.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Workload } from './operation.ts';
+
+const NAMES = ['data', 'log', 'old'] as const;
+/** Maximum number of volumes without a VM, and of users' snapshots. Beyond that, one is deleted. */
+const KEPT = 5;
+
+/** How the VMs fail over, by their number: by themselves, when a user asks, or after their host was removed. */
+const FAILOVERS: readonly Partial<VmSpecInput>[] = [
+  { failover: 'restart', maxLossSeconds: 15 },
+  { failover: 'restart', maxLossSeconds: 24 },
+  { failover: 'restart' },
+  { failover: 'stay' },
+];
+
+/** What a user looks at for one request. */
+interface View {
+  readonly state: ClusterState;
+  readonly vm: Vm;
+  /** One of its volumes. */
+  readonly volume: VmVolume | undefined;
+  /** One of the volumes without a VM. */
+  readonly stored: StoredVolume | undefined;
+  readonly pick: Pick;
+  readonly random: Random;
+}
+
+/** One kind of request. */
+type Wish = (view: View) => Command | undefined;
+
+/** The snapshots of a volume, the newest first. */
+function snapshotsOf(state: ClusterState, volume: VmVolume | StoredVolume): Snapshot[] {
+  return [...state.table('snapshot').all()]
+    .filter(({ parts }) => parts.some(({ line }) => line === lineOf(volume)))
+    .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
+}
+
+function isStill({ power, status }: Vm): boolean {
+  return power === 'stopped' && status.phase === 'stopped';
+}
+
+/** A request that needs a stopped VM. The user usually stops it first. */
+function whenStill(wish: Wish): Wish {
+  return (view) =>
+    isStill(view.vm) || view.random.below(3) > 0
+      ? wish(view)
+      : { type: 'vmSetPower', name: view.vm.name, power: 'stopped' };
+}
+
+const start: Wish = ({ vm }) =>
+  vm.power === 'stopped' ? { type: 'vmSetPower', name: vm.name, power: 'running' } : undefined;
+
+const take: Wish = ({ vm, volume, stored, random }) => {
+  const uid = [undefined, undefined, volume, stored][random.below(4)]?.uid;
+  if (uid !== undefined) return { type: 'volumeSnapshot', uid };
+  return { type: 'vmSnapshot', name: vm.name, ...(random.below(3) === 0 ? { quiesce: true } : {}) };
+};
+
+const drop: Wish = ({ state, pick, random }) => {
+  const all = [...state.table('snapshot').all()];
+  const own = all.filter(({ purpose }) => purpose === 'user');
+  const snapshot = pick(own.length > KEPT ? own : random.below(4) === 0 ? all : []);
+  return snapshot && { type: 'snapshotDelete', id: snapshot.id };
+};
+
+const restore: Wish = whenStill(({ state, vm, volume, stored, pick, random }) => {
+  const kind = random.below(6);
+  const chosen = kind === 0 ? stored : volume;
+  const snapshot = chosen && pick(snapshotsOf(state, chosen))?.id;
+  if (chosen === undefined || snapshot === undefined) return undefined;
+  if (kind > 3) return { type: 'vmRestore', name: vm.name, snapshot, ...(kind === 4 ? { withBuild: true } : {}) };
+  return { type: 'volumeRestore', uid: chosen.uid, snapshot, ...(kind === 1 ? { as: `copy-${state.index}` } : {}) };
+});
+
+const grow: Wish = ({ volume, stored, pick }) => {
+  const chosen = pick([volume, volume, stored]);
+  return chosen && { type: 'volumeGrow', uid: chosen.uid, sizeMib: chosen.sizeMib + 16 };
+};
+
+const schedule: Wish = ({ volume, random }) => {
+  const snapshotSeconds = random.below(4) === 0 ? null : 5;
+  const changes = { snapshotSeconds, retention: { last: 1 + random.below(2) } };
+  return volume && { type: 'volumeSet', uid: volume.uid, changes };
+};
+
+const replicate: Wish = ({ volume, random }) => {
+  if (volume === undefined || (volume.protection?.replicateSeconds === 5 && random.below(4) > 0)) return undefined;
+  const changes = { replicateSeconds: random.below(8) === 0 ? 0 : 5, replicas: random.below(3) === 0 ? 1 : 2 };
+  return { type: 'volumeSet', uid: volume.uid, changes };
+};
+
+const rewire: Wish = whenStill(({ vm, volume, stored, pick, random }) => {
+  const name = pick(NAMES) ?? 'data';
+  const kind = random.below(5);
+  if (kind === 0) return { type: 'volumeCreate', name: vm.name, volume: { name, sizeMib: 64, fsType: 'ext4' } };
+  if (kind < 3) return volume && { type: 'volumeDetach', uid: volume.uid };
+  return stored && { type: 'volumeAttach', name: vm.name, uid: stored.uid, as: name };
+});
+
+const move: Wish = ({ state, vm: { name, uid, assignment, moving }, stored, pick, random }) => {
+  const host = pick([...state.hosts()]);
+  if (host === undefined) return undefined;
+  if (random.below(4) === 0) return stored && { type: 'volumeMove', uid: stored.uid, host: host.name };
+  if (moving !== undefined && random.below(4) === 0) return { type: 'vmMigrateCancel', name };
+  if (assignment === null) return undefined;
+  return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: host.id };
+};
+
+const drain: Wish = ({ state, pick, random }) => {
+  const busy = [...state.hosts()].find((host) => host.drain !== undefined);
+  if (busy !== undefined) return busy.drain?.outcome && { type: 'hostUndrain', name: busy.name };
+  const host = pick([...state.hosts()]);
+  return (
+    host && { type: 'hostDrain', name: host.name, mode: random.below(3) === 0 ? 'evacuate' : 'drain', parallel: 2 }
+  );
+};
+
+/** A host leaves as soon as its drain has ended, unless the cluster is small. */
+const leave: Wish = ({ state }) => {
+  const hosts = [...state.hosts()];
+  const drained = hosts.find((host) => host.drain?.outcome === 'drained');
+  const isSpare = hosts.filter(({ membership, reachable }) => membership === 'voter' && reachable).length >= 5;
+  return isSpare && drained !== undefined ? { type: 'hostLeave', name: drained.name } : undefined;
+};
+
+const tidy: Wish = ({ state, vm, stored, random }) => {
+  if (state.table('volume').size > KEPT) return stored && { type: 'volumeDelete', uid: stored.uid };
+  return random.below(4) === 0 ? { type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 } : undefined;
+};
+
+/** Usually only when the VM's host is away. The user may name an older replica. */
+const failOver: Wish = ({ state, vm, volume, pick, random }) => {
+  if (volume === undefined) return undefined;
+  if (state.host(volume.place?.hostId ?? 0)?.reachable === true && random.below(10) > 0) return undefined;
+  const replicas = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'replica');
+  const snapshot = pick(replicas)?.id;
+  if (snapshot === undefined) return undefined;
+  const host = random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
+  const accepts = random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
+  return {
+    ...{ type: 'vmUseReplica', name: vm.name, snapshot },
+    ...(host === undefined ? {} : { host }),
+    ...(accepts ? { acceptLoss: true } : {}),
+  };
+};
+
+/** Each request as often as its weight says. */
+function weighted(...weights: (readonly [Wish, number])[]): readonly Wish[] {
+  return weights.flatMap(([wish, weight]) => new Array<Wish>(weight).fill(wish));
+}
+
+const WISHES: Readonly<Record<NonNullable<Workload['data']>, readonly Wish[]>> = {
+  snapshots: weighted(
+    ...([
+      [start, 5],
+      [take, 6],
+      [drop, 3],
+      [restore, 6],
+      [grow, 1],
+    ] as const),
+    ...([
+      [schedule, 2],
+      [rewire, 2],
+      [move, 3],
+      [drain, 1],
+      [leave, 2],
+      [tidy, 1],
+    ] as const),
+  ),
+  replicas: weighted(
+    ...([
+      [start, 24],
+      [replicate, 14],
+      [failOver, 24],
+      [take, 2],
+      [drop, 1],
+      [restore, 2],
+    ] as const),
+    ...([
+      [grow, 1],
+      [rewire, 1],
+      [move, 2],
+      [drain, 1],
+      [leave, 2],
+      [tidy, 1],
+    ] as const),
+  ),
+};
+
+function create(name: string, number: number, uid: string, about: Workload['data'], random: Random): Command {
+  const volumes = NAMES.slice(0, 1 + random.below(2)).map((name) => ({ name, sizeMib: 64 }));
+  const failover = FAILOVERS[about === 'replicas' ? number : 2 + (number % 2)];
+  const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline', volumes }, ...failover });
+  return { type: 'vmCreate', name, uid, spec, power: 'running' };
+}
+
+/** What the pools of a host can do in a workload. One host can only copy. */
+export function poolsOf({ data }: Workload, host: string): PoolAbilities['snapshots'] | undefined {
+  if (data === undefined) return undefined;
+  return host === (data === 'snapshots' ? 'n3' : 'n5') ? 'copy' : 'instant';
+}
+
+/** The users of a workload about snapshots or replicas. */
+export function snapshotUsers(world: World, random: Random, trace: Trace, about: Workload['data']): Asker<Command> {
+  let made = 0;
+  return new Asker(world, random, trace, {
+    ...{ name: 'snapshot-user', pauseMs: 200 },
+    choose: (state, _through, pick) => {
+      const number = random.below(FAILOVERS.length);
+      const name = `db-${number}`;
+      const vm = state.vm(name);
+      if (vm === undefined) return [create(name, number, `d${++made}`, about, random)];
+      const [volume, stored] = [pick(vmVolumes(vm)), pick([...state.table('volume').all()])];
+      const command = pick(WISHES[about ?? 'snapshots'])?.({ state, vm, volume, stored, pick, random });
+      return command === undefined ? [] : [command];
+    },
+    text: ({ type, ...fields }) => {
+      const words = Object.entries(fields).flatMap(([key, value]) =>
+        key === 'spec' ? [] : `${key}=${JSON.stringify(value)}`,
+      );
+      return `asks for ${type} ${words.join(' ')}`;
+    },
+  });
+}

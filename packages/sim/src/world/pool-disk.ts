@@ -1,0 +1,109 @@
+/**
+ * The disk of a host's pools, with its volumes, copies and snapshots. An image has a counter in place of data. Things
+ * that other members left stay next to this host's own, possibly under the same ids.
+ */
+import type { Moment } from '@n3x/core/model/snapshot';
+import type { PartRef } from '@n3x/core/ports/snapshots';
+import type { VolumeOutcome } from '@n3x/core/ports/volumes';
+import { refusal } from './driver-failures.ts';
+import { isOf, type Tenant } from './tenant.ts';
+
+/** The image of a volume. */
+export interface Image {
+  readonly mark: Tenant['mark'];
+  readonly uid: string;
+  readonly pool: string;
+  epoch: number;
+  /** Number of writes. 0 when it is empty. */
+  content: number;
+  sizeMib: number;
+}
+
+/** A copy of a volume for a move. */
+export interface Copy extends Image {
+  readonly move: number;
+  /** Number of existing parts. */
+  parts: number;
+  /** The attempt that read the last part. */
+  attempt: string;
+}
+
+/** One volume in a snapshot. */
+export type Frozen = Readonly<Pick<Image, 'content' | 'sizeMib'>>;
+
+/** A snapshot, or what an interrupted action has left of one. */
+export interface StoredSnapshot {
+  readonly mark: Tenant['mark'];
+  readonly id: string;
+  /** The complete volumes, by uid. */
+  readonly volumes: Map<string, Frozen>;
+  /** Number of fetched pieces. */
+  pieces: number;
+  isWhole: boolean;
+  moment?: Moment;
+}
+
+/** The content of an image that mixes several states. It never existed. */
+export const TORN = -1_000_000;
+
+/** A host recognises its pools, and creates nothing in a directory where a disk should be mounted. */
+export const NOT_MOUNTED: VolumeOutcome = refusal('PoolMissing', 'the disk of the simulated pool is not mounted');
+/** The outcome of an action that finds no room. */
+export const NO_ROOM: VolumeOutcome = refusal('DiskFull', 'the simulated disk is full');
+
+/** The content of a directory for volumes. */
+export class Directory {
+  readonly images = new Map<string, Image>();
+  readonly copies = new Map<string, Copy>();
+  readonly snapshots = new Map<string, StoredSnapshot>();
+  /** Things that other members left. */
+  readonly others = { images: [] as Image[], copies: [] as Copy[], snapshots: [] as StoredSnapshot[] };
+
+  clear(): void {
+    for (const own of [this.images, this.copies, this.snapshots]) own.clear();
+    for (const left of Object.values(this.others)) left.length = 0;
+  }
+
+  /** One volume of a whole snapshot. */
+  part({ snapshot, uid }: PartRef): Frozen | undefined {
+    const found = this.snapshots.get(snapshot);
+    return found?.isWhole === true ? found.volumes.get(uid) : undefined;
+  }
+
+  /** Takes over the content of another directory, and sorts it by its owner. */
+  inherit({ images, copies, snapshots, others }: Directory, tenant: Tenant): void {
+    for (const image of [...images.values(), ...others.images]) {
+      if (isOf(tenant, image.mark)) this.images.set(image.uid, image);
+      else this.others.images.push(image);
+    }
+    for (const copy of [...copies.values(), ...others.copies]) {
+      if (isOf(tenant, copy.mark)) this.copies.set(copy.uid, copy);
+      else this.others.copies.push(copy);
+    }
+    for (const snapshot of [...snapshots.values(), ...others.snapshots]) {
+      if (isOf(tenant, snapshot.mark)) this.snapshots.set(snapshot.id, snapshot);
+      else this.others.snapshots.push(snapshot);
+    }
+  }
+}
+
+/** What a host sends of an image, or the reason for its refusal. */
+export type Source =
+  | (Frozen & {
+      readonly epoch: number;
+      /** Its content of the base that the reader has named, if it has that. */
+      readonly base: number | undefined;
+    })
+  | { readonly refusal: string };
+
+/**
+ * What a reader with the content `base` makes of the source. Only the difference is sent if both have the base. If
+ * their bases differ, the result is torn.
+ */
+export function received(
+  source: Exclude<Source, { refusal: string }>,
+  base: Frozen | undefined,
+): { readonly content: number; readonly isIncremental: boolean } {
+  const isIncremental = base !== undefined && source.base !== undefined;
+  return { isIncremental, content: isIncremental && base.content !== source.base ? TORN : source.content };
+}

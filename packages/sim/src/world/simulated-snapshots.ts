@@ -1,0 +1,223 @@
+/**
+ * The snapshots of one host in virtual time. Every action has several steps. When the daemon ends or the power fails
+ * between two of them, a part of a snapshot stays on the disk.
+ *
+ * Only the VM that an action names is paused. Any other writer continues, so the volumes may be of different moments.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { Consistency } from '@n3x/core/model/snapshot';
+import type { ObservedSnapshot, PartRef, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
+import type { VolumeOutcome } from '@n3x/core/ports/volumes';
+import type { NodeId } from '@n3x/core/raft/types';
+import { refusal } from './driver-failures.ts';
+import type { SnapshotEvent } from './observer.ts';
+import { NO_ROOM, NOT_MOUNTED, received, type Source, type StoredSnapshot } from './pool-disk.ts';
+import type { DriverTime } from './simulated-driver.ts';
+import type { SimulatedVolumes } from './simulated-volumes.ts';
+
+/** Callbacks to the loop. */
+export interface SnapshotListener {
+  observed(snapshots: readonly ObservedSnapshot[]): void;
+  done(token: number, outcome: VolumeOutcome): void;
+}
+
+/** The rest of the machine. */
+export interface SnapshotMachine {
+  readonly time: DriverTime;
+  readonly random: Random;
+  readonly volumes: SimulatedVolumes;
+  /** What its pools can do. */
+  readonly can: PoolAbilities['snapshots'];
+  wallMs(): number;
+  /** Whether the VM with this name has a process. */
+  runs(vm: string): boolean;
+  /** Asks another host for one volume of a snapshot. */
+  read(sourceId: NodeId, part: PartRef, base: PartRef | undefined): Source;
+  happened(event: SnapshotEvent): void;
+}
+
+type Action<T extends SnapshotAction['type']> = Extract<SnapshotAction, { type: T }>;
+
+/** The steps of an action. Each yields the time until the next one. */
+type Steps = Generator<readonly [number, number], VolumeOutcome>;
+
+/** In ms: time between two regular checks, and for a clone, a full copy and a fetched piece of one volume. */
+const LOOK_MS = 5_000;
+const CLONE_MS = [2, 150] as const;
+const COPY_MS = [200, 1_500] as const;
+const PIECE_MS = [20, 700] as const;
+/** Number of pieces of a volume. The difference from a base counts as all of them. */
+const PIECES = 3;
+
+const DONE: VolumeOutcome = { ok: true };
+
+/** The snapshots of one host. */
+export class SimulatedSnapshots {
+  readonly #machine: SnapshotMachine;
+  /** Snapshots with a running fetch, and whether a drop has aborted it. */
+  readonly #fetches = new Map<string, { isAborted: boolean }>();
+  #listener: SnapshotListener | undefined;
+
+  constructor(machine: SnapshotMachine) {
+    this.#machine = machine;
+    machine.volumes.onMount = () => this.#tell();
+  }
+
+  /** A daemon starts. */
+  attach(listener: SnapshotListener): SnapshotPort {
+    this.#listener = listener;
+    this.#machine.time.after(0, () => this.#look(listener));
+    return {
+      perform: (token, action) => {
+        if (listener !== this.#listener) return;
+        this.#machine.happened({ type: 'began', id: action.id });
+        this.#run(listener, token, this.#steps(action));
+      },
+    };
+  }
+
+  /** The daemon ends, and its actions with it. */
+  detach(): void {
+    this.#listener = undefined;
+    this.#fetches.clear();
+  }
+
+  #look(listener: SnapshotListener): void {
+    if (listener !== this.#listener) return;
+    this.#tell();
+    this.#machine.time.after(LOOK_MS, () => this.#look(listener));
+  }
+
+  #tell(): void {
+    const { snapshots, others } = this.#machine.volumes.visible;
+    this.#listener?.observed(
+      [...snapshots.values(), ...others.snapshots].map(({ id, mark, isWhole, pieces, moment }) => ({
+        ...{ id, mark, isWhole, copiedBytes: pieces },
+        ...(isWhole && moment !== undefined ? { moment } : {}),
+      })),
+    );
+  }
+
+  #run(listener: SnapshotListener, token: number, steps: Steps): void {
+    if (listener !== this.#listener) return;
+    const { time, random } = this.#machine;
+    const step = steps.next();
+    if (step.done === true) {
+      this.#tell();
+      this.#listener?.done(token, step.value);
+      return;
+    }
+    const [from, to] = step.value;
+    time.after(from + random.below(to - from), () => this.#run(listener, token, steps));
+  }
+
+  #steps(action: SnapshotAction): Steps {
+    switch (action.type) {
+      case 'take':
+        return this.#take(action);
+      case 'fetch':
+        return this.#fetch(action);
+      case 'drop':
+        return this.#drop(action);
+    }
+  }
+
+  #begin(id: string): StoredSnapshot {
+    const { visible, tenant } = this.#machine.volumes;
+    const begun = { id, mark: tenant.mark, volumes: new Map(), pieces: 0, isWhole: false };
+    visible.snapshots.set(id, begun);
+    return begun;
+  }
+
+  #finish(snapshot: StoredSnapshot, type: 'taken' | 'fetched'): VolumeOutcome {
+    snapshot.isWhole = true;
+    const contents = new Map([...snapshot.volumes].map(([uid, { content }]) => [uid, content]));
+    this.#machine.happened({ type, id: snapshot.id, contents });
+    return DONE;
+  }
+
+  /** Why this host cannot take the snapshot now. */
+  #obstacle({ volumes: wanted, vm }: Action<'take'>): VolumeOutcome | undefined {
+    const { volumes, can, runs } = this.#machine;
+    for (const { uid, writer } of wanted) {
+      const image = volumes.image(uid);
+      if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
+      if (image.epoch < writer) return refusal('VolumeStale', `volume ${uid} is older than its last writer`);
+    }
+    if (can === 'none' || (can === 'copy' && vm !== undefined && runs(vm))) {
+      return { ok: false, reason: 'NoSnapshots', message: 'the simulated pool cannot do that', retriable: false };
+    }
+    return volumes.lacksRoom() ? NO_ROOM : undefined;
+  }
+
+  *#take(action: Action<'take'>): Steps {
+    const { id, vm, quiesce } = action;
+    const { volumes, can, runs, wallMs } = this.#machine;
+    yield CLONE_MS;
+    if (!volumes.isMounted) return NOT_MOUNTED;
+    if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
+    const snapshot = this.#begin(id);
+    let consistency: Consistency = 'stopped';
+    for (const { uid } of action.volumes) {
+      if (vm === undefined || snapshot.volumes.size === 0) {
+        yield can === 'copy' ? COPY_MS : CLONE_MS;
+        const obstacle = this.#obstacle(action);
+        if (obstacle !== undefined) return obstacle;
+        if (vm !== undefined && runs(vm)) consistency = quiesce === true ? 'quiesced' : 'running';
+      }
+      const image = volumes.image(uid);
+      if (image !== undefined) snapshot.volumes.set(uid, { content: image.content, sizeMib: image.sizeMib });
+    }
+    snapshot.moment = { atMs: wallMs(), consistency };
+    yield CLONE_MS;
+    return this.#finish(snapshot, 'taken');
+  }
+
+  *#fetch(action: Action<'fetch'>): Steps {
+    const fetch = { isAborted: false };
+    this.#fetches.set(action.id, fetch);
+    const outcome = yield* this.#fetchPieces(action, fetch);
+    if (this.#fetches.get(action.id) === fetch) this.#fetches.delete(action.id);
+    return outcome;
+  }
+
+  *#fetchPieces({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: { readonly isAborted: boolean }): Steps {
+    const { volumes, read } = this.#machine;
+    for (;;) {
+      yield PIECE_MS;
+      if (fetch.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
+      if (!volumes.isMounted) return NOT_MOUNTED;
+      const snapshot = volumes.visible.snapshots.get(id) ?? this.#begin(id);
+      if (snapshot.isWhole) return DONE;
+      const next = wanted.find(({ uid }) => !snapshot.volumes.has(uid));
+      if (next === undefined) return this.#finish(snapshot, 'fetched');
+      const source = read(sourceId, { snapshot: id, uid: next.uid }, next.base);
+      if ('refusal' in source) return refusal('SourceUnreachable', source.refusal);
+      if (volumes.lacksRoom()) return NO_ROOM;
+      const { content, isIncremental } = received(source, next.base && volumes.visible.part(next.base));
+      snapshot.pieces += isIncremental ? PIECES - (snapshot.pieces % PIECES) : 1;
+      if (snapshot.pieces % PIECES === 0) snapshot.volumes.set(next.uid, { content, sizeMib: source.sizeMib });
+      if (isIncremental) this.#machine.happened({ type: 'incremental', id });
+      this.#tell();
+    }
+  }
+
+  *#drop({ id }: Action<'drop'>): Steps {
+    const { volumes } = this.#machine;
+    const fetch = this.#fetches.get(id);
+    if (fetch !== undefined) fetch.isAborted = true;
+    do yield CLONE_MS;
+    while (this.#fetches.has(id));
+    const { snapshots } = volumes.visible;
+    const snapshot = snapshots.get(id);
+    if (snapshot === undefined) return DONE;
+    const wasWhole = snapshot.isWhole;
+    Object.assign(snapshot, { isWhole: false, pieces: 0 });
+    snapshot.volumes.clear();
+    if (wasWhole) this.#machine.happened({ type: 'dropped', id });
+    yield CLONE_MS;
+    snapshots.delete(id);
+    return DONE;
+  }
+}

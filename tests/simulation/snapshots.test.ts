@@ -1,0 +1,15 @@
+/** Snapshots and replicas in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+import t from 'tap';
+import { holds } from './holds.ts';
+
+t.setTimeout(30 * 60_000);
+
+t.test('snapshots are taken, restored and expired, and follow their volumes', async (t) => {
+  const least = { snapshotsTaken: 20, snapshotsFetched: 5, snapshotsExpired: 1, restores: 1, copiesByBase: 1 };
+  holds(t, 'snapshots', ['default', 'calm'], least, 30_000);
+});
+
+t.test('VMs continue from their replicas', async (t) => {
+  holds(t, 'replicas', ['calm', 'calm', 'default'], { fetchesByBase: 20, failoversByThemselves: 1 }, 30_000);
+  holds(t, 'replica-returns', ['calm'], { reinstalled: 1 }, 30_000);
+});
