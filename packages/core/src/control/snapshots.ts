@@ -89,19 +89,21 @@ function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: 
   return isPossible ? [due('schedule', volume.uid, last)] : [];
 }
 
-function planFailover(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
-  const { name, uid, spec, assignment, power } = vm;
-  if (assignment !== null || power !== 'running' || !isFenced(spec) || spec.maxLossSeconds === undefined) return [];
+/** The command with which a VM that has lost its host continues by itself; undefined when it must wait. */
+export function ownFailover(state: ClusterState, vm: Vm, wallMs: number): Command | undefined {
+  const { name, spec, assignment, power } = vm;
+  if (assignment !== null || power !== 'running' || !isFenced(spec) || spec.maxLossSeconds === undefined)
+    return undefined;
   const choice = chooseFailover(state, vm, wallMs);
-  if (!choice.ok) return [];
-  return [decide(`vmUseReplica/${uid}`, { type: 'vmUseReplica', name, snapshot: choice.replica.snapshot.id })];
+  return choice.ok ? { type: 'vmUseReplica', name, snapshot: choice.replica.snapshot.id } : undefined;
 }
 
 function planVm(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
   const [first] = vmVolumes(vm);
   const moves = first !== undefined && moveSnapshotStep(state, vm) === 'due';
+  const failover = ownFailover(state, vm, wallMs);
   return [
-    ...planFailover(state, vm, wallMs),
+    ...(failover === undefined ? [] : [decide(`vmUseReplica/${vm.uid}`, failover)]),
     ...planReplicas(state, vm, wallMs),
     ...(moves ? [due('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
     ...vmVolumes(vm).flatMap((volume) => planSchedule(state, { volume, vm }, wallMs)),

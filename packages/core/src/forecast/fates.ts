@@ -1,8 +1,11 @@
 /** Says what has become of a VM after an event, why, and what would help. */
 import type { VmFate } from '../api/forecast-routes.ts';
 import { findProject } from '../machine/project/find.ts';
+import { chooseFailover } from '../machine/snapshot/failover.ts';
+import { newestReplica } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster.ts';
+import { roughDuration } from '../model/duration.ts';
 import type { Host } from '../model/host.ts';
 import { isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
@@ -32,6 +35,39 @@ function hasData(vm: Vm, host: string): Why {
     message: isKnown ? `has volumes on ${host}` : `has its own flake, which may keep data on ${host}`,
     remedy: `${isKnown ? 'keep a backup of its data. ' : ''}${isKnown ? 'If' : 'if'} it needs no data, create it with --disposable`,
   };
+}
+
+/** Why a VM with a replica does not continue from it by itself. Undefined when it has none. */
+function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined {
+  const replica = newestReplica(state, vm);
+  if (replica === undefined) return undefined;
+  const holders = replica.hosts.map(({ name }) => name).join(', ');
+  const remedy = `continue from it: n3xctl vm failover ${vm.name} --accept-loss`;
+  if (vm.spec.maxLossSeconds === undefined) {
+    const message = `has volumes on ${from}, and a replica on ${holders}`;
+    const first = isFenced(vm.spec) ? '' : `remove ${from}, and `;
+    return {
+      reason: 'HasData',
+      message,
+      remedy: `${first}${remedy}. With --failover restart --max-loss it does that by itself`,
+    };
+  }
+  const choice = chooseFailover(state, vm, replica.snapshot.atMs, { acceptLoss: true });
+  if (choice.ok)
+    return { reason: 'HasData', message: `has a replica on ${holders} that is older than its --max-loss`, remedy };
+  if (replica.hosts.some(({ reachable }) => reachable)) return noRoom(`has a replica, but ${choice.why}`);
+  return {
+    reason: 'HasData',
+    message: `has its replica on ${holders}, which is unreachable`,
+    remedy: 'bring that host back',
+  };
+}
+
+/** What a VM starts with after its host has died. */
+function dataAfterLoss(vm: Vm): string {
+  const { maxLossSeconds } = vm.spec;
+  if (maxLossSeconds === undefined) return 'starts with empty volumes';
+  return `continues from its replica, and loses at most ${roughDuration(maxLossSeconds * 1000)} of writes`;
 }
 
 /** Why a VM does not leave its dead host. */
@@ -74,15 +110,15 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   const fate = { name: vm.name, from, to: null };
   const preempted = { reason: 'Preempted', message: `is preempted for ${preemptedFor}` } as const;
   if (host === undefined) {
-    const why = pending(state, vm, from);
+    const why = hasReplica(state, vm, from) ?? pending(state, vm, from);
     return { ...fate, outcome: 'down', ...why, ...(preemptedFor === undefined ? {} : preempted) };
   }
-  if (!host.reachable) return { ...fate, outcome: 'down', ...boundTo(vm, from) };
+  if (!host.reachable) return { ...fate, outcome: 'down', ...(hasReplica(state, vm, from) ?? boundTo(vm, from)) };
   const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
   if (preemptedFor !== undefined) return { ...moves, ...preempted };
   if (host.name === from) return { ...fate, outcome: 'stays', ...stuckOn(state, vm, host) };
   const losesData = vmVolumes(vm).length > 0 && state.hostByName(from)?.reachable === false;
-  return { ...moves, message: losesData ? 'starts with empty volumes' : '' };
+  return { ...moves, message: losesData ? dataAfterLoss(vm) : '' };
 }
 
 /** The fate of a VM on `from` that stops when the quorum is lost. */

@@ -1,5 +1,6 @@
 /** Compares the real loss of a host with the forecast from the last state before it. */
 import type { VmFate } from '../api/forecast-routes.ts';
+import { ownFailover } from '../control/snapshots.ts';
 import { COMPARED_MAX, type HostCommand } from '../machine/host/commands.ts';
 import { recordKey } from '../machine/state/record-codec.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -57,7 +58,8 @@ function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Lo
   const { status, assignment } = vm;
   const host = state.host(assignment?.hostId ?? 0);
   if (host === undefined) {
-    return { on: null, text: `has no host (${status.reason})`, isFinal: UNPLACEABLE_REASONS.has(status.reason) };
+    const isFinal = UNPLACEABLE_REASONS.has(status.reason) && ownFailover(state, vm, status.sinceMs) === undefined;
+    return { on: null, text: `has no host (${status.reason})`, isFinal };
   }
   if (!host.reachable) return { on: null, text: `waits for ${host.name}`, isFinal: !isFenced(vm.spec) };
   if ((assignment?.epoch ?? 0) < event.index) {

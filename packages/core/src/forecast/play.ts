@@ -5,10 +5,12 @@
 
 import type { Steps } from '../base/steps.ts';
 import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
+import { ownFailover } from '../control/snapshots.ts';
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { DRAIN_PARALLEL, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
+import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
 import { isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { SCHEDULE_LIMITS, schedule } from '../scheduler/schedule.ts';
@@ -55,11 +57,18 @@ export class Play {
     // A VM with a longer grace period gets only the room that the others have left.
     const graceOf = ({ spec }: Vm) => (drain?.mode === 'evacuate' ? 0 : (spec.hostLossGraceSeconds ?? 0));
     for (const grace of [...new Set(fenced.map(graceOf))].sort((a, b) => a - b)) {
-      for (const { name, uid, assignment } of fenced.filter((vm) => graceOf(vm) === grace)) {
+      const lost = fenced.filter((vm) => graceOf(vm) === grace);
+      for (const { name, uid, assignment } of lost) {
         sandbox.apply({ type: 'vmFailover', name, uid, hostId, epoch: assignment?.epoch ?? 0, term: SANDBOX_TERM });
         yield;
       }
       yield* this.#settle(0);
+      // A replica gets older until the lease and the grace period have ended.
+      const thenMs = sandbox.atMs + leaderLimitMs(leaseTimingOf(sandbox.state.cluster?.settings)) + grace * 1000;
+      for (const vm of lost.flatMap(({ name }) => sandbox.state.vm(name) ?? []).reverse()) {
+        const command = ownFailover(sandbox.state, vm, thenMs);
+        if (command !== undefined) yield* this.#apply([command]);
+      }
     }
   }
 

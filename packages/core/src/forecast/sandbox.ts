@@ -23,6 +23,7 @@ export function snapshotOf(state: ClusterState, atMs: number): Snapshot {
   for (const kind of ['network', 'project', 'rollout', 'secret', 'vm', 'vmset', 'volume'] as const) {
     for (const object of state.table(kind).all()) objects.push(object);
   }
+  for (const object of state.table('snapshot').all()) if (object.purpose === 'replica') objects.push(object);
   return { index: state.index, atMs, objects };
 }
 

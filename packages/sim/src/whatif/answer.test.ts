@@ -1,6 +1,10 @@
 import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
 import type { Question, WhatifAnswer } from '@n3x/core/api/whatif';
+import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
+import { complete } from '@n3x/core/base/steps';
+import { forecastDeaths, forecastHost } from '@n3x/core/forecast/forecast';
+import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
 import t from 'tap';
@@ -30,6 +34,27 @@ t.test('a death takes at least a lease, and leaves data behind', async (t) => {
   t.match(got.summary, /^the cluster goes on; 1 of 2 VMs would run again within \d+ to \d+ s$/);
   t.match(got, { ok: false, runs: 2, vms: [{ name: 'db', reason: 'HasData' }, { outcome: 'moves' }] });
   t.ok((got.vms[1]?.downMs?.[0] ?? 0) > 6_000);
+});
+
+t.test('a VM with a fresh replica fails over with its data, as the quick forecast says', async (t) => {
+  const spec = { ...DATA, failover: 'restart', maxLossSeconds: 30 } as const;
+  const create = { type: 'vmCreate', name: 'db', uid: 'db', spec, power: 'running' } as const;
+  const replicated = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
+  const [state, wallMs] = [stateOf(replicated), replicated.leader?.clock.wallMs ?? 0];
+  const host = state.host(state.vm('db')?.assignment?.hostId ?? 0);
+  assert(host !== undefined, 'the VM has a host');
+  const holder = state.host(state.vm('db')?.replication?.hostIds[0] ?? 0)?.name;
+  const quick = (afterMs: number) => complete(forecastHost(snapshotOf(state, wallMs + afterMs), host, 'dies')).vms;
+  const moves = { outcome: 'moves', message: /^continues from its replica, and loses at most 30 ?s of writes$/ };
+  const got = answer(new Original(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);
+  t.match(got, { ok: true, vms: [{ ...moves, hosts: [holder] }] });
+  t.match(quick(0), [{ ...moves, to: holder }]);
+  const tooOld = { outcome: 'down', reason: 'HasData', message: /older than its --max-loss/, remedy: /--accept-loss$/ };
+  t.match(quick(24_000), [tooOld], 'the replica gets too old while the lease runs out');
+  t.match(
+    complete(forecastDeaths(snapshotOf(state, wallMs))).flatMap(({ vms }) => vms),
+    [moves],
+  );
 });
 
 t.test('a drain moves data, in a time that nobody knows', async (t) => {

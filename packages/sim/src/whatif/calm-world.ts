@@ -6,7 +6,7 @@ import { World, type WorldOptions } from '../world/world.ts';
 
 type Options = Pick<
   WorldOptions,
-  'random' | 'driver' | 'cluster' | 'clusterId' | 'stateCodec' | 'observer' | 'tampering'
+  'random' | 'driver' | 'cluster' | 'clusterId' | 'stateCodec' | 'observer' | 'tampering' | 'snapshots'
 >;
 
 /** Hosts with default settings on one switch. A violation is thrown out of the call that advances the time. */

@@ -5,6 +5,7 @@ import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Membership } from '@n3x/core/model/host';
+import { holds } from '@n3x/core/model/snapshot';
 import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import { STEADY } from '../profiles/profile.ts';
@@ -41,6 +42,16 @@ function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
   };
 }
 
+/** Puts the snapshots that a host holds on its disk. Like its volumes, they are empty. */
+function giveSnapshots(state: ClusterState, { id: hostId, volumes }: SimulatedHost): void {
+  for (const id of state.indexes.snapshots.onHost(hostId)) {
+    const snapshot = state.table('snapshot').get(id);
+    if (snapshot === undefined || !holds(snapshot, hostId)) continue;
+    const parts = new Map(snapshot.parts.map(({ uid, sizeMib }) => [uid, { content: 0, sizeMib }]));
+    volumes.disk.snapshots.set(id, { id, mark: volumes.tenant.mark, volumes: parts, pieces: 0, isWhole: true });
+  }
+}
+
 /** A real cluster at one moment. */
 export class Original {
   readonly state: ClusterState;
@@ -74,12 +85,16 @@ export class Original {
       ...{ random, observer, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
       driver: { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) },
       tampering: this.#asOriginal(),
+      // The state knows what each pool can do, and asks for no more than that.
+      snapshots: (name) =>
+        state.hostByName(name)?.facts?.pools?.some(({ can }) => can) === true ? 'instant' : undefined,
     });
     for (const member of state.hosts()) {
       if (!member.reachable || member.membership === 'lost' || member.membership === 'joining') continue;
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
+      giveSnapshots(state, host);
       for (const vm of state.vmsOnHost(member.id)) {
         host.driver.vms.set(vm.name, microVmOf(vm, host));
         if (host.driver.runs(vm.name)) observer.vm?.(host, vm.uid, true);

@@ -48,11 +48,17 @@ export function stateOf(world: World): ClusterState {
   return state;
 }
 
-/** A cluster of so many hosts that has carried out the commands. */
-export function grownCluster(random: Random, hosts: number, voters: 3 | 5, commands: readonly Command[]): World {
+/** A cluster of so many hosts that has carried out the commands. `snapshots` is what their pools can do. */
+export function grownCluster(
+  random: Random,
+  hosts: number,
+  voters: 3 | 5,
+  commands: readonly Command[],
+  snapshots?: 'instant',
+): World {
   const world = calmWorld({
     ...{ random, driver: STEADY, observer: new VmOnce(true), tampering: {}, stateCodec: new SharedCodec() },
-    ...{ cluster: { voters, replaceAfterSeconds: 60 }, clusterId: '5'.repeat(32) },
+    ...{ cluster: { voters, replaceAfterSeconds: 60 }, clusterId: '5'.repeat(32), snapshots: () => snapshots },
   });
   const { clock } = world.found();
   while (world.hosts.length < hosts) {
