@@ -89,7 +89,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'failover-of-what-stays', summary: 'a VM that runs on without a lease is started elsewhere', ...COMMON },
     rewrites: [
-      { find: '|| !isFenced(spec) ||', replace: '||' },
+      { file: 'lease/lease-keeper', find: '|| !isFenced(spec) ||', replace: '||' },
       { find: 'if (!isFenced(vm.spec)) {', replace: 'if (term < 0) {' },
     ],
   },
