@@ -105,6 +105,8 @@ let
         # File systems of volumes.
         pkgs.e2fsprogs
         pkgs.dosfstools
+        # Makes holes in copies of volumes.
+        pkgs.util-linux
       ]
       # For trial boots. With UEFI, NixOS itself does not install these tools.
       ++ optional (config.boot.loader.grub.enable or false) (

@@ -13,9 +13,9 @@ import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-dr
 import { SnapshotDriver } from '../drivers/snapshots/snapshot-driver.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import { SystemDriver } from '../drivers/system/system-driver.ts';
+import type { VolumeSource } from '../drivers/volumes/copy-link.ts';
 import { PoolMarks } from '../drivers/volumes/pool-marks.ts';
 import { measurePools } from '../drivers/volumes/pool-sizes.ts';
-import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
 import { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
 import { Fencing, openFenceDirectory } from './fencing.ts';
 import type { Journal } from './journal.ts';
@@ -104,7 +104,7 @@ export async function createDrivers(
   });
   const snapshots = new SnapshotDriver({
     ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests: driver.guests, journal },
-    fetch: () => Promise.reject(new N3xError(ERROR_CODES.unreachable, 'this host cannot fetch snapshots')),
+    fetch: (action, signal) => volumes.fetch(action, signal),
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
   });

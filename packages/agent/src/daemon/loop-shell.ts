@@ -72,6 +72,11 @@ export class LoopShell implements ClientPort {
     return this.#loop.mayServe(readerId, request);
   }
 
+  /** Why another host may not read a snapshot of this one. Undefined when it may. */
+  maySendSnapshot(readerId: number, id: string): string | undefined {
+    return this.#loop.maySendSnapshot(readerId, id);
+  }
+
   /** The sources of the metrics. */
   get metered(): { readonly loop: MeteredLoop; readonly meter: LoopMeter } {
     return { loop: this.#loop, meter: this.#meter };

@@ -24,8 +24,9 @@ import { storedSource } from '../drivers/microvm/flake-lock.ts';
 import type { MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
 import type { StorePeer } from '../drivers/microvm/store-exchange.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
+import type { SnapshotImages } from '../drivers/snapshots/snapshot-images.ts';
+import type { VolumeSource } from '../drivers/volumes/copy-link.ts';
 import type { Pace } from '../drivers/volumes/pace.ts';
-import type { VolumeSource } from '../drivers/volumes/volume-copy.ts';
 import { VolumeServer } from '../drivers/volumes/volume-server.ts';
 import type { VolumeStore } from '../drivers/volumes/volume-store.ts';
 import { LossRecorder } from '../forecast/loss-recorder.ts';
@@ -34,12 +35,12 @@ import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import type { Stored } from '../store/level-store.ts';
 import type { Tracing } from '../traces/tracing.ts';
+import { CopyStreams } from '../transport/copy-streams.ts';
 import { JoinServer } from '../transport/join-server.ts';
 import { LanDiscovery } from '../transport/lan-discovery.ts';
 import { Libp2pTransport } from '../transport/libp2p-transport.ts';
-import { MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL, VOLUME_PROTOCOL } from '../transport/member-streams.ts';
+import { MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
 import type { PeerNode } from '../transport/node.ts';
-import { StorageStreams } from '../transport/storage-streams.ts';
 import { Contacts } from './contacts.ts';
 import { Exclusion } from './exclusion.ts';
 import { clusterExits, storageFinder } from './host-links.ts';
@@ -67,7 +68,7 @@ export interface MemberComponents {
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
-  readonly volumes: VolumePort & { readonly store: VolumeStore };
+  readonly volumes: VolumePort & { readonly store: VolumeStore; readonly snapshots: SnapshotImages };
   readonly snapshots: SnapshotPort;
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
@@ -108,7 +109,7 @@ export class Member {
   readonly #transport: Libp2pTransport;
   readonly #tunnels: MemberStreams;
   readonly #volumeServer: VolumeServer;
-  readonly #volumeStreams: StorageStreams;
+  readonly #volumeStreams: CopyStreams;
   readonly #storeStreams: MemberStreams;
   readonly #joins: JoinServer;
   readonly #rekeying: Rekeying;
@@ -180,11 +181,12 @@ export class Member {
       onStream: (duplex, from) => components.onTunnel(duplex, from),
     });
     this.#volumeServer = new VolumeServer({
-      ...{ store: volumes.store, pace: components.pace, journal },
+      ...{ store: volumes.store, snapshots: volumes.snapshots, pace: components.pace, journal },
       mayServe: (readerId, request) => this.shell.mayServe(readerId, request),
+      maySendSnapshot: (readerId, id) => this.shell.maySendSnapshot(readerId, id),
     });
-    this.#volumeStreams = new StorageStreams({
-      ...{ protocol: VOLUME_PROTOCOL, maxStreams: 8, node, transport, log },
+    this.#volumeStreams = new CopyStreams({
+      ...{ node, transport, log },
       place: storageFinder(config.network),
       onStream: (duplex, from) => void this.#volumeServer.serve(duplex, from),
     });
@@ -354,7 +356,7 @@ export class Member {
     return Math.floor((this.shell.state.host(this.membership.hostId)?.restarting?.holdMs ?? 0) / 1000);
   }
 
-  /** A host to copy volumes from. */
+  /** A host to copy volumes and snapshots from. */
   volumeSource(hostId: number): VolumeSource {
     const name = this.shell.state.host(hostId)?.name ?? String(hostId);
     return { name, open: () => this.#volumeStreams.open(hostId) };

@@ -3,7 +3,6 @@
  * uses like sockets on both sides, and copies of volumes. Only members may open them, and the peer id proves which host
  * did.
  */
-import type { Duplex } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -14,14 +13,35 @@ import { StreamDuplex } from './stream-duplex.ts';
 
 /** Protocol for tunnels to the API server. */
 export const TUNNEL_PROTOCOL = '/n3x/api/1';
-/** Protocol for reading the data of volumes. */
+/** Protocol for reading the data of volumes in chunks. Newer hosts prefer the one of copy-streams.ts. */
 export const VOLUME_PROTOCOL = '/n3x/volume/1';
 /** Protocol for reading the sources and builds of VMs. */
 export const STORE_PROTOCOL = '/n3x/store/1';
 
+/** A stream between members, and the way that it takes. */
+export class MemberStream extends StreamDuplex {
+  readonly protocol: string;
+  readonly connection: Connection;
+  readonly node: PeerNode;
+
+  constructor(stream: Stream, connection: Connection, node: PeerNode) {
+    super(stream);
+    this.protocol = stream.protocol;
+    this.connection = connection;
+    this.node = node;
+  }
+}
+
+/** The protocols of some streams, the preferred one first. */
+export function protocolsOf({ protocol, olderProtocol }: MemberStreamsOptions): string[] {
+  return olderProtocol === undefined ? [protocol] : [protocol, olderProtocol];
+}
+
 /** Options for the streams of one protocol. */
 export interface MemberStreamsOptions {
   readonly protocol: string;
+  /** The protocol for hosts that do not know `protocol`. */
+  readonly olderProtocol?: string;
   /** Maximum number of its streams on one connection, in each direction. */
   readonly maxStreams: number;
   readonly node: PeerNode;
@@ -29,7 +49,7 @@ export interface MemberStreamsOptions {
   readonly transport: Pick<Libp2pTransport, 'memberOf' | 'peer'>;
   readonly log: Log;
   /** A member has opened a stream to this host. */
-  onStream(duplex: Duplex, from: NodeId): void;
+  onStream(duplex: MemberStream, from: NodeId): void;
 }
 
 /** Time limit in ms for opening a stream. */
@@ -45,20 +65,22 @@ export class MemberStreams {
 
   /** Starts to accept streams from members. */
   async start(): Promise<void> {
-    const { node, protocol, maxStreams } = this.#options;
-    await node.serve(protocol, (stream, connection) => this.#accept(stream, connection), {
-      maxInboundStreams: maxStreams,
-      maxOutboundStreams: maxStreams,
-    });
+    const { node, maxStreams } = this.#options;
+    for (const protocol of protocolsOf(this.#options)) {
+      await node.serve(protocol, (stream, connection) => this.#accept(stream, connection), {
+        maxInboundStreams: maxStreams,
+        maxOutboundStreams: maxStreams,
+      });
+    }
   }
 
   async stop(): Promise<void> {
-    await this.#options.node.unserve(this.#options.protocol);
+    for (const protocol of protocolsOf(this.#options)) await this.#options.node.unserve(protocol);
   }
 
   /** Opens a stream to a member. Throws {@link N3xError} `N3X_UNREACHABLE`, also for an unknown host. */
-  async open(hostId: NodeId, timeoutMs = OPEN_MS): Promise<Duplex> {
-    const { node, transport, protocol, maxStreams } = this.#options;
+  async open(hostId: NodeId, timeoutMs = OPEN_MS): Promise<MemberStream> {
+    const { node, transport, maxStreams } = this.#options;
     const peer = transport.peer(hostId);
     if (peer === undefined)
       throw new N3xError(ERROR_CODES.unreachable, `host ${hostId} is unknown, or must join again`);
@@ -66,11 +88,11 @@ export class MemberStreams {
     const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
     try {
       const connection = await node.connect(peer.peerId, peer.addresses, control.signal);
-      const stream = await connection.newStream([protocol], {
+      const stream = await connection.newStream(protocolsOf(this.#options), {
         signal: control.signal,
         maxOutboundStreams: maxStreams,
       });
-      return new StreamDuplex(stream);
+      return new MemberStream(stream, connection, node);
     } catch (cause) {
       const message = `cannot reach host ${hostId}: ${errorText(cause)}`;
       throw new N3xError(ERROR_CODES.unreachable, message);
@@ -80,7 +102,7 @@ export class MemberStreams {
   }
 
   #accept(stream: Stream, connection: Connection): void {
-    const { transport, protocol, log } = this.#options;
+    const { transport, protocol, node, log } = this.#options;
     const peerId = connection.remotePeer.toString();
     const member = transport.memberOf(peerId);
     if (member === undefined) {
@@ -88,6 +110,6 @@ export class MemberStreams {
       stream.abort(new Error('only members may open this protocol'));
       return;
     }
-    this.#options.onStream(new StreamDuplex(stream), member.id);
+    this.#options.onStream(new MemberStream(stream, connection, node), member.id);
   }
 }

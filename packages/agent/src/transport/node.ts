@@ -12,6 +12,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { createLibp2p } from 'libp2p';
+import { DirectLinks } from './direct-links.ts';
 import { asError } from './error-text.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
@@ -57,7 +58,12 @@ function newLibp2p(
     start: false,
     privateKey: options.identity.privateKey,
     addresses: { listen },
-    transports: [racingDials(tcp({ dialOpts, listenOpts: { noDelay: true } }), (peerId) => dialled.get(peerId) ?? [])],
+    transports: [
+      racingDials(
+        gate.directLinks.sharing(tcp({ dialOpts, listenOpts: { noDelay: true } })),
+        (peerId) => dialled.get(peerId) ?? [],
+      ),
+    ],
     connectionEncrypters: [leanFrames(noise({ crypto: thriftyCrypto() }))],
     streamMuxers: [yamux({ streamOptions: { maxStreamWindowSize: MAX_STREAM_WINDOW } })],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
@@ -172,6 +178,16 @@ export class PeerNode {
   /** The keys that this host has replaced. */
   get formerKeys(): NonNullable<Identity['formerKeys']> {
     return this.#options.identity.formerKeys ?? [];
+  }
+
+  /** Accepts connections for bulk data on the ports of this node. */
+  get directLinks(): DirectLinks {
+    return this.#gate.directLinks;
+  }
+
+  /** IP address that its connections come from, unless the kernel chooses it. */
+  get dialFrom(): string | undefined {
+    return this.#options.dialFrom;
   }
 
   /** Peer id of this host. */
@@ -297,6 +313,7 @@ export class PeerNode {
 class Gate {
   members: ReadonlySet<string> = new Set();
   strangersAllowed = false;
+  readonly directLinks = new DirectLinks();
   readonly #strangers = new Map<Connection, NodeJS.Timeout>();
   readonly #maxStrangers: number;
   readonly #strangerMs: number;

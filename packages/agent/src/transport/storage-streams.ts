@@ -6,16 +6,14 @@
  * connection. So the cluster's state needs no storage addresses, and none is ever out of date.
  */
 import { isIPv6 } from 'node:net';
-import type { Duplex } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { z } from 'zod';
 import { asError, errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
-import { MemberStreams, type MemberStreamsOptions } from './member-streams.ts';
+import { MemberStream, MemberStreams, type MemberStreamsOptions, protocolsOf } from './member-streams.ts';
 import type { PeerNode } from './node.ts';
-import { StreamDuplex } from './stream-duplex.ts';
 
 /** Protocol on the usual connection: a member answers with its storage address. */
 export const STORAGE_ADDRESS_PROTOCOL = '/n3x/storage-address/1';
@@ -81,7 +79,7 @@ export class StorageStreams {
   }
 
   /** Opens a stream to a member, and logs its way. Throws `N3X_UNREACHABLE` when the usual way fails too. */
-  async open(hostId: NodeId): Promise<Duplex> {
+  async open(hostId: NodeId): Promise<MemberStream> {
     const peer = this.#options.transport.peer(hostId);
     const tried = peer === undefined ? 'the other host is unknown' : await this.#overStorage(peer).catch(asError);
     if (typeof tried !== 'string' && !(tried instanceof Error)) return tried;
@@ -93,7 +91,7 @@ export class StorageStreams {
   }
 
   /** A stream, or the reason why these hosts have no common storage network. Rejects when their network fails. */
-  async #overStorage(peer: PeerAddress): Promise<Duplex | string> {
+  async #overStorage(peer: PeerAddress): Promise<MemberStream | string> {
     const { node, place, log, openMs = OPEN_MS } = this.#options;
     if (place === null) return 'this host has no network.storage';
     const own = await this.#listen(place);
@@ -122,8 +120,8 @@ export class StorageStreams {
   }
 
   /** Opens a connection that ends with its copies. Nothing would notice if an idle one died. */
-  async #dial(node: PeerNode, peer: PeerAddress, place: StoragePlace, signal: AbortSignal): Promise<Duplex> {
-    const { protocol, maxStreams } = this.#options;
+  async #dial(node: PeerNode, peer: PeerAddress, place: StoragePlace, signal: AbortSignal): Promise<MemberStream> {
+    const { maxStreams } = this.#options;
     const failure = (what: string) => (error: unknown) => {
       throw new Error(`${place.ip} port ${place.port} ${what}: ${errorText(signal.aborted ? signal.reason : error)}`);
     };
@@ -134,8 +132,8 @@ export class StorageStreams {
       await ask(connection, PROBE_PROTOCOL, signal).catch(
         failure('answers, but not with large packets (check the MTU)'),
       );
-      const stream = await connection.newStream([protocol], { signal, maxOutboundStreams: maxStreams });
-      return new StreamDuplex(stream).once('close', () => this.#release(connection));
+      const stream = await connection.newStream(protocolsOf(this.#options), { signal, maxOutboundStreams: maxStreams });
+      return new MemberStream(stream, connection, node).once('close', () => this.#release(connection));
     } catch (error) {
       this.#release(connection);
       throw error;

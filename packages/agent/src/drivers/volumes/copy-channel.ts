@@ -1,38 +1,60 @@
 /**
- * Sends and receives the messages of a copy over a byte stream, in order. Sizes are bounded, back-pressure is
- * respected, and no wait is endless.
+ * Sends and receives the frames of a copy over a byte stream, in order. Sizes are bounded, back-pressure is respected,
+ * and no wait is endless.
  */
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { type CopyFrame, decodeCopyFrame } from './copy-frames.ts';
+import { passed } from './chunk-memory.ts';
+import { framed } from './copy-frames.ts';
 
 /** Idle time limit in ms for either side. */
 export const IDLE_MS = 30_000;
+/** Unread frames and bytes at which the stream is paused. */
+const QUEUED_FRAMES = 16;
+const QUEUED_BYTES = 4 * 1_048_576;
+/** Kind of an empty frame that only says that its sender is at work. */
+const BUSY = 15;
+
+/** A payload at the start of a buffer. */
+interface Frame {
+  readonly buffer: Buffer;
+  readonly length: number;
+}
 
 /** Frames over one stream. The channel owns the stream. */
 export class CopyChannel {
   readonly #duplex: Duplex;
-  readonly #pieces: AsyncIterator<Uint8Array>;
   readonly #idleMs: number;
   readonly #over = new AbortController();
   readonly #maxBytes: number;
-  /** The unread rest of the last piece. */
-  #piece: Uint8Array = new Uint8Array();
-  /**
-   * Buffer for every payload. Without it, each would allocate a chunk of memory and cause garbage collection pauses.
-   */
-  #payload = Buffer.alloc(0);
+  readonly #header: Frame = { buffer: Buffer.alloc(FRAME_HEADER_BYTES), length: FRAME_HEADER_BYTES };
+  /** The header or the payload that is arriving, and how much of it is here. */
+  #filling = this.#header;
+  #filled = 0;
+  readonly #queue: Frame[] = [];
+  /** Buffers are used again. New ones would cost more than the encryption, and cause garbage collection pauses. */
+  readonly #spare: Buffer[] = [];
+  #lent: Buffer | undefined;
+  /** What follows the queue: the end of the stream, or an error. */
+  #last: 'end' | Error | undefined;
+  #wake: (() => void) | undefined;
+  /** The time limits of pending operations. */
+  readonly #timers = new Set<NodeJS.Timeout>();
 
   /** `maxBytes` bounds the payloads that are accepted. */
   constructor(duplex: Duplex, maxBytes: number, idleMs = IDLE_MS) {
     this.#duplex = duplex;
     this.#maxBytes = maxBytes;
     this.#idleMs = idleMs;
-    this.#pieces = duplex.iterator({ destroyOnReturn: false });
-    // An error rejects pending and later operations. It needs no handling here.
-    duplex.on('error', () => undefined);
-    duplex.on('close', () => this.#over.abort());
+    duplex.on('data', (piece: Uint8Array) => this.#take(piece));
+    duplex.on('end', () => this.#finish(this.#filled === 0 && this.#filling === this.#header ? 'end' : truncated()));
+    duplex.on('error', (error) => this.#finish(error));
+    duplex.on('close', () => {
+      this.#finish(new Error('the stream was closed'));
+      this.#over.abort(duplex.errored ?? new Error('the stream was closed'));
+    });
   }
 
   /** Aborts when the stream ends, whoever ended it. */
@@ -41,28 +63,44 @@ export class CopyChannel {
   }
 
   /**
-   * The next message. Its bytes are valid until the next call. Undefined when the other side has ended the stream
-   * between two messages. Rejects with a `WireError` for invalid data, and with another error when the stream breaks or
-   * is idle for too long.
+   * The next payload, which is valid until the next call. Undefined when the other side has ended the stream between
+   * two frames. Rejects with a `WireError` for invalid data, and with another error when the stream breaks or is idle
+   * for too long.
    */
-  async next(): Promise<CopyFrame | undefined> {
-    const header = await this.#take(FRAME_HEADER_BYTES);
-    if (header === undefined) return undefined;
-    const length = header.readUInt32BE();
-    if (length === 0) throw new WireError('emptyFrame', 'the frame is empty');
-    if (length > this.#maxBytes) {
-      throw new WireError('oversizedFrame', `the frame has ${length} bytes; the limit is ${this.#maxBytes}`);
+  async next(): Promise<Buffer | undefined> {
+    for (;;) {
+      if (this.#lent !== undefined) this.#spare.push(this.#lent);
+      const frame = this.#queue.shift();
+      this.#lent = frame?.buffer;
+      if (!this.#isFull() && this.#duplex.isPaused()) this.#duplex.resume();
+      if (frame !== undefined) return frame.buffer.subarray(0, frame.length);
+      if (this.#last === 'end') return undefined;
+      if (this.#last !== undefined) throw this.#last;
+      await this.#within(new Promise<void>((resolve) => (this.#wake = resolve)));
     }
-    const payload = await this.#take(length);
-    if (payload === undefined) throw truncated();
-    return decodeCopyFrame(payload);
   }
 
-  /** Sends an encoded frame. Resolves once the stream accepts more data, or has ended. Rejects like `next`. */
+  /** Sends an encoded frame. Its bytes may be used again when this resolves. Rejects like `next`. */
   send(frame: Uint8Array): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#duplex.write(frame, (error) => (error === null || error === undefined ? resolve() : reject(error)));
+    // Only a socket is surely done with the bytes when it says so.
+    const isSocket = this.#duplex instanceof Socket;
+    if (!isSocket) passed(frame.length);
+    this.#duplex.write(isSocket ? frame : Buffer.from(frame), (error) => (error ? reject(error) : resolve()));
     return this.#within(promise);
+  }
+
+  /** Keeps the other side from giving up while `work` runs. The work needs a limit of its own. */
+  async during<T>(work: Promise<T>): Promise<T> {
+    const tell = (): void => {
+      if (this.#duplex.writable && this.#duplex.writableLength === 0) this.#duplex.write(framed(BUSY, Buffer.of()));
+    };
+    const timer = setInterval(tell, this.#idleMs / 4);
+    try {
+      return await work;
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   /** Ends this direction. Resolves once the other side has ended its own, or the stream has ended for any reason. */
@@ -71,9 +109,12 @@ export class CopyChannel {
     const timer = setTimeout(() => this.destroy(), this.#idleMs);
     this.#duplex.end();
     try {
-      while ((await this.#pieces.next()).done !== true);
-    } catch {
-      // If the stream breaks now, it has already served its purpose.
+      while ((await this.next()) !== undefined);
+    } catch (error) {
+      // After invalid data, the other side still has to read why it is refused. The timer ends that.
+      if (error instanceof WireError && !this.over.aborted) {
+        await new Promise((resolve) => this.#duplex.resume().once('close', resolve));
+      }
       this.destroy();
     } finally {
       clearTimeout(timer);
@@ -82,33 +123,73 @@ export class CopyChannel {
 
   /** Ends the stream immediately in both directions. Pending operations reject with `error`. */
   destroy(error?: Error): void {
+    if (error !== undefined) this.#queue.length = 0;
     if (!this.#duplex.destroyed) this.#duplex.destroy(error);
   }
 
-  /** Reads exactly `length` bytes. Undefined when the stream has ended before the first one. */
-  async #take(length: number): Promise<Buffer | undefined> {
-    if (this.#payload.length < length) this.#payload = Buffer.allocUnsafe(length);
-    for (let at = 0; at < length; ) {
-      if (this.#piece.length === 0) {
-        const read = await this.#within(this.#pieces.next());
-        if (read.done === true && at > 0) throw truncated();
-        if (read.done === true) return undefined;
-        this.#piece = read.value;
-      }
-      const part = this.#piece.subarray(0, length - at);
-      this.#payload.set(part, at);
-      this.#piece = this.#piece.subarray(part.length);
+  /** Copies a piece into frames. The stream may use its bytes again afterwards. */
+  #take(piece: Uint8Array): void {
+    if (!(this.#duplex instanceof Socket)) passed(piece.length);
+    for (let at = 0; at < piece.length && this.#last === undefined; ) {
+      const part = piece.subarray(at, at + this.#filling.length - this.#filled);
+      this.#filling.buffer.set(part, this.#filled);
       at += part.length;
+      this.#filled += part.length;
+      if (this.#filled < this.#filling.length) return;
+      this.#filled = 0;
+      if (this.#filling === this.#header) this.#begin(this.#header.buffer.readUInt32BE());
+      else this.#complete();
     }
-    return this.#payload.subarray(0, length);
+  }
+
+  #begin(length: number): void {
+    if (length === 0) this.#finish(new WireError('emptyFrame', 'the frame is empty'));
+    else if (length > this.#maxBytes) {
+      this.#finish(new WireError('oversizedFrame', `the frame has ${length} bytes; the limit is ${this.#maxBytes}`));
+    } else {
+      const spare = this.#spare.pop();
+      this.#filling = {
+        buffer: spare !== undefined && spare.length >= length ? spare : Buffer.allocUnsafe(length),
+        length,
+      };
+    }
+  }
+
+  #complete(): void {
+    const frame = this.#filling;
+    this.#filling = this.#header;
+    if (frame.buffer[0] === BUSY) {
+      this.#spare.push(frame.buffer);
+      for (const timer of this.#timers) timer.refresh();
+      return;
+    }
+    this.#queue.push(frame);
+    if (this.#isFull()) this.#duplex.pause();
+    this.#wake?.();
+  }
+
+  #isFull(): boolean {
+    const bytes = this.#queue.reduce((sum, { length }) => sum + length, 0);
+    return this.#queue.length >= QUEUED_FRAMES || bytes >= QUEUED_BYTES;
+  }
+
+  #finish(last: 'end' | Error): void {
+    this.#last ??= last;
+    this.#wake?.();
   }
 
   async #within<T>(work: Promise<T>): Promise<T> {
-    const still = (): void => this.destroy(new Error(`no data for ${this.#idleMs / 1000} s`));
-    const timer = setTimeout(still, this.#idleMs);
+    const { promise: idle, reject } = Promise.withResolvers<never>();
+    const timer = setTimeout(() => {
+      const error = new Error(`no data for ${this.#idleMs / 1000} s`);
+      reject(error);
+      this.destroy(error);
+    }, this.#idleMs);
+    this.#timers.add(timer);
     try {
-      return await work;
+      return await Promise.race([work, idle]);
     } finally {
+      this.#timers.delete(timer);
       clearTimeout(timer);
     }
   }

@@ -1,5 +1,6 @@
 /**
- * The messages between the two sides of a copy. A frame holds one message: its kind in one byte, then its content.
+ * The messages of a copy by chunks, which hosts use when one of them runs an n3xd without range-frames.ts. A frame holds
+ * one message: its kind in one byte, then its content.
  *
  *     reader   request  JSON: the volume, the move, and the number of chunks that the reader has
  *     source   header   JSON: facts about the image
@@ -19,12 +20,12 @@ import { z } from 'zod';
 
 /** Bytes in a chunk. The last chunk of an image may be shorter. */
 export const CHUNK_BYTES = 256 * 1024;
+/** Number of consecutive holes after which other tasks get a turn, since holes involve no waiting. */
+export const HOLES_AT_ONCE = 64;
 /** Bytes of a digest. */
 export const DIGEST_BYTES = 32;
 /** Longest payload of a frame from the source. */
 export const MAX_COPY_FRAME_BYTES = 1 + DIGEST_BYTES + CHUNK_BYTES;
-/** Longest payload of a request. */
-export const MAX_REQUEST_BYTES = 1_024;
 
 /** Largest image in bytes: the size of the largest volume. */
 const IMAGE_BYTES_MAX = 64 * 1_048_576 * 1_048_576;
@@ -80,6 +81,11 @@ export type CopyFrame =
   | { readonly kind: 'data'; readonly digest: Uint8Array; readonly chunk: Uint8Array }
   | { readonly kind: 'end'; readonly digest: Uint8Array };
 
+/** Whether a payload is a refusal. */
+export function isRefusal(payload: Uint8Array): boolean {
+  return payload[0] === KIND.refusal;
+}
+
 /** Number of chunks in an image. */
 export function chunksOf(imageBytes: number): number {
   return Math.ceil(imageBytes / CHUNK_BYTES);
@@ -132,7 +138,7 @@ export class ChunkBuffer {
     return this.#bytes.subarray(DATA_OFFSET);
   }
 
-  /** The whole frame, including its length. Do not use the buffer again: the stream holds it until it is sent. */
+  /** The whole frame, including its length. */
   frame(digest: Uint8Array): Uint8Array {
     this.#bytes.writeUInt32BE(this.#bytes.length - FRAME_HEADER_BYTES, 0);
     this.#bytes[FRAME_HEADER_BYTES] = KIND.data;
@@ -194,7 +200,8 @@ export function decodeCopyFrame(payload: Uint8Array): CopyFrame {
   }
 }
 
-function framed(kind: number, body: Uint8Array): Uint8Array {
+/** A frame with its length. */
+export function framed(kind: number, body: Uint8Array): Uint8Array {
   const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + 1 + body.length);
   bytes.writeUInt32BE(1 + body.length, 0);
   bytes[FRAME_HEADER_BYTES] = kind;
@@ -211,7 +218,8 @@ function need(body: Uint8Array, least: number, most: number): void {
   throw new WireError('malformed', `a copy message has ${body.length} bytes of content`);
 }
 
-function parse<T>(schema: z.ZodType<T>, body: Uint8Array): T {
+/** Decodes JSON. Throws {@link WireError} `malformed`. */
+export function parse<T>(schema: z.ZodType<T>, body: Uint8Array): T {
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));

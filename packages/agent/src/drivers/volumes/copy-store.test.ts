@@ -2,8 +2,10 @@ import { cp, mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { exec } from '../exec.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, type CopyHeader } from './copy-frames.ts';
-import { COPY_FILE, type CopyImage, IMAGE_FILE } from './copy-store.ts';
+import { COPY_FILE, type CopyImage } from './copy-store.ts';
 import { STAMP_FILE, writeStamp } from './stamp.ts';
 import { VolumeStore } from './volume-store.ts';
 
@@ -26,9 +28,6 @@ class Place {
 
   /** A store on the same directory, as after a restart. */
   again(): VolumeStore {
-    const exec = (): never => {
-      throw new Error('nothing is run');
-    };
     const own = async (path: string): Promise<void> => {
       this.owned.push(path.slice(this.pool.length));
     };
@@ -42,6 +41,7 @@ class Place {
   async openCopy(move = 40): Promise<CopyImage> {
     const image = await this.store.openCopy(VOLUME, move);
     if (image === undefined) throw new Error('it was accepted');
+    if (!image.isWhole) await image.resume();
     return image;
   }
 

@@ -4,22 +4,22 @@
  *     <pool>/.<uid>.copy/volume.img   the image in its full length; chunks of zeros are holes
  *     <pool>/.<uid>.copy/copy.json    the source, and how much of the copy is durable
  *
- * `copy.json` is written only after that part of the image is durable. A resumed copy first cuts off everything beyond
- * it, so
- * data that a crash has left half written is never used.
+ * `copy.json` is written only after that part of the image is durable. A copy by ranges has a receipt there too
+ * (copy-receipt.ts).
  */
-import { type FileHandle, mkdir, open, readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedCopy } from '@n3x/core/ports/volumes';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../store/atomic-file.ts';
-import { CLOSED_MODE } from '../close-file.ts';
-import { isMissing } from '../microvm/layout.ts';
+import { exists, isMissing } from '../microvm/layout.ts';
+import type { PoolDriver } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, type CopyHeader, chunkLength, chunksOf } from './copy-frames.ts';
+import { removeReceipt } from './copy-receipt.ts';
+import { ImageFile } from './image-file.ts';
+import { common, span } from './ranges.ts';
 
-/** Name of the image in the directory of a volume or copy. */
-export const IMAGE_FILE = 'volume.img';
 /** Name of the record in a copy's directory. */
 export const COPY_FILE = 'copy.json';
 
@@ -71,17 +71,21 @@ export interface CopyPlace {
   readonly pool: string;
   /** Directory of the copy within the pool. */
   readonly directory: string;
+  readonly driver: PoolDriver;
   readonly uid: string;
   readonly move: number;
   /** Marks the directory with its creator. */
   readonly sign: (directory: string) => Promise<void>;
 }
 
-/** An unfinished volume copy on this host's disk. Chunks are written in order. */
+/** What the source says about a volume. */
+export type CopyFacts = Pick<CopyHeader, 'name' | 'sizeMib' | 'fsType' | 'epoch' | 'imageBytes'>;
+
+/** An unfinished volume copy on this host's disk. A copy by chunks writes through it, and one by ranges only records. */
 export class CopyImage {
   readonly #place: CopyPlace;
   #record: CopyRecord | undefined;
-  #file: FileHandle | undefined;
+  #file: ImageFile | undefined;
   #unsyncedBytes = 0;
 
   private constructor(place: CopyPlace, record: CopyRecord | undefined) {
@@ -102,14 +106,16 @@ export class CopyImage {
     }
     if (record?.move !== place.move || record.uid !== place.uid) record = undefined;
     const image = new CopyImage(place, record);
-    try {
-      if (record === undefined) await image.clear();
-      else if (!(await image.#reopen(record))) await image.clear();
-      return image;
-    } catch (error) {
-      await image.close();
-      throw error;
-    }
+    if (record === undefined || record.chunks > chunksOf(record.imageBytes)) await image.clear();
+    return image;
+  }
+
+  get directory(): string {
+    return this.#place.directory;
+  }
+
+  get driver(): PoolDriver {
+    return this.#place.driver;
   }
 
   /** Number of durable chunks, counted from the first. */
@@ -125,11 +131,12 @@ export class CopyImage {
   async clear(): Promise<void> {
     await this.close();
     this.#record = undefined;
-    await rm(this.#place.directory, { recursive: true, force: true });
+    if (await exists(this.directory)) await this.driver.remove(this.directory);
+    await rm(this.directory, { recursive: true, force: true });
   }
 
   /** Whether the source's image can continue this copy. An empty copy can always continue. */
-  continues(header: CopyHeader): boolean {
+  continues(header: CopyFacts): boolean {
     const record = this.#record;
     if (record === undefined) return true;
     const { name, sizeMib, fsType, epoch, imageBytes } = header;
@@ -142,41 +149,52 @@ export class CopyImage {
     );
   }
 
-  /** Begins a new copy in its full length. */
-  async begin(header: CopyHeader): Promise<void> {
+  /** Creates the directory and the record of a new copy, without an image. */
+  async claim(facts: CopyFacts): Promise<void> {
     if (this.#record !== undefined) return;
     const { pool, directory, uid, move, sign } = this.#place;
-    const { name, sizeMib, fsType, epoch, imageBytes } = header;
+    const { name, sizeMib, fsType, epoch, imageBytes } = facts;
     await mkdir(pool, { recursive: true });
     await mkdir(directory, { mode: 0o775 });
     await sign(directory);
     await syncDirectory(pool);
     // Write the record first. From here on, the directory has a known owner.
     await this.#write({ format: 1, uid, name, sizeMib, fsType, epoch, move, imageBytes, chunks: 0, isWhole: false });
-    this.#file = await open(join(directory, IMAGE_FILE), 'wx+', CLOSED_MODE);
-    await this.#file.truncate(imageBytes);
+  }
+
+  /** Begins a new copy by chunks in its full length. */
+  async begin(header: CopyHeader): Promise<void> {
+    if (this.#record !== undefined) return;
+    await this.claim(header);
+    await this.driver.create(this.directory, header.imageBytes);
+    this.#file = await ImageFile.open(this, 'r+');
+  }
+
+  /**
+   * Continues a copy by chunks. Everything after the durable chunks becomes zeros, so data that a crash has left half
+   * written is never used. An image that does not match its record is removed.
+   */
+  async resume(): Promise<void> {
+    const record = this.#record;
+    if (record === undefined) return;
+    const { driver, directory } = this;
+    if (((await driver.size(directory))?.bytes ?? 0) < record.imageBytes) return await this.clear();
+    await removeReceipt(directory);
+    this.#file = await ImageFile.open(this, 'r+');
+    const rest = common(span(record.chunks * CHUNK_BYTES, record.imageBytes), await driver.data(directory));
+    await this.#file.zero(rest, undefined, CHUNK_BYTES);
   }
 
   /** The bytes of an existing chunk. */
   async read(chunk: number): Promise<Buffer> {
-    const { imageBytes } = this.#begun();
-    const bytes = Buffer.allocUnsafe(chunkLength(imageBytes, chunk));
-    let at = 0;
-    while (at < bytes.length) {
-      const { bytesRead } = await this.#opened().read(bytes, at, bytes.length - at, chunk * CHUNK_BYTES + at);
-      if (bytesRead === 0) throw new Error(`${this.#place.directory}: the image ends early`);
-      at += bytesRead;
-    }
+    const bytes = Buffer.allocUnsafe(chunkLength(this.#begun().imageBytes, chunk));
+    await this.#opened().read([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
     return bytes;
   }
 
   /** Writes a chunk. */
   async write(chunk: number, bytes: Uint8Array): Promise<void> {
-    let at = 0;
-    while (at < bytes.length) {
-      const { bytesWritten } = await this.#opened().write(bytes, at, bytes.length - at, chunk * CHUNK_BYTES + at);
-      at += bytesWritten;
-    }
+    await this.#opened().write([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
     this.#unsyncedBytes += bytes.length;
   }
 
@@ -185,48 +203,26 @@ export class CopyImage {
     return this.#unsyncedBytes >= DURABLE_BYTES || chunks - this.have >= DURABLE_CHUNKS;
   }
 
-  /** Makes written data durable, and records that the first `chunks` exist. */
+  /** Makes written chunks durable, and records that the first `chunks` exist. */
   async sync(chunks: number): Promise<void> {
-    await this.#opened().datasync();
+    await this.#file?.sync();
     this.#unsyncedBytes = 0;
     await this.#write({ ...this.#begun(), chunks });
   }
 
   /** Marks the copy as complete and compared. Durable when it resolves. */
   async finish(): Promise<void> {
-    // Sync the metadata too: the length, and where the data is.
-    await this.#opened().sync();
+    await this.#file?.sync();
     const record = this.#begun();
     await this.#write({ ...record, chunks: chunksOf(record.imageBytes), isWhole: true });
+    // A VM will write to the image, so the receipt would not stay true.
+    await removeReceipt(this.directory);
   }
 
   async close(): Promise<void> {
     const file = this.#file;
     this.#file = undefined;
-    await file?.close();
-  }
-
-  /**
-   * Opens the existing image and cuts off everything after its durable chunks. False when the image does not match its
-   * record.
-   */
-  async #reopen(record: CopyRecord): Promise<boolean> {
-    if (record.isWhole) return true;
-    const total = chunksOf(record.imageBytes);
-    if (record.chunks > total) return false;
-    let file: FileHandle;
-    try {
-      file = await open(join(this.#place.directory, IMAGE_FILE), 'r+');
-    } catch (error) {
-      if (isMissing(error)) return false;
-      throw error;
-    }
-    this.#file = file;
-    const durable = Math.min(record.chunks * CHUNK_BYTES, record.imageBytes);
-    if ((await file.stat()).size < durable) return false;
-    await file.truncate(durable);
-    await file.truncate(record.imageBytes);
-    return true;
+    await file?.[Symbol.asyncDispose]();
   }
 
   async #write(record: CopyRecord): Promise<void> {
@@ -239,7 +235,7 @@ export class CopyImage {
     return this.#record;
   }
 
-  #opened(): FileHandle {
+  #opened(): ImageFile {
     if (this.#file === undefined) throw new Error('the copy is not open');
     return this.#file;
   }

@@ -1,4 +1,4 @@
-/** For tests: a host with volumes and a host that copies them, as real peers on loopback. */
+/** For tests: a host with volumes and a host that copies them by chunks, as real peers on loopback. */
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,8 +9,9 @@ import type { HostVolume } from '@n3x/core/model/volume';
 import { FrameDecoder } from '@n3x/core/wire/frame';
 import { MemberStreams, VOLUME_PROTOCOL } from '../../transport/member-streams.ts';
 import { introduce, type LoopbackMember, loopbackMember, stopAll, until } from '../../transport/test-loopback.ts';
+import { exec } from '../exec.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, MAX_COPY_FRAME_BYTES } from './copy-frames.ts';
-import { IMAGE_FILE } from './copy-store.ts';
 import { Pace } from './pace.ts';
 import { writeStamp } from './stamp.ts';
 import { type CopyOptions, copyVolume } from './volume-copy.ts';
@@ -92,6 +93,8 @@ export class Copying {
       pace: this.pace,
       journal: { log, fatal: () => undefined },
       mayServe: (readerId, request) => this.mayServe(readerId, request),
+      snapshots: { part: async () => undefined },
+      maySendSnapshot: () => 'it has no snapshots',
       ...options,
     });
     const base = { protocol: VOLUME_PROTOCOL, maxStreams: 8, log };
@@ -127,9 +130,6 @@ export class Copying {
 
   store(name: string): VolumeStore {
     const pools = [{ name: 'default', path: join(this.directory, name) }];
-    const exec = (): never => {
-      throw new Error('nothing is run');
-    };
     return new VolumeStore({ pools, exec, own: async () => undefined });
   }
 
@@ -141,9 +141,9 @@ export class Copying {
   /** Copies to the target and counts the received data. */
   async copy(options: Partial<CopyOptions> = {}, tamper: Tamper = (piece) => piece): Promise<Tally> {
     const tally: Tally = { opened: 0, frames: { header: 0, same: 0, zero: 0, data: 0, end: 0, refusal: 0 } };
-    const openStream = async (): Promise<Duplex> => {
+    const openStream = async () => {
       tally.opened += 1;
-      return watched(await this.streams.open(1), tamper, tally);
+      return { duplex: watched(await this.streams.open(1), tamper, tally), hasRanges: false };
     };
     await copyVolume({
       ...{ store: this.target, volume: VOLUME, move: MOVE, signal: new AbortController().signal },

@@ -184,12 +184,15 @@ t.test('the number of concurrent copies is limited', async (t) => {
   for (const { uid } of volumes) contents.add(await digestOfFile(copying.image(`.${uid}.copy`)));
   t.equal(contents.size, 4);
   await until('nobody reads', () => copying.server.readers === 0);
+  // They wait for the speed limit.
+  copying.pace.set(1);
+  void copying.pace.take(3_600 * 1_048_576);
   const held = await Promise.all([1, 2, 3, 4].map(() => copying.streams.open(1)));
   for (const duplex of held) {
     duplex.on('error', () => undefined);
     duplex.write(encodeCopyFrame({ kind: 'request', request: { uid: 'v5-0', move: MOVE, have: 0 } }));
   }
-  await until('they are served', () => copying.server.readers === 4);
+  await until('they are served', () => held.every((duplex) => duplex.readableLength > 0));
   await t.rejects(copying.copy({ volume: { ...VOLUME, uid: 'v5-9' } }), {
     reason: 'CopyRefused',
     message: 'host n1 refuses to send volume v5-9: it already sends 4 other volumes',
@@ -227,7 +230,7 @@ t.test('a reader that takes nothing holds the source back, and is not waited for
 t.test('a source that is away, still or talks nonsense is told of', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
-  const away = { name: 'n1', open: () => copying.streams.open(9) };
+  const away = { name: 'n1', open: async () => ({ duplex: await copying.streams.open(9), hasRanges: false }) };
   await t.rejects(copying.copy({ source: away }), { reason: 'SourceUnreachable', message: 'host 9 is unknown' });
   copying.pace.set(1);
   await copying.pace.take(64 * 1_048_576);
@@ -266,9 +269,8 @@ t.test('a source that is away, still or talks nonsense is told of', async (t) =>
 t.test('a disk that has no room is told of before it is full', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
-  const { target } = copying;
-  const store = { openCopy: target.openCopy.bind(target), freeBytes: async () => 1_048_576 };
-  await t.rejects(copying.copy({ store }), {
+  copying.target.driver('default').room = async () => ({ sizeBytes: 1_048_576, freeBytes: 1_048_576 });
+  await t.rejects(copying.copy(), {
     reason: 'DiskFull',
     retriable: true,
     message:

@@ -25,9 +25,9 @@ function driven(t: { teardown(end: () => Promise<void>): unknown }, copying: Cop
     onObserved: (found) => Object.assign(all, found),
     source: (hostId) => ({
       name: `n${hostId}`,
-      open: () => {
+      open: async () => {
         all.opened += 1;
-        return copying.streams.open(hostId);
+        return { duplex: await copying.streams.open(hostId), hasRanges: false };
       },
     }),
   });

@@ -2,6 +2,7 @@
 import { volumeProblem } from '@n3x/core/host/volume-gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import type { VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type Exec, exec } from '../exec.ts';
@@ -10,15 +11,18 @@ import type { Guests } from '../guests/running-guests.ts';
 import type { MemberView } from '../mark.ts';
 import { DriverFailure, failedOutcome } from '../microvm/failure.ts';
 import { Slots } from '../microvm/slots.ts';
+import { baseIn, fetchSnapshot } from '../snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from '../snapshots/snapshot-store.ts';
+import type { VolumeSource } from './copy-link.ts';
 import type { Pool } from './pool.ts';
 import type { PoolMarks } from './pool-marks.ts';
-import { copyVolume, type VolumeSource } from './volume-copy.ts';
+import { logReceived } from './range-receiver.ts';
+import { copyVolume } from './volume-copy.ts';
 import { type FoundVolumes, VolumeStore } from './volume-store.ts';
 
 /** Time in ms between two checks of the pools. */
 const LOOK_MS = 5_000;
-/** Maximum number of concurrent copies to this host. Others wait. */
+/** Maximum number of concurrent copies of volumes to this host, and of snapshots. Others wait. */
 const MAX_COPIES = 2;
 
 /** Options of the driver. */
@@ -55,6 +59,8 @@ export class VolumeDriver implements VolumePort {
   #again = false;
   #closed = false;
   readonly #slots = new Slots(MAX_COPIES);
+  /** Separate, so that a stopped VM never waits for replicas. */
+  readonly #fetchSlots = new Slots(MAX_COPIES);
   readonly #copies = new Set<Promise<void>>();
   #copying = new AbortController();
 
@@ -123,6 +129,14 @@ export class VolumeDriver implements VolumePort {
     }
     this.#looking = this.#lookWhileNeeded();
     return this.#looking;
+  }
+
+  /** Performs the snapshot driver's `fetch`. See {@link fetchSnapshot}. */
+  fetch(action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal): Promise<void> {
+    const { source, journal, member } = this.#options;
+    const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
+    const options = { action, signal, journal, isForMove, images: this.snapshots };
+    return this.#fetchSlots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
   /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
@@ -199,16 +213,17 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
-  async #copy({ volume, move, sourceId }: Extract<VolumeAction, { type: 'copy' }>): Promise<void> {
+  async #copy({ volume, move, sourceId, base }: Extract<VolumeAction, { type: 'copy' }>): Promise<void> {
     const { signal } = this.#copying;
     const { store } = this;
-    const copy = this.#slots.run(() =>
-      copyVolume({
-        ...{ store, volume, move, signal },
-        source: this.#options.source(sourceId),
+    const copy = this.#slots.run(async () => {
+      const [source, began] = [this.#options.source(sourceId), performance.now()];
+      const received = await copyVolume({
+        ...{ store, volume, move, signal, source, base: await baseIn(this.snapshots, base) },
         onDurable: () => void this.observe(),
-      }),
-    );
+      });
+      if (received) logReceived(this.#options.journal, { volume: volume.uid, from: source.name }, received, began);
+    });
     const settled = copy.then(
       () => undefined,
       () => undefined,

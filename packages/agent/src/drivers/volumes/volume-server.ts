@@ -1,27 +1,19 @@
-/** The source's side of copies: sends the data of volumes to the targets of their moves. */
-import { type FileHandle, open } from 'node:fs/promises';
+/** The source's side of copies: decides who may read the data of volumes and snapshots, and sends it. */
 import type { Duplex } from 'node:stream';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volume-serving';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
-import { passed } from './chunk-memory.ts';
+import type { PooledImage, SnapshotImages } from '../snapshots/snapshot-images.ts';
+import { sendChunks } from './chunk-sender.ts';
 import { CopyChannel, IDLE_MS } from './copy-channel.ts';
-import {
-  CHUNK_BYTES,
-  ChunkBuffer,
-  chunkLength,
-  chunksOf,
-  digestOf,
-  encodeCopyFrame,
-  isZero,
-  MAX_REQUEST_BYTES,
-  overallHash,
-  zeroDigest,
-} from './copy-frames.ts';
+import { CHUNK_BYTES, chunksOf, decodeCopyFrame, encodeCopyFrame } from './copy-frames.ts';
 import type { Pace } from './pace.ts';
+import { decode, KIND, MAX_QUESTION_BYTES, type Opening } from './range-frames.ts';
+import { type Sending, sendRanges } from './range-sender.ts';
 import type { FoundVolume, VolumeStore } from './volume-store.ts';
 
-/** Maximum number of concurrent copies from this host. */
+/** Maximum number of volumes that this host sends at a time, and of snapshots. So replicas never crowd out a move. */
 const MAX_READERS = 4;
 /** Time in ms between two checks whether the reader may continue. */
 const ALLOWED_MS = 2_000;
@@ -31,6 +23,9 @@ export interface VolumeServerOptions {
   readonly store: Pick<VolumeStore, 'find'>;
   /** Whether a host may read a volume now. */
   readonly mayServe: (readerId: NodeId, request: VolumeRequest) => ServedVolume;
+  readonly snapshots: Pick<SnapshotImages, 'part'>;
+  /** Why a host may not read a snapshot now. Undefined when it may. */
+  readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
   /** Speed limit for data that leaves this host. */
   readonly pace: Pace;
   readonly journal: JournalPort;
@@ -50,42 +45,43 @@ class Refusal extends Error {
   }
 }
 
-/** Serves the volumes of this host. */
+/** Serves the volumes and snapshots of this host. */
 export class VolumeServer {
   readonly #options: VolumeServerOptions;
   /** All open channels, even if they are being refused. */
   readonly #channels = new Set<CopyChannel>();
-  #readers = 0;
+  readonly #readers = { volumes: 0, snapshots: 0 };
   #closed = false;
 
   constructor(options: VolumeServerOptions) {
     this.#options = options;
   }
 
-  /** Number of current readers. */
+  /** Number of open streams. */
   get readers(): number {
-    return this.#readers;
+    return this.#channels.size;
   }
 
   /** Serves one stream of a member until it ends. Never rejects. */
   async serve(duplex: Duplex, readerId: NodeId): Promise<void> {
-    const channel = new CopyChannel(duplex, MAX_REQUEST_BYTES, this.#options.idleMs ?? IDLE_MS);
+    const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES, this.#options.idleMs ?? IDLE_MS);
     if (this.#closed) {
       channel.destroy();
       return;
     }
-    const isFull = this.#readers >= MAX_READERS;
     this.#channels.add(channel);
-    if (!isFull) this.#readers += 1;
     try {
-      if (isFull) throw new Refusal(`it already sends ${MAX_READERS} other volumes`, true);
-      await this.#serve(channel, readerId);
+      const first = await channel.next();
+      if (first === undefined) throw new Refusal('the request names no volume', false);
+      const opening = first[0] === KIND.open ? decode('open', first) : undefined;
+      await this.#counted(opening !== undefined && 'snapshot' in opening.image ? 'snapshots' : 'volumes', () =>
+        opening === undefined ? this.#byChunks(channel, readerId, first) : this.#byRanges(channel, readerId, opening),
+      );
       await channel.close();
     } catch (error) {
       await this.#refuse(channel, readerId, error);
     } finally {
       this.#channels.delete(channel);
-      if (!isFull) this.#readers -= 1;
     }
   }
 
@@ -95,57 +91,66 @@ export class VolumeServer {
     for (const channel of this.#channels) channel.destroy(new Error('this host no longer serves volumes'));
   }
 
-  async #serve(channel: CopyChannel, readerId: NodeId): Promise<void> {
-    const first = await channel.next();
-    if (first?.kind !== 'request') throw new Refusal('the request names no volume', false);
-    const { request } = first;
-    const { image, stamp, usedBytes } = await this.#allowed(readerId, request);
-    await using file = await open(image, 'r');
-    const imageBytes = (await file.stat()).size;
-    const total = chunksOf(imageBytes);
-    if (imageBytes === 0) throw new Refusal(`the image of volume ${request.uid} is empty`, true);
-    if (request.have > total) throw new Refusal(`volume ${request.uid} has fewer than ${request.have} chunks`, true);
-    const { name, sizeMib, fsType, epoch } = stamp;
-    const header = { name, sizeMib, fsType, epoch, imageBytes, usedBytes, chunkBytes: CHUNK_BYTES } as const;
-    await channel.send(encodeCopyFrame({ kind: 'header', header }));
-    const overall = overallHash();
-    const everyMs = this.#options.allowedMs ?? ALLOWED_MS;
-    let lookedAt = performance.now();
-    const readAhead = (chunk: number): Promise<ChunkBuffer> => {
-      const read = readChunk(file, imageBytes, chunk);
-      // Whoever awaits it handles a failure. If the reader has left, nobody awaits it.
-      read.catch(() => undefined);
-      return read;
-    };
-    let ahead = readAhead(0);
-    for (let chunk = 0; chunk < total; chunk += 1) {
-      const buffer = await ahead;
-      if (chunk + 1 < total) ahead = readAhead(chunk + 1);
-      if (performance.now() - lookedAt >= everyMs) {
-        await this.#allowed(readerId, request, epoch);
-        lookedAt = performance.now();
-      }
-      overall.update(await this.#give(channel, buffer, chunk < request.have));
+  async #counted(what: 'volumes' | 'snapshots', send: () => Promise<void>): Promise<void> {
+    if (this.#readers[what] >= MAX_READERS) throw new Refusal(`it already sends ${MAX_READERS} other ${what}`, true);
+    this.#readers[what] += 1;
+    try {
+      await send();
+    } finally {
+      this.#readers[what] -= 1;
     }
-    // A VM that has started here meanwhile may have written between two chunks. Then the sent data is inconsistent.
-    await this.#allowed(readerId, request, epoch);
-    await channel.send(encodeCopyFrame({ kind: 'end', digest: overall.digest() }));
   }
 
-  /** Sends one chunk, or only its digest, and returns the digest. */
-  async #give(channel: CopyChannel, buffer: ChunkBuffer, known: boolean): Promise<Uint8Array> {
-    const bytes = buffer.chunk;
-    const { length } = bytes;
-    const zero = isZero(bytes);
-    const digest = zero ? zeroDigest(length) : digestOf(bytes);
-    if (known) await channel.send(encodeCopyFrame({ kind: 'same', digest }));
-    else if (zero) await channel.send(encodeCopyFrame({ kind: 'zero' }));
-    else {
-      await this.#options.pace.take(length, channel.over);
-      await channel.send(buffer.frame(digest));
-      passed(length);
+  async #byChunks(channel: CopyChannel, readerId: NodeId, first: Buffer): Promise<void> {
+    const frame = decodeCopyFrame(first);
+    if (frame.kind !== 'request') throw new Refusal('the request names no volume', false);
+    const { request } = frame;
+    const found = await this.#allowed(readerId, request);
+    const { stamp, usedBytes, bytes: imageBytes } = found;
+    if (imageBytes === 0) throw new Refusal(`the image of volume ${request.uid} is empty`, true);
+    if (request.have > chunksOf(imageBytes)) {
+      throw new Refusal(`volume ${request.uid} has fewer than ${request.have} chunks`, true);
     }
-    return digest;
+    const { name, sizeMib, fsType, epoch } = stamp;
+    const header = { name, sizeMib, fsType, epoch, imageBytes, usedBytes, chunkBytes: CHUNK_BYTES } as const;
+    const sending = this.#sending(channel, found, () => this.#allowed(readerId, request, epoch));
+    await sendChunks(sending, header, request.have);
+  }
+
+  async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key }: Opening): Promise<void> {
+    let sending: Sending;
+    if ('snapshot' in image) {
+      const look = () => this.#allowedPart(readerId, image);
+      sending = this.#sending(channel, await look(), look);
+    } else {
+      const found = await this.#allowed(readerId, image);
+      const { name, sizeMib, fsType, epoch } = found.stamp;
+      // A VM that starts here meanwhile may write between two reads. Then the sent data is inconsistent.
+      const look = () => this.#allowed(readerId, image, epoch);
+      sending = { ...this.#sending(channel, found, look), stamp: { name, sizeMib, fsType, epoch } };
+    }
+    await sendRanges(sending, Buffer.from(key, 'hex'), base && (await this.#options.snapshots.part(base)));
+  }
+
+  /** `look` rejects when the reader may not go on. */
+  #sending(channel: CopyChannel, image: PooledImage, look: () => Promise<unknown>): Sending {
+    const { pace, allowedMs = ALLOWED_MS } = this.#options;
+    let lookedAt = performance.now();
+    const check = async (isLast: boolean): Promise<void> => {
+      if (!isLast && performance.now() - lookedAt < allowedMs) return;
+      await look();
+      lookedAt = performance.now();
+    };
+    return { channel, image, pace, check };
+  }
+
+  /** One volume of a snapshot, if it may be read now. */
+  async #allowedPart(readerId: NodeId, ref: PartRef): Promise<PooledImage> {
+    const why = this.#options.maySendSnapshot(readerId, ref.snapshot);
+    if (why !== undefined) throw new Refusal(why, true);
+    const part = await this.#options.snapshots.part(ref);
+    if (part === undefined) throw new Refusal(`snapshot ${ref.snapshot} is not on its disk`, true);
+    return part;
   }
 
   /** The volume, if it may be read now. With `epoch`, it must not have changed. */
@@ -178,15 +183,4 @@ export class VolumeServer {
       channel.destroy();
     }
   }
-}
-
-async function readChunk(file: FileHandle, imageBytes: number, chunk: number): Promise<ChunkBuffer> {
-  const length = chunkLength(imageBytes, chunk);
-  const buffer = new ChunkBuffer(length);
-  for (let at = 0; at < length; ) {
-    const { bytesRead } = await file.read(buffer.chunk, at, length - at, chunk * CHUNK_BYTES + at);
-    if (bytesRead === 0) throw new Refusal('the image became shorter during the copy', true);
-    at += bytesRead;
-  }
-  return buffer;
 }

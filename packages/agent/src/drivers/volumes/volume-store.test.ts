@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../exec.ts';
-import { IMAGE_FILE } from './copy-store.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { measurePools } from './pool-sizes.ts';
 import { VolumeStore } from './volume-store.ts';
 

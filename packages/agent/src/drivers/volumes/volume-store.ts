@@ -306,7 +306,7 @@ export class VolumeStore {
       const pool = await this.poolToFill(volume.pool);
       const directory = await this.directory(volume, 'copy');
       const sign = (path: string) => this.#places.sign(path);
-      return await CopyImage.open({ pool, directory, uid: volume.uid, move, sign });
+      return await CopyImage.open({ pool, directory, driver: this.driver(volume.pool), uid: volume.uid, move, sign });
     });
   }
 

@@ -1,0 +1,95 @@
+/** Reads and writes the image of a copy. It may be a file or a block device. */
+import { type FileHandle, open } from 'node:fs/promises';
+import { exec, toolEnvironment } from '../exec.ts';
+import { Slots } from '../microvm/slots.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../snapshots/snapshot-images.ts';
+import { CHUNK_BYTES, isZero } from './copy-frames.ts';
+import { cut, union } from './ranges.ts';
+
+/** Node has four threads for the disk, and Raft's log needs one of them. So all copies together use at most three. */
+const TRANSFERS = new Slots(2);
+const SYNCS = new Slots(1);
+/** Smallest range that is worth starting a program to free it. */
+const HOLE_BYTES = 1_048_576;
+const HOLE_TIMEOUT_MS = 600_000;
+
+/** An open image. */
+export class ImageFile implements AsyncDisposable {
+  readonly #path: string;
+  readonly #file: FileHandle;
+  #makesHoles = true;
+
+  private constructor(path: string, file: FileHandle) {
+    this.#path = path;
+    this.#file = file;
+  }
+
+  /** Opens an image for reading (`r`), or also for writing (`r+`). */
+  static async open({ driver, directory }: PooledImage, flags: 'r' | 'r+'): Promise<ImageFile> {
+    const path = await driver.open(directory);
+    return new ImageFile(path, await open(path, flags));
+  }
+
+  /** Reads ranges into `bytes`, one behind the other. Rejects when the image ends before them. */
+  read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
+    return this.#each(ranges, async (at, length, offset) => {
+      const { bytesRead } = await this.#file.read(bytes, at, length, offset);
+      if (bytesRead === 0) throw new Error(`${this.#path}: the image ends early`);
+      return bytesRead;
+    });
+  }
+
+  /** Writes `bytes` into ranges, one behind the other. */
+  write(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
+    return this.#each(ranges, async (at, length, offset) => {
+      return (await this.#file.write(bytes, at, length, offset)).bytesWritten;
+    });
+  }
+
+  /** Makes ranges read as zeros. Those of `holeBytes` or more become holes, if the pool has holes. */
+  async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_BYTES): Promise<void> {
+    let buffer: Buffer | undefined;
+    for (const range of union(ranges, [])) {
+      if (range.length >= holeBytes && (await this.#punch(range))) continue;
+      buffer ??= Buffer.allocUnsafe(CHUNK_BYTES);
+      for (const piece of cut([range], CHUNK_BYTES)) {
+        signal?.throwIfAborted();
+        const bytes = buffer.subarray(0, piece.length);
+        await this.read([piece], bytes);
+        // Writing zeros over zeros would take room in a thin pool.
+        if (!isZero(bytes)) await this.write([piece], bytes.fill(0));
+      }
+    }
+  }
+
+  /** Makes everything durable that was written before the call. */
+  sync(): Promise<void> {
+    return SYNCS.run(() => this.#file.sync());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#file.close();
+  }
+
+  /** Whether the kernel has made a hole. Node cannot ask for one. Unlike a discard, it always reads as zeros. */
+  async #punch({ offset, length }: ByteRange): Promise<boolean> {
+    if (!this.#makesHoles) return false;
+    const argv = ['fallocate', '--punch-hole', `--offset=${offset}`, `--length=${length}`, this.#path] as const;
+    this.#makesHoles = (await exec(argv, { env: toolEnvironment(), timeoutMs: HOLE_TIMEOUT_MS })).code === 0;
+    return this.#makesHoles;
+  }
+
+  #each(
+    ranges: readonly ByteRange[],
+    transfer: (at: number, length: number, offset: number) => Promise<number>,
+  ): Promise<void> {
+    return TRANSFERS.run(async () => {
+      let at = 0;
+      for (const { offset, length } of union(ranges, [])) {
+        for (let done = 0; done < length; ) done += await transfer(at + done, length - done, offset + done);
+        at += length;
+      }
+    });
+  }
+}

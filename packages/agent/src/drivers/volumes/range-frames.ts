@@ -1,0 +1,193 @@
+/**
+ * The messages of a copy by ranges. The target asks, and the source answers each question, in order:
+ *
+ *     open    JSON: which image, and its base     facts    JSON: its size, and what is known about its changes
+ *     map     JSON: an offset                     ranges   JSON: data and changes in the next part of the image
+ *     read    blocks, with the target's digests   blocks   the bytes that differ, a verdict per block, and a digest
+ *     close                                       closed   the source still allows the copy, and nothing has changed
+ *
+ * The source may send the refusal of copy-frames.ts at any time. Both sides send `busy` while they work on their disks.
+ */
+import { createCipheriv } from 'node:crypto';
+import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
+import { WireError } from '@n3x/core/wire/wire-error';
+import { z } from 'zod';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import { copyHeaderSchema, framed, parse } from './copy-frames.ts';
+import { endOf } from './ranges.ts';
+
+/** Most bytes in a block, the unit of comparisons. */
+export const BLOCK_BYTES = 64 * 1024;
+/** Most bytes in the blocks of one `read`. */
+export const READ_BYTES = 1_048_576;
+/** Most blocks in one `read`. */
+export const READ_BLOCKS = 256;
+/** Most ranges in each list of one answer. */
+export const MAP_RANGES = 2_048;
+/** Bytes of a digest, and of the key for digests. */
+export const TAG_BYTES = 16;
+
+/** A block in a `read`: offset, length, whether a digest follows, and room for the digest. */
+const ENTRY_BYTES = 6 + 4 + 1 + TAG_BYTES;
+/** Longest payload from the target. */
+export const MAX_QUESTION_BYTES = 1 + READ_BLOCKS * ENTRY_BYTES;
+/** Longest payload from the source. */
+export const MAX_ANSWER_BYTES = 1 + READ_BYTES + READ_BLOCKS + TAG_BYTES;
+
+/** The first byte of each payload. The kinds of copy-frames.ts are lower. */
+export const KIND = { open: 16, facts: 17, map: 18, ranges: 19, read: 20, blocks: 21, close: 22, closed: 23 } as const;
+/** What the source says about a block. Only the bytes of a `data` block are sent. */
+export const VERDICT = { same: 0, zero: 1, data: 2 } as const;
+
+const bytesSchema = z.int().min(0);
+/** One volume in one snapshot. */
+export const partRefSchema = z.object({ snapshot: snapshotIdSchema, uid: volumeUidSchema });
+const rangesSchema = z.array(z.object({ offset: bytesSchema, length: bytesSchema.min(1) })).max(MAP_RANGES);
+
+const SCHEMAS = {
+  open: z.object({
+    image: z.union([partRefSchema, z.object({ uid: volumeUidSchema, move: z.int().min(1) })]),
+    /** A snapshot that the target has. */
+    base: partRefSchema.optional(),
+    /** Key for the digests of this stream. */
+    key: z.hex().length(2 * TAG_BYTES),
+  }),
+  facts: z.object({
+    imageBytes: copyHeaderSchema.shape.imageBytes,
+    /** Bytes that a full copy takes at most. */
+    usedBytes: bytesSchema,
+    /** Present for a volume. */
+    stamp: z.object(copyHeaderSchema.shape).pick({ name: true, sizeMib: true, fsType: true, epoch: true }).optional(),
+    /** Present when the source has the base too. `changedBytes` is absent when its pool cannot tell the changes. */
+    base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
+  }),
+  map: z.object({ offset: bytesSchema }),
+  ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
+  close: z.object({}),
+  closed: z.object({}),
+};
+type Messages = { [Kind in keyof typeof SCHEMAS]: z.infer<(typeof SCHEMAS)[Kind]> };
+const PARSERS: { [Kind in keyof Messages]: z.ZodType<Messages[Kind]> } = SCHEMAS;
+
+/** The target's first message. */
+export type Opening = Messages['open'];
+/** The source's first answer. */
+export type ImageFacts = Messages['facts'];
+/** The part of an image from the offset of the question up to `end`. */
+export type ImageMap = Messages['ranges'];
+
+/** A block that the target asks for. */
+export interface Block extends ByteRange {
+  /** Digest of what the target has there. */
+  readonly digest?: Uint8Array;
+}
+
+/** Encodes a JSON message, including its length. */
+export function encode<Kind extends keyof Messages>(kind: Kind, message: Messages[Kind]): Uint8Array {
+  return framed(KIND[kind], Buffer.from(JSON.stringify(message)));
+}
+
+/** Decodes a JSON message of this kind. Throws {@link WireError} for anything else. */
+export function decode<Kind extends keyof Messages>(kind: Kind, payload: Uint8Array): Messages[Kind] {
+  expect(kind, payload);
+  return parse(PARSERS[kind], payload.subarray(1));
+}
+
+function expect(kind: keyof typeof KIND, payload: Uint8Array): void {
+  if (payload[0] === KIND[kind]) return;
+  throw new WireError('unknownType', `a message of kind ${payload[0]} came in place of "${kind}"`);
+}
+
+/** Throws {@link WireError} unless the ranges are sorted, apart, and between `offset` and `end`. */
+export function checkRanges(ranges: readonly ByteRange[], offset: number, end: number): void {
+  let at = offset;
+  for (const range of ranges) {
+    if (range.offset < at || range.length < 1 || endOf(range) > end) {
+      throw new WireError('malformed', `the range at ${range.offset} is out of order, or outside of the image`);
+    }
+    at = endOf(range);
+  }
+}
+
+const NONCE = Buffer.alloc(12);
+
+/**
+ * The digest of some bytes: GMAC (NIST SP 800-38D) as a universal hash, at an eighth of the cost of SHA-256. The key is
+ * random for each stream and chosen after the data, so no guest can write two blocks with the same digest. It does not
+ * authenticate anything: the transport does.
+ */
+export function tagOf(key: Uint8Array, ...parts: readonly Uint8Array[]): Buffer {
+  const cipher = createCipheriv('aes-128-gcm', key, NONCE);
+  for (const part of parts) cipher.setAAD(part);
+  cipher.final();
+  return cipher.getAuthTag();
+}
+
+/** Encodes a `read`, including its length. */
+export function encodeRead(blocks: readonly Block[]): Uint8Array {
+  const body = Buffer.alloc(blocks.length * ENTRY_BYTES);
+  for (const [index, { offset, length, digest }] of blocks.entries()) {
+    const at = body.writeUInt32BE(length, body.writeUIntBE(offset, index * ENTRY_BYTES, 6));
+    if (digest !== undefined) body.set(digest, body.writeUInt8(1, at));
+  }
+  return framed(KIND.read, body);
+}
+
+/** Decodes a `read`. Digests are views of the payload. Throws {@link WireError}. */
+export function decodeRead(payload: Buffer, imageBytes: number): Block[] {
+  expect('read', payload);
+  if ((payload.length - 1) % ENTRY_BYTES !== 0) throw new WireError('malformed', 'a list of blocks is cut off');
+  const blocks: Block[] = [];
+  let bytes = 0;
+  for (let at = 1; at < payload.length; at += ENTRY_BYTES) {
+    const range = { offset: payload.readUIntBE(at, 6), length: payload.readUInt32BE(at + 6) };
+    bytes += range.length;
+    if (range.length > BLOCK_BYTES || bytes > READ_BYTES) throw new WireError('malformed', 'too much is asked for');
+    blocks.push(payload[at + 10] === 1 ? { ...range, digest: payload.subarray(at + 11, at + ENTRY_BYTES) } : range);
+  }
+  checkRanges(blocks, 0, imageBytes);
+  return blocks;
+}
+
+/** A buffer that blocks are read into, and that becomes a `blocks` frame without a copy. */
+export class BlocksBuffer {
+  readonly #frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + MAX_ANSWER_BYTES);
+  /** Room for the bytes of the blocks. */
+  readonly data = this.#frame.subarray(FRAME_HEADER_BYTES + 1);
+
+  /** The answer to `question`, a payload, with the first `bytes` of {@link data}. Its digest covers the question too. */
+  frame(key: Uint8Array, question: Uint8Array, bytes: number, verdicts: readonly number[]): Uint8Array {
+    const end = bytes + verdicts.length;
+    this.data.set(verdicts, bytes);
+    this.data.set(tagOf(key, question, this.data.subarray(0, end)), end);
+    this.#frame.writeUInt8(KIND.blocks, this.#frame.writeUInt32BE(1 + end + TAG_BYTES));
+    return this.#frame.subarray(0, FRAME_HEADER_BYTES + 1 + end + TAG_BYTES);
+  }
+}
+
+/** The source's verdicts on blocks. */
+export interface BlocksAnswer {
+  readonly zeros: readonly Block[];
+  readonly sent: readonly Block[];
+  /** The bytes of `sent`, as a view of the payload. */
+  readonly bytes: Uint8Array;
+}
+
+/** Checks and decodes the answer to a `read` of `blocks`. Throws {@link WireError}. */
+export function decodeBlocks(key: Uint8Array, blocks: readonly Block[], payload: Buffer): BlocksAnswer {
+  expect('blocks', payload);
+  const body = payload.subarray(1, -TAG_BYTES);
+  const wrong = (what: string) => new WireError('malformed', `the data at ${blocks[0]?.offset} ${what}`);
+  const digest = tagOf(key, encodeRead(blocks).subarray(FRAME_HEADER_BYTES), body);
+  if (!digest.equals(payload.subarray(-TAG_BYTES))) throw wrong('does not match its digest');
+  const verdicts = body.subarray(body.length - blocks.length);
+  const having = (verdict: number) => blocks.filter((_, index) => verdicts[index] === verdict);
+  const [zeros, sent] = [having(VERDICT.zero), having(VERDICT.data)];
+  const same = having(VERDICT.same).filter((block) => block.digest !== undefined);
+  const length = sent.reduce((sum, block) => sum + block.length, 0);
+  if (zeros.length + sent.length + same.length !== blocks.length || length + blocks.length !== body.length) {
+    throw wrong('is not what was asked for');
+  }
+  return { zeros, sent, bytes: body.subarray(0, length) };
+}

@@ -1,0 +1,144 @@
+/**
+ * The streams of copies. Each begins as a libp2p stream, which proves who the other host is. The source writes a ticket
+ * to it, and the target answers with one byte: whether it has opened a direct link, or the data stays on this stream.
+ */
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { NodeId } from '@n3x/core/raft/types';
+import { dialDirect, type LinkPlace, TICKET_BYTES } from './direct-links.ts';
+import { errorText } from './error-text.ts';
+import { type MemberStream, VOLUME_PROTOCOL } from './member-streams.ts';
+import { StorageStreams, type StorageStreamsOptions } from './storage-streams.ts';
+
+/** Protocol for reading the ranges of volumes and snapshots. */
+export const RANGES_PROTOCOL = '/n3x/volume/2';
+/** Time limit in ms for a direct link. After it, the copy does without. */
+const DIRECT_MS = 3_000;
+/** Time limit in ms for the ticket, and for its answer. */
+const ANSWER_MS = 30_000;
+const [STAYS, DIRECT] = [0, 1];
+
+/** Options for the streams of copies. */
+export interface CopyStreamsOptions extends Pick<StorageStreamsOptions, 'node' | 'transport' | 'log' | 'place'> {
+  /** A member has opened a stream to this host. */
+  onStream(duplex: Duplex, from: NodeId): void;
+  /** Time limit in ms for a direct link. */
+  readonly directMs?: number;
+}
+
+/** Opens and accepts the streams of copies, each on the fastest way that works. */
+export class CopyStreams {
+  readonly #options: CopyStreamsOptions;
+  readonly #streams: StorageStreams;
+
+  constructor(options: CopyStreamsOptions) {
+    this.#options = options;
+    this.#streams = new StorageStreams({
+      ...{ ...options, protocol: RANGES_PROTOCOL, olderProtocol: VOLUME_PROTOCOL, maxStreams: 8 },
+      onStream: (stream, from) => void this.#accept(stream, from),
+    });
+  }
+
+  /** Starts to accept streams from members. */
+  start(): Promise<void> {
+    return this.#streams.start();
+  }
+
+  /** See {@link StorageStreams.prepare}. */
+  prepare(): void {
+    this.#streams.prepare();
+  }
+
+  stop(): Promise<void> {
+    return this.#streams.stop();
+  }
+
+  /** Opens a stream to a member. Read it with `data` events, and copy their bytes. Rejects when it is unreachable. */
+  async open(hostId: NodeId): Promise<{ duplex: Duplex; hasRanges: boolean }> {
+    const stream = await this.#streams.open(hostId);
+    if (stream.protocol !== RANGES_PROTOCOL) return { duplex: stream, hasRanges: false };
+    const ticket = await take(stream, TICKET_BYTES);
+    try {
+      const signal = AbortSignal.timeout(this.#options.directMs ?? DIRECT_MS);
+      const socket = await dialDirect(this.#placeOf(stream, hostId), ticket, signal);
+      stream.write(Buffer.of(DIRECT));
+      return { duplex: tied(socket, stream), hasRanges: true };
+    } catch (error) {
+      if (stream.destroyed) throw stream.errored ?? error;
+      const message = `this copy is slower, because it has no connection of its own: ${errorText(error)}`;
+      this.#options.log('warn', 'transport.directNotUsed', { peer: hostId, message });
+      stream.write(Buffer.of(STAYS));
+      return { duplex: stream, hasRanges: true };
+    }
+  }
+
+  /** Where the other host listens, on the network that the stream uses. */
+  #placeOf({ connection, node }: MemberStream, hostId: NodeId): LinkPlace {
+    const remote = placeIn(connection.remoteAddr.toString());
+    const known = (this.#options.transport.peer(hostId)?.addresses ?? []).map(placeIn);
+    // If the other host has dialled, its port on this connection is not the one that it listens on.
+    const place =
+      connection.direction === 'outbound' ? remote : (known.find(({ host }) => host === remote.host) ?? known[0]);
+    return { ...(place ?? remote), localAddress: node.dialFrom };
+  }
+
+  async #accept(stream: MemberStream, from: NodeId): Promise<void> {
+    const { onStream, log } = this.#options;
+    if (stream.protocol !== RANGES_PROTOCOL) return onStream(stream, from);
+    stream.on('error', () => undefined);
+    const ticket = await stream.node.directLinks.issue();
+    try {
+      stream.write(ticket.bytes);
+      const [way] = await take(stream, 1);
+      const link = ticket.link.then((socket) =>
+        way === DIRECT ? tied(socket.setNoDelay(), stream) : socket.destroy(),
+      );
+      if (way !== DIRECT) return onStream(stream, from);
+      const socket = await Promise.race([link, once(stream, 'close', { signal: AbortSignal.timeout(ANSWER_MS) })]);
+      if (!Array.isArray(socket)) onStream(socket, from);
+    } catch (error) {
+      log('debug', 'transport.copyNotOpened', { peer: from, problem: errorText(error) });
+      stream.destroy();
+      void ticket.link.then((socket) => socket.destroy());
+    } finally {
+      ticket.withdraw();
+    }
+  }
+}
+
+function placeIn(multiaddr: string): LinkPlace {
+  const [, , host = '', , port] = multiaddr.split('/');
+  return { host, port: Number(port) };
+}
+
+/** Reads exactly `length` bytes, and leaves the rest. Ends the stream when it rejects. */
+async function take(stream: Duplex, length: number): Promise<Buffer> {
+  const closed = new AbortController();
+  const timer = setTimeout(() => stream.destroy(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS);
+  stream.on('error', () => undefined).once('close', () => closed.abort());
+  try {
+    for (;;) {
+      const bytes: unknown = stream.read(length);
+      if (Buffer.isBuffer(bytes) && bytes.length === length) return bytes;
+      if (bytes !== null || stream.readableEnded || stream.destroyed) break;
+      await Promise.race(['readable', 'end'].map((event) => once(stream, event, { signal: closed.signal })));
+    }
+    throw stream.errored ?? new Error('the stream ended early');
+  } catch (error) {
+    stream.destroy();
+    throw error;
+  } finally {
+    clearTimeout(timer);
+    closed.abort();
+  }
+}
+
+/** The link, which now ends with the stream that vouches for it: for example, when its host leaves the cluster. */
+function tied(socket: Socket, stream: Duplex): Socket {
+  const cut = (): void => void socket.destroy(stream.errored ?? undefined);
+  socket.on('error', () => undefined).once('close', () => stream.destroy());
+  if (stream.destroyed || socket.destroyed) cut();
+  stream.once('close', cut).once('end', cut).resume();
+  return socket;
+}

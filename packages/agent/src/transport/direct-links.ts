@@ -1,0 +1,148 @@
+/**
+ * Direct links: TLS connections for bulk data, to the port that libp2p listens on. Noise and yamux in JavaScript cost
+ * several times the processor time of TLS in OpenSSL, and a copy on a shared connection makes heartbeats wait.
+ *
+ * A host gives a member a ticket over libp2p: a name and a random key. The member connects with that key as the
+ * pre-shared key of TLS 1.3 (RFC 8446, section 2.2), so each side knows the other. A ticket works once. The listener
+ * looks for TLS only while a ticket is out.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { Server, type Socket } from 'node:net';
+import type { ConnectionOptions, TLSSocket, Server as TlsServer } from 'node:tls';
+import type { Transport } from '@libp2p/interface';
+
+const NAME_BYTES = 16;
+/** Bytes of a ticket: its name, then its key. */
+export const TICKET_BYTES = NAME_BYTES + 32;
+/** First byte of a TLS handshake. A connection of libp2p begins with 0x13. */
+const TLS_HANDSHAKE = 0x16;
+/** Time limit in ms for the first byte of a connection, and for its handshake. */
+const HANDSHAKE_MS = 5_000;
+/** Most connections that have not yet shown what they are. Further ones go to libp2p, which has its own limits. */
+const UNKNOWN_MAX = 32;
+/** Both are fast, the first one only with AES instructions. Pre-shared keys need SHA-256. */
+const SUITES = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;
+
+/** The right to open one direct link. */
+export interface Ticket {
+  /** What the member needs. It is secret. */
+  readonly bytes: Buffer;
+  /** Resolves when the member has connected. */
+  readonly link: Promise<TLSSocket>;
+  /** Ends the ticket's validity. */
+  withdraw(): void;
+}
+
+/** Accepts the direct links of one node. */
+export class DirectLinks {
+  readonly #tickets = new Map<string, { readonly key: Buffer; arrived(socket: TLSSocket): void }>();
+  /** The name that a connection has claimed. The end of its handshake proves it. */
+  readonly #claims = new WeakMap<TLSSocket, string>();
+  #server: TlsServer | undefined;
+  #unknown = 0;
+
+  /** Creates transports whose listeners accept direct links too. Listeners of another kind stay as they are. */
+  sharing<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
+    return (components) => {
+      const transport = make(components);
+      const createListener = transport.createListener.bind(transport);
+      transport.createListener = (options) => {
+        const listener = createListener(options);
+        if ('server' in listener && listener.server instanceof Server) this.#share(listener.server);
+        return listener;
+      };
+      return transport;
+    };
+  }
+
+  /** A new ticket. The caller must withdraw it. */
+  async issue(): Promise<Ticket> {
+    // An idle host does not need the memory of TLS.
+    const { createServer } = await import('node:tls');
+    this.#server ??= createServer(
+      { ...SUITES, handshakeTimeout: HANDSHAKE_MS, pskCallback: (socket, name) => this.#keyOf(socket, name) },
+      (socket) => this.#arrived(socket),
+    ).on('tlsClientError', (_error, socket) => socket.destroy());
+    const bytes = randomBytes(TICKET_BYTES);
+    const name = bytes.toString('hex', 0, NAME_BYTES);
+    const { promise: link, resolve: arrived } = Promise.withResolvers<TLSSocket>();
+    this.#tickets.set(name, { key: bytes.subarray(NAME_BYTES), arrived });
+    return { bytes, link, withdraw: () => void this.#tickets.delete(name) };
+  }
+
+  #keyOf(socket: TLSSocket, name: string): Buffer | null {
+    this.#claims.set(socket, name);
+    return this.#tickets.get(name)?.key ?? null;
+  }
+
+  /** The server has no certificate, so only a handshake with a key gets here. */
+  #arrived(socket: TLSSocket): void {
+    const name = this.#claims.get(socket) ?? '';
+    const ticket = this.#tickets.get(name);
+    this.#tickets.delete(name);
+    socket.on('error', () => undefined);
+    if (ticket === undefined) socket.destroy();
+    else ticket.arrived(socket);
+  }
+
+  #share(server: Server): void {
+    const usual = server.listeners('connection');
+    const toLibp2p = (socket: Socket): void => {
+      if (!server.listening) socket.destroy();
+      else for (const listener of usual) Reflect.apply(listener, server, [socket]);
+    };
+    server.removeAllListeners('connection').on('connection', (socket) => {
+      if (this.#tickets.size === 0 || this.#unknown >= UNKNOWN_MAX) toLibp2p(socket);
+      else void this.#sort(socket, toLibp2p);
+    });
+  }
+
+  async #sort(socket: Socket, toLibp2p: (socket: Socket) => void): Promise<void> {
+    this.#unknown += 1;
+    try {
+      await once(socket, 'readable', { signal: AbortSignal.timeout(HANDSHAKE_MS) });
+      const first: unknown = socket.read();
+      if (!Buffer.isBuffer(first)) throw new Error('the connection has ended');
+      socket.unshift(first);
+      if (first[0] === TLS_HANDSHAKE) this.#server?.emit('connection', socket);
+      else toLibp2p(socket.resume());
+    } catch {
+      // It was silent, or it broke. Nobody waits for it.
+      socket.destroy();
+    } finally {
+      this.#unknown -= 1;
+    }
+  }
+}
+
+/** Where a direct link goes, and the address that it comes from. */
+export interface LinkPlace {
+  readonly host: string;
+  readonly port: number;
+  readonly localAddress?: string | undefined;
+}
+
+/**
+ * Opens a direct link. The bytes of its `data` events are valid only during the event, which halves the cost of
+ * receiving. Rejects when the other side does not know the ticket, or on `signal`.
+ */
+export async function dialDirect(place: LinkPlace, ticket: Buffer, signal: AbortSignal): Promise<TLSSocket> {
+  const { connect } = await import('node:tls');
+  const callback = (length: number, bytes: Uint8Array): void => void socket.emit('data', bytes.subarray(0, length));
+  const options: ConnectionOptions = {
+    ...{ ...SUITES, ...place, onread: { buffer: Buffer.allocUnsafe(65_536), callback } },
+    pskCallback: () => ({ identity: ticket.toString('hex', 0, NAME_BYTES), psk: ticket.subarray(NAME_BYTES) }),
+    // TLS would fall back to a certificate if the other side ignored the key. So no certificate is trusted.
+    ...{ ca: [], rejectUnauthorized: true },
+  };
+  const socket: TLSSocket = connect(options).setNoDelay();
+  try {
+    await once(socket, 'secureConnect', { signal });
+    if (!socket.isSessionReused()) throw new Error('the other side did not use the ticket');
+    return socket;
+  } catch (error) {
+    socket.on('error', () => undefined).destroy();
+    throw error;
+  }
+}
