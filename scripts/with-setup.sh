@@ -86,6 +86,7 @@ if [ "${N3X_SETUP:-}" = hosts ]; then
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
 if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
+if [ "${N3X_SETUP:-}" = bench ]; then have rsync || need 'rsync' rsync; fi
 
 apt_install() {
   # shellcheck disable=SC2086 # a list of package names

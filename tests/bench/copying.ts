@@ -1,86 +1,27 @@
 /**
- * Copies volumes between two hosts. Measures the speed compared with a plain copy of the same file on the same disk,
- * and the delay for others on the same connection: how long four bytes take to the other process and back.
+ * Copies a volume between two hosts. Measures the speed compared with cp and rsync on the same disk, and the delay for
+ * heartbeats: how long four bytes take to the other process and back.
  */
-import { type ChildProcess, fork } from 'node:child_process';
-import { randomFillSync } from 'node:crypto';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, mkdir, mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { Pace } from '@n3x/agent/drivers/volumes/pace';
-import { writeStamp } from '@n3x/agent/drivers/volumes/stamp';
+import type { VolumeSource } from '@n3x/agent/drivers/volumes/copy-link';
 import { copyVolume } from '@n3x/agent/drivers/volumes/volume-copy';
-import { VolumeServer } from '@n3x/agent/drivers/volumes/volume-server';
-import { VolumeStore } from '@n3x/agent/drivers/volumes/volume-store';
-import { createIdentity } from '@n3x/agent/transport/identity';
-import { Libp2pTransport } from '@n3x/agent/transport/libp2p-transport';
-import { MemberStreams, VOLUME_PROTOCOL } from '@n3x/agent/transport/member-streams';
-import { PeerNode } from '@n3x/agent/transport/node';
-import type { PeerAddress } from '@n3x/core/ports/transport';
+import { testPort } from '@n3x/agent/transport/test-port';
+import { tool } from '../compliance/pools/loop-disk.ts';
+import { until } from '../e2e/until.ts';
+import { benchMib, copyPair, fillVolume, MIB, seconds, storeIn, VOLUME } from './copy-pair.ts';
 import type { Figure } from './figure.ts';
 import { processCpuMs } from './process-cpu.ts';
-import { quantile, round } from './statistics.ts';
+import { median, quantile, round } from './statistics.ts';
 
-const MIB = 1_048_576;
-const SIZE_MIB = 1_024;
-const PING_PROTOCOL = '/n3x/bench-ping/1';
-const VOLUME = { uid: 'v1-0', name: 'data', pool: 'default', sizeMib: SIZE_MIB, fsType: 'ext4' } as const;
 /** Time in ms between two pings, like heartbeats. */
 const PING_MS = 10;
-
-interface Side {
-  readonly self: PeerAddress;
-  readonly transport: Libp2pTransport;
-  readonly node: PeerNode;
-  streams(protocol: string, onStream: (duplex: Duplex) => void): Promise<MemberStreams>;
-}
-
-async function side(id: number): Promise<Side> {
-  const log = (): void => undefined;
-  const node = await PeerNode.start({ identity: await createIdentity(), listen: ['/ip4/127.0.0.1/tcp/0'], log });
-  const transport = new Libp2pTransport({
-    ...{ node, clusterId: '0'.repeat(32), hostId: id, log },
-    onMessage: () => undefined,
-    onPeer: () => undefined,
-  });
-  await transport.start();
-  return {
-    ...{ self: { id, peerId: node.peerId, addresses: node.addresses() }, transport, node },
-    async streams(protocol, onStream) {
-      const streams = new MemberStreams({ protocol, maxStreams: 8, node, transport, log, onStream });
-      await streams.start();
-      return streams;
-    },
-  };
-}
-
-function storeIn(path: string): VolumeStore {
-  const exec = (): never => {
-    throw new Error('nothing is run');
-  };
-  return new VolumeStore({ pools: [{ name: 'default', path }], exec, own: async () => undefined });
-}
-
-/** The source, in a separate process. Serves the volume and answers pings. */
-async function serve(pool: string): Promise<void> {
-  const here = await side(1);
-  const server = new VolumeServer({
-    store: storeIn(pool),
-    pace: new Pace(0),
-    journal: { log: () => undefined, fatal: () => undefined },
-    mayServe: () => ({ ok: true, volume: VOLUME }),
-  });
-  await here.streams(VOLUME_PROTOCOL, (duplex) => void server.serve(duplex, 2));
-  await here.streams(PING_PROTOCOL, (duplex) => {
-    duplex.on('error', () => undefined);
-    duplex.pipe(duplex);
-  });
-  process.on('disconnect', () => process.exit());
-  process.on('message', (peer: PeerAddress) => here.transport.setPeers([peer]));
-  process.send?.(here.self);
-}
+/** The programs take turns, so that all meet the same load. */
+const ROUNDS = 3;
 
 /** Sends pings until told to end. Returns the times in ms. */
 function ping(duplex: Duplex): { end(): Promise<number[]> } {
@@ -105,93 +46,80 @@ function ping(duplex: Duplex): { end(): Promise<number[]> } {
   };
 }
 
-async function seconds(work: () => Promise<void>): Promise<number> {
-  const began = performance.now();
-  await work();
-  return (performance.now() - began) / 1_000;
+/** An rsync daemon on loopback that offers one file. It does not encrypt. */
+async function rsyncDaemon(directory: string, image: string): Promise<{ url: string } & Disposable> {
+  const [port, config] = [await testPort(), join(directory, 'rsyncd.conf')];
+  const owner = `uid = ${process.getuid?.()}\ngid = ${process.getgid?.()}`;
+  await writeFile(config, `use chroot = no\nreverse lookup = no\n${owner}\n[pool]\npath = ${dirname(image)}\n`);
+  const options = ['--daemon', '--no-detach', '--address=127.0.0.1', `--port=${port}`, `--config=${config}`];
+  const daemon = spawn('rsync', options, { stdio: 'ignore' });
+  const url = `rsync://127.0.0.1:${port}/pool/volume.img`;
+  await until('rsync listens', 60_000, () => tool('rsync', url).then(Boolean, () => false));
+  return { url, [Symbol.dispose]: () => void daemon.kill() };
 }
 
-async function writeImage(path: string): Promise<void> {
-  await using file = await open(path, 'w');
-  const bytes = Buffer.alloc(MIB);
-  for (let i = 0; i < SIZE_MIB; i += 1) {
-    randomFillSync(bytes);
-    await file.write(bytes);
+async function measure(directory: string, mib: number): Promise<Figure[]> {
+  const image = await fillVolume(storeIn(join(directory, 'source')), mib);
+  const [store, plain] = [storeIn(join(directory, 'target')), join(directory, 'plain')];
+  await using pair = await copyPair(join(directory, 'source'));
+  using rsync = await rsyncDaemon(directory, image);
+  const echo = await pair.openEcho();
+  const quiet = ping(echo);
+  await new Promise((resolve) => setTimeout(resolve, 3_000));
+  const without = await quiet.end();
+  const copy = (source: VolumeSource) => () =>
+    copyVolume({ store, source, volume: VOLUME, move: 1, signal: new AbortController().signal, onDurable: () => 0 });
+  /** Each starts without a target, and ends when its copy is durable. */
+  const timed = async (work: () => Promise<unknown>): Promise<number> => {
+    await rm(plain, { force: true });
+    await store.discard(VOLUME);
+    return await seconds(work);
+  };
+  const cpuMs = (): number[] => [process.pid, pair.child.pid ?? process.pid].map(processCpuMs);
+  const rounds: Record<'cp' | 'peer' | 'ours' | 'source' | 'target', number>[] = [];
+  const during: number[] = [];
+  for (let turn = 0; turn < ROUNDS; turn += 1) {
+    const cp = await timed(() => tool('cp', '--reflink=never', image, plain).then(() => tool('sync', plain)));
+    const peer = await timed(() => tool('rsync', '--whole-file', '--fsync', rsync.url, plain));
+    let used: number[] = [];
+    const ours = await timed(async () => {
+      const [before, busy] = [cpuMs(), ping(echo)];
+      await copy(pair.source)();
+      used = cpuMs().map((ms, at) => ((ms - (before[at] ?? 0)) / 1_000) * (1_024 / mib));
+      void busy.end().then((times) => during.push(...times));
+    });
+    rounds.push({ cp, peer, ours, target: used[0] ?? 0, source: used[1] ?? 0 });
   }
-  await file.sync();
+  const residentMib = Math.round(process.memoryUsage().rss / MIB);
+  const chunks = await timed(copy(pair.byChunks));
+  echo.destroy();
+  const [cp = 0, peer = 0, ours = 0, source = 0, target = 0] = (
+    ['cp', 'peer', 'ours', 'source', 'target'] as const
+  ).map((key) => median(rounds.map((one) => one[key])));
+  return [
+    { name: 'copy of a volume', value: round(mib / ours), unit: 'MiB/s' },
+    { name: 'copy by chunks, as with an older n3xd', value: round(mib / chunks), unit: 'MiB/s' },
+    { name: 'cp --reflink=never and sync', value: round(mib / cp), unit: 'MiB/s' },
+    { name: 'rsync --fsync from its daemon', value: round(mib / peer), unit: 'MiB/s' },
+    { name: 'speed relative to cp', value: round(cp / ours, 2), unit: '', aim: '0.5 or more' },
+    { name: 'speed relative to rsync', value: round(peer / ours, 2), unit: '', aim: '2 or more' },
+    { name: 'processor time of the source', value: round(source, 2), unit: 's/GiB' },
+    { name: 'processor time of the target', value: round(target, 2), unit: 's/GiB' },
+    { name: 'ping without a copy p50', value: round(quantile(without, 0.5), 2), unit: 'ms' },
+    { name: 'ping without a copy p99', value: round(quantile(without, 0.99), 2), unit: 'ms' },
+    { name: 'ping during a copy p50', value: round(quantile(during, 0.5), 2), unit: 'ms' },
+    { name: 'ping during a copy p99', value: round(quantile(during, 0.99), 2), unit: 'ms', aim: 'under 50' },
+    { name: 'ping during a copy, longest', value: round(Math.max(...during), 2), unit: 'ms' },
+    { name: 'resident memory of the target after a copy', value: residentMib, unit: 'MiB' },
+  ];
 }
 
-async function plainCopy(from: string, to: string): Promise<void> {
-  await copyFile(from, to);
-  await using file = await open(to, 'r+');
-  await file.sync();
-}
-
-/** Runs the measurement. Needs about four GiB of disk and half a minute. */
+/** Runs the measurement with 1 GiB. Needs twice that on the disk. */
 export async function benchCopying(): Promise<Figure[]> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-bench-copy-'));
-  let child: ChildProcess | undefined;
   try {
-    const source = join(directory, 'source/v1-0');
-    await mkdir(source, { recursive: true });
-    await writeImage(join(source, 'volume.img'));
-    const { uid, name, sizeMib, fsType } = VOLUME;
-    await writeStamp(source, { format: 1, uid, name, sizeMib, fsType, epoch: 1 });
-    child = fork(
-      import.meta.filename,
-      [join(directory, 'source')],
-      process.env['PROF'] ? { execArgv: ['--cpu-prof', '--cpu-prof-dir=/tmp/prof'] } : {},
-    );
-    const [peer] = (await once(child, 'message')) as [PeerAddress];
-    const here = await side(2);
-    here.transport.setPeers([peer]);
-    child.send(here.self);
-    const volumes = await here.streams(VOLUME_PROTOCOL, (duplex) => duplex.destroy());
-    const pings = await here.streams(PING_PROTOCOL, (duplex) => duplex.destroy());
-    while (here.transport.stats().links.get(1)?.connected !== true) await new Promise((done) => setTimeout(done, 5));
-    const duplex = await pings.open(1);
-    const quiet = ping(duplex);
-    await new Promise((resolve) => setTimeout(resolve, 3_000));
-    const without = await quiet.end();
-    // The first copy only warms the caches.
-    for (const _ of [1, 2]) await plainCopy(join(source, 'volume.img'), join(directory, 'plain'));
-    const plain = await seconds(() => plainCopy(join(source, 'volume.img'), join(directory, 'plain')));
-    const store = storeIn(join(directory, 'target'));
-    const copy = (move: number) =>
-      copyVolume({
-        ...{ store, volume: VOLUME, move, signal: new AbortController().signal },
-        source: { name: 'source', open: () => volumes.open(1) },
-        onDurable: () => undefined,
-      });
-    const pids = [process.pid, child.pid ?? process.pid];
-    const cpuMs = (): number[] => pids.map(processCpuMs);
-    const before = cpuMs();
-    const busy = ping(duplex);
-    const copied = await seconds(() => copy(1));
-    const during = await busy.end();
-    const [targetMs = 0, sourceMs = 0] = cpuMs().map((ms, i) => ms - (before[i] ?? 0));
-    const perGib = (ms: number): number => round((ms / 1_000) * (1_024 / SIZE_MIB), 2);
-    const residentMib = Math.round(process.memoryUsage().rss / MIB);
-    duplex.destroy();
-    await here.transport.stop();
-    await here.node.stop();
-    return [
-      { name: 'copy of a volume', value: round(SIZE_MIB / copied), unit: 'MiB/s' },
-      { name: 'plain copy of the same file', value: round(SIZE_MIB / plain), unit: 'MiB/s' },
-      { name: 'copy of a volume, of a plain copy', value: round(plain / copied, 2), unit: '' },
-      { name: 'processor time of the source', value: perGib(sourceMs), unit: 's/GiB' },
-      { name: 'processor time of the target', value: perGib(targetMs), unit: 's/GiB' },
-      { name: 'ping without a copy p50', value: round(quantile(without, 0.5), 2), unit: 'ms' },
-      { name: 'ping without a copy p99', value: round(quantile(without, 0.99), 2), unit: 'ms' },
-      { name: 'ping during a copy p50', value: round(quantile(during, 0.5), 2), unit: 'ms' },
-      { name: 'ping during a copy p99', value: round(quantile(during, 0.99), 2), unit: 'ms', aim: 'under 50' },
-      { name: 'ping during a copy, longest', value: round(Math.max(...during), 2), unit: 'ms' },
-      { name: 'resident memory of the target after a copy', value: residentMib, unit: 'MiB' },
-    ];
+    return await measure(directory, benchMib(1_024));
   } finally {
-    child?.disconnect();
     await rm(directory, { recursive: true, force: true });
   }
 }
-
-if (process.argv[1] === import.meta.filename && process.argv[2] !== undefined) await serve(process.argv[2]);

@@ -21,7 +21,9 @@ import { benchNames } from './names.ts';
 import { benchNetworks } from './networks.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
+import { benchReplicas } from './replicas.ts';
 import { benchSimulator } from './simulator.ts';
+import { benchSnapshots } from './snapshots.ts';
 import { benchTraces } from './traces.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
@@ -51,7 +53,9 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   networks: benchNetworks,
   placement: benchPlacement,
   placing: benchPlacing,
+  replicas: benchReplicas,
   simulator: benchSimulator,
+  snapshots: benchSnapshots,
   traces: benchTraces,
 };
 
