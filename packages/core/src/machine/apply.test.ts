@@ -5,6 +5,7 @@ import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './c
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
+import { arbitraryDataHistory } from './snapshot/test-arbitrary.ts';
 import type { StateLimits } from './state/history.ts';
 import { encodeRecord, type ObjectRecordChange } from './state/record-codec.ts';
 import { ClusterState } from './state/state.ts';
@@ -82,6 +83,10 @@ t.test('the random commands have every kind of effect', (t) => {
   const types = commandSchema.options.map((option) => option.shape.type.value).filter((type) => type !== 'vmDataFound');
   const missing = () => types.filter((type) => type !== 'eventRecord' && !effects.has(type));
   const runs = fc.array(arbitraryStep, { minLength: 50, maxLength: 100 });
+  // Commands about data need a cluster that has some.
+  for (const play of fc.sample(arbitraryDataHistory, { numRuns: 30, seed: 1 })) {
+    for (const type of play().effects) effects.add(type);
+  }
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {
     for (const steps of fc.sample(runs, { numRuns: 400, seed })) count(steps);

@@ -27,6 +27,8 @@ export class DataCluster extends SampleCluster {
   readonly volumes = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedVolume>()]));
   readonly snapshots = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedSnapshot>()]));
   readonly actions: (SnapshotAction & { hostId: number })[] = [];
+  /** Types of the commands that have changed something. */
+  readonly effects = new Set<string>();
   /** Hosts that do nothing. */
   readonly idle = new Set<number>();
 
@@ -45,6 +47,7 @@ export class DataCluster extends SampleCluster {
 
   override apply(command: Command): CommandResult {
     const result = super.apply(command, { atMs: this.wallMs });
+    if (result.ok && result.changed) this.effects.add(command.type);
     const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
     if (wrong.length > 0) throw new Error(wrong.join('; '));
     return result;

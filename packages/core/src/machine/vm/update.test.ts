@@ -45,9 +45,7 @@ t.test('what its volumes cannot do in place', (t) => {
   t.match(cluster.update('db', disks({ name: 'data', sizeMib: 64, pool: 'fast' })), refused(anew));
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 128 })),
-    refused(
-      'volume data of db has 64M, which cannot change: for 128M, add a volume with another name (`n3xctl volume create`) and copy the data in the guest',
-    ),
+    refused('volume data of db has 64M: grow it first, `n3xctl volume grow v2-0 128M`'),
   );
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 64, fsType: 'xfs' })),
