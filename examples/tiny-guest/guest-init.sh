@@ -63,7 +63,9 @@ if has tiny.write; then
       seq $written $((written + 2000)) >"$path/other.$((written % 50))"
       printf '%12d\n' $written | dd of="$path/count" conv=notrunc,fsync 2>/dev/null
     done
-    [ $written != 1 ] || say "writes to its volumes"
+    sizes=$(cat /sys/block/vd?/size)
+    [ "$sizes" = "${said:-}" ] || say "writes to its volumes, and has the sizes" $sizes
+    said=$sizes
   done &
 fi
 

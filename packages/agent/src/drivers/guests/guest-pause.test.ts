@@ -1,0 +1,95 @@
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { machine, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import t, { type Test } from 'tap';
+import { execPiped } from '../exec.ts';
+import { eventually } from '../microvm/test-host.ts';
+import { Conversation } from './conversation.ts';
+import { whileFrozen } from './guest-agent.ts';
+import { whilePaused } from './guest-pause.ts';
+import type { RunningGuest } from './running-guests.ts';
+
+const WAIT_MS = 60_000;
+
+/** A process with these arguments, as a guest. */
+async function guestOf(t: Test, hypervisor: string, argv: (directory: string) => [string, ...string[]]) {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-pause-'));
+  const child = execPiped(argv(directory));
+  t.teardown(async () => {
+    child.kill('SIGKILL');
+    await rm(directory, { recursive: true, force: true });
+  });
+  const guest: RunningGuest = { name: 'db', pid: child.pid ?? 0, hypervisor, note: async () => undefined };
+  await eventually(async () => (await readFile(`/proc/${guest.pid}/cmdline`, 'utf8')).includes(directory));
+  return { guest, directory };
+}
+
+t.test('QEMU', async (t) => {
+  const { guest, directory } = await guestOf(t, 'qemu', (at) => [
+    `qemu-system-${machine()}`,
+    ...['-M', 'none', '-nodefaults', '-display', 'none'],
+    ...['control', 'watch'].flatMap((name) => ['-qmp', `unix:${at}/${name},server=on,wait=off`]),
+  ]);
+  // This also waits for the sockets, as for a guest that has just started.
+  t.ok((await whilePaused(guest, async () => undefined)) > 0);
+  const watch = await Conversation.open(join(directory, 'watch'));
+  t.teardown(() => watch.close());
+  await watch.execute('qmp_capabilities', WAIT_MS);
+  const runs = async () => JSON.stringify(await watch.execute('query-status', WAIT_MS)).includes('"running":true');
+
+  await whilePaused(guest, async () => void t.notOk(await runs(), 'it is paused during the work'));
+  t.ok(await runs());
+  await t.rejects(
+    whilePaused(guest, () => Promise.reject(new Error('broken'))),
+    { message: 'broken' },
+  );
+  t.ok(await runs(), 'it continues after a failure');
+  await t.rejects(
+    whilePaused(guest, () => eventually(runs), 1000),
+    { message: /took more than 1 s, so db has continued|could not be paused/ },
+    'the guard ends a pause that is too long',
+  );
+  await eventually(runs);
+  await watch.execute('stop', WAIT_MS);
+  await whilePaused(guest, async () => undefined);
+  t.notOk(await runs(), 'a guest that somebody else has paused stays so');
+
+  let worked = 0;
+  const frozen = await whileFrozen(guest, async () => void (worked += 1), WAIT_MS);
+  t.same([frozen, worked], [{ frozenMs: 0, problem: 'its runner has no port for qemu-ga' }, 1]);
+});
+
+for (const [hypervisor, flag, pause, resume] of [
+  ['cloud-hypervisor', '--api-socket', 'PUT /api/v1/vm.pause ', 'PUT /api/v1/vm.resume '],
+  ['firecracker', '--api-sock', 'PATCH /vm {"state":"Paused"}', 'PATCH /vm {"state":"Resumed"}'],
+] as const) {
+  t.test(`the requests to ${hypervisor}`, async (t) => {
+    const { guest, directory } = await guestOf(t, hypervisor, (at) => ['sh', '-c', 'read x', 'sh', flag, `${at}/api`]);
+    const seen: string[] = [];
+    let status = 204;
+    const server = createServer(async (request, response) => {
+      seen.push(`${request.method} ${request.url} ${await text(request)}`);
+      response.writeHead(status).end();
+    }).listen(join(directory, 'api'));
+    t.teardown(() => void server.close());
+    await whilePaused(guest, async () => void seen.push('work'));
+    t.same(seen.splice(0), [pause, 'work', resume]);
+    status = 500;
+    await t.rejects(
+      whilePaused(guest, async () => void seen.push('work')),
+      { message: 'db could not be paused: it answered with the status 500' },
+    );
+    await eventually(async () => seen.length === 2);
+    t.same(seen, [pause, resume], 'the guard resumes, since the pause may have happened');
+  });
+}
+
+t.test('other hypervisors are refused', async (t) => {
+  const guest = { name: 'db', pid: 0, hypervisor: 'kvmtool', note: async () => undefined };
+  await t.rejects(
+    whilePaused(guest, async () => void t.fail()),
+    { reason: 'Unsupported', retriable: false, message: /cannot pause kvmtool.*stop it first/ },
+  );
+});

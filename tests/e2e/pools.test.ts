@@ -1,0 +1,181 @@
+/**
+ * Snapshots of a guest that writes without a rest, on a real file system with reflinks. The long form is in
+ * docs/operations/pools.md: `N3X_POOL` chooses the file system, and `N3X_SNAPSHOTS` the number of snapshots.
+ */
+import { copyFile, mkdtemp, open, readdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import t, { type Test } from 'tap';
+import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
+import { Cluster, until } from './cluster.ts';
+
+/** How long anything may take on a machine that is busy and emulates the guest, in ms. */
+const WAIT_MS = 150_000;
+const MIB = 1_048_576;
+const TYPE = process.env['N3X_POOL'] === 'btrfs' ? 'btrfs' : 'xfs';
+const SNAPSHOTS = Number(process.env['N3X_SNAPSHOTS'] ?? 3);
+
+const disk = await loopDisk(TYPE, 1024);
+const cluster = await Cluster.create(1);
+t.teardown(async () => {
+  await cluster.destroy();
+  await disk.remove();
+});
+const host = cluster.host(0);
+await host.configure(`[[pools]]\nname = "default"\npath = "${disk.path}"\nreserve = "64M"`);
+await cluster.form();
+
+const call = (...args: string[]) => host.call([...args, '--timeout', '150s'], { timeoutMs: WAIT_MS });
+
+async function ok(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await call(...args);
+  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
+  return stdout;
+}
+
+const items = async <T>(...args: string[]): Promise<T[]> => (await host.json<{ items: T[] }>(args)).items;
+const prints = (pattern: RegExp) =>
+  until(`the guest prints ${pattern}`, WAIT_MS, async () => pattern.test(await ok('vm', 'logs', 'db')));
+const image = (...path: string[]) => join(disk.path, ...path, 'volume.img');
+
+/** The uids of the volumes `one` and `two`. */
+async function uids(): Promise<string[]> {
+  const all = await items<{ uid: string; name: string; vm: string | null }>('volume', 'list');
+  return ['one', 'two'].map((name) => all.find((volume) => volume.name === name && volume.vm === 'db')?.uid ?? '');
+}
+
+async function find(name: string): Promise<SnapshotView> {
+  const found = (await items<SnapshotView>('volume', 'snapshot', 'list')).find((one) => one.name === name);
+  if (found === undefined) throw new Error(`no snapshot ${name}`);
+  return found;
+}
+
+/** The guest's number in an image. Rejects unless the file system is sound once its journal was replayed. */
+async function countIn(path: string): Promise<number> {
+  const copy = join(await mkdtemp(join(cluster.directory, 'check-')), 'copy.img');
+  await copyFile(path, copy);
+  await tool('e2fsck', '-p', '-E', 'journal_only', copy);
+  await tool('e2fsck', '-fn', copy);
+  const count = Number(await tool('debugfs', '-R', 'cat count', copy));
+  await rm(copy);
+  return count;
+}
+
+/** Waits until the guest has written something. */
+async function writes(): Promise<void> {
+  const [, uid = ''] = await uids();
+  const before = await readFile(image(uid));
+  await until('the guest writes', WAIT_MS, async () => !before.equals(await readFile(image(uid))));
+}
+
+/** Checks that a snapshot is one moment, and returns the guest's number. The guest writes it to `one` first. */
+async function momentOf(t: Test, { id }: SnapshotView, volumes: readonly string[]): Promise<number> {
+  const [one = 0, two = 0] = await Promise.all(volumes.map((uid) => countIn(image('snapshots', id, uid))));
+  t.ok(two > 0 && (one === two || one === two + 1), `${id} has the numbers ${one} and ${two}`);
+  return two;
+}
+
+const module = join(cluster.directory, 'writer.nix');
+await writeFile(
+  module,
+  `{ microvm.kernelParams = [ "tiny.write" "tiny.agent" ];
+     microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }`,
+);
+await ok(
+  ...['vm', 'create', 'db', '--memory', '192M', '--net', 'user', '--ready-timeout', '150s', '--module', module],
+  ...['--volume', 'one:16M:/one', '--volume', 'two:16M:/two', '--wait'],
+);
+await prints(/writes to its volumes/);
+const first = await uids();
+
+t.test('every snapshot of two volumes is one moment', async (t) => {
+  t.match(await ok('volume', 'pools'), new RegExp(TYPE));
+  const pauses: number[] = [];
+  let last = 0;
+  for (let n = 0; n < SNAPSHOTS; n += 1) {
+    await writes();
+    await ok('vm', 'snapshot', 'db', `at-${n}`);
+    const snapshot = await find(`at-${n}`);
+    t.equal(snapshot.consistency, 'running');
+    pauses.push(snapshot.pausedMs ?? 0);
+    const count = await momentOf(t, snapshot, first);
+    t.ok(count >= last);
+    last = count;
+  }
+  pauses.sort((a, b) => a - b);
+  t.comment(`pauses on ${TYPE}: median ${pauses[pauses.length >> 1]} ms, longest ${pauses.at(-1)} ms; ${last} rounds`);
+});
+
+t.test('a quiesced snapshot needs no replay of the journal', async (t) => {
+  await prints(/starts qemu-ga/);
+  await ok('vm', 'snapshot', 'db', 'quiet', '--quiesce');
+  const { id, consistency, note } = await find('quiet');
+  t.same({ consistency, note }, { consistency: 'quiesced', note: null });
+  for (const uid of first) t.notMatch(await tool('dumpe2fs', '-h', image('snapshots', id, uid)), /needs_recovery/);
+  await t.resolves(writes());
+});
+
+t.test('the guest continues when n3xd is killed during the pause', async (t) => {
+  const watch = await Conversation.open(join(host.stateDirectory, 'db/watch.sock'));
+  t.teardown(() => watch.close());
+  await watch.execute('qmp_capabilities', WAIT_MS);
+  const isPaused = async () => JSON.stringify(await watch.execute('query-status', WAIT_MS)).includes('"paused"');
+  let name = '';
+  await until('n3xd is caught in a pause', WAIT_MS, async () => {
+    name = `${name}x`;
+    const asked = call('vm', 'snapshot', 'db', name, '--no-wait');
+    while (!(await watch.line(performance.now() + WAIT_MS)).includes('"STOP"'));
+    await host.kill('SIGSTOP');
+    const isCaught = (await isPaused()) && (await isPaused());
+    await host.kill(isCaught ? 'SIGKILL' : 'SIGCONT');
+    await asked;
+    return isCaught;
+  });
+  await until('the guest continues without n3xd', WAIT_MS, async () => !(await isPaused()));
+  await host.start();
+  await until('the snapshot is taken again', WAIT_MS, async () => (await find(name)).state === 'ready');
+  await momentOf(t, await find(name), first);
+  await t.resolves(writes());
+});
+
+t.test('a running guest sees its volume grow', async (t) => {
+  await ok('volume', 'grow', 'db/two', '24M');
+  await t.resolves(prints(/has the sizes 32768 49152/));
+});
+
+t.test('a full pool refuses snapshots, and loses nothing', async (t) => {
+  const filler = join(disk.path, 'filler');
+  const before = await readdir(join(disk.path, 'snapshots'));
+  const { bavail, bsize } = await statfs(disk.path);
+  await tool('fallocate', '-l', String(bavail * bsize - 32 * MIB), filler);
+  const refused = await call('vm', 'snapshot', 'db', 'too-much');
+  t.not(refused.code, 0);
+  t.match(refused.stderr, /the pool default has \d+ MiB free and keeps 64 MiB in reserve/);
+  t.same(await readdir(join(disk.path, 'snapshots')), before);
+  {
+    await using file = await open(filler, 'a');
+    await t.rejects(file.writeFile(Buffer.alloc(128 * MIB, 1)), { code: 'ENOSPC' });
+  }
+  const { id } = await find('quiet');
+  await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet');
+  await until('its images are gone', WAIT_MS, async () => !(await readdir(join(disk.path, 'snapshots'))).includes(id));
+  await rm(filler);
+  await t.resolves(writes());
+});
+
+t.test('a restore gives back every byte, and the guest boots from it', async (t) => {
+  await ok('vm', 'stop', 'db', '--wait');
+  const { id } = await find('at-0');
+  await ok('vm', 'rollback', 'db', '--with-data', '--snapshot', 'at-0', '--keep-build');
+  const now = await uids();
+  for (const [at, uid] of now.entries()) {
+    t.not(uid, first[at]);
+    const saved = await readFile(image('snapshots', id, first[at] ?? ''));
+    const restored = await until('it is restored', WAIT_MS, () => readFile(image(uid)).catch(() => false as const));
+    // The second volume has grown since, by zeros.
+    t.ok(restored.equals(Buffer.concat([saved], Math.max(saved.length, restored.length))));
+  }
+  await ok('vm', 'start', 'db', '--wait');
+  await t.resolves(prints(/mounted \/two .* boot 2 of this volume/));
+});
