@@ -13,6 +13,9 @@
   dropbear,
   openssh,
   socat,
+  btrfs-progs,
+  e2fsprogs,
+  xfsprogs,
 }:
 let
   inherit (linuxPackages_latest) kernel;
@@ -27,9 +30,13 @@ mkShell {
     dropbear
     openssh
     socat
+    btrfs-progs
+    e2fsprogs
+    xfsprogs
   ];
   # Read by examples/tiny-guest. Busybox is not on PATH, where its applets would hide the usual tools.
   N3X_GUEST_KERNEL = "${kernel}/${stdenv.hostPlatform.linux-kernel.target}";
   N3X_GUEST_MODULES = "${lib.getOutput "modules" kernel}/lib/modules/${kernel.modDirVersion}";
+  N3X_GUEST_AGENT = "${qemu_kvm.ga}/bin/qemu-ga";
   N3X_GUEST_BUSYBOX = "${pkgsStatic.busybox}/bin/busybox";
 }

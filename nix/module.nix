@@ -102,7 +102,7 @@ let
         pkgs.iputils
         # Connects to guests over vsock.
         pkgs.socat
-        # File systems of volumes.
+        # File systems of volumes, and the extents and flags of their images.
         pkgs.e2fsprogs
         pkgs.dosfstools
         # Makes holes in copies of volumes.
@@ -195,6 +195,21 @@ in
       };
     };
 
+    pools = mkOption {
+      type = types.attrsOf (types.submodule { freeformType = toml.type; });
+      default = { };
+      example = literalExpression ''
+        {
+          fast.path = "/mnt/nvme/n3x";
+          fast.replicate = "5m";
+        }
+      '';
+      description = ''
+        The pools for volumes, by name. Each becomes an entry of `settings.pools`. `docs/configuration.md` of n3x describes
+        their keys.
+      '';
+    };
+
     joinTokenFile = mkOption {
       type = types.nullOr externalPath;
       default = null;
@@ -255,6 +270,9 @@ in
   };
 
   config = mkIf cfg.enable (mkMerge [
+    (mkIf (cfg.pools != { }) {
+      services.n3x.settings.pools = lib.mapAttrsToList (name: pool: pool // { inherit name; }) cfg.pools;
+    })
     (mkIf cfg.metrics.enable {
       services.n3x.settings.metrics = {
         inherit (cfg.metrics) listen;

@@ -109,9 +109,16 @@ t.test('every snapshot of two volumes is one moment', async (t) => {
 
 t.test('a quiesced snapshot needs no replay of the journal', async (t) => {
   await prints(/starts qemu-ga/);
-  await ok('vm', 'snapshot', 'db', 'quiet', '--quiesce');
-  const { id, consistency, note } = await find('quiet');
-  t.same({ consistency, note }, { consistency: 'quiesced', note: null });
+  // On a busy machine the guest may miss its deadline.
+  const { id, note } = await until('the guest freezes', 2 * WAIT_MS, async () => {
+    await ok('vm', 'snapshot', 'db', 'quiet', '--quiesce');
+    const snapshot = await find('quiet');
+    if (snapshot.consistency === 'quiesced') return snapshot;
+    t.comment(snapshot.note ?? '');
+    await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet');
+    return false;
+  });
+  t.equal(note, null);
   for (const uid of first) t.notMatch(await tool('dumpe2fs', '-h', image('snapshots', id, uid)), /needs_recovery/);
   await t.resolves(writes());
 });

@@ -42,6 +42,7 @@ let
     "nftables"
     "openssh"
     "socat"
+    "util-linux"
     "qemu-utils"
   ] package // {
     callPackage = path: _: package (baseNameOf path);

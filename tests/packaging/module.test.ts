@@ -110,6 +110,11 @@ else
 
     t.match(module('{ }'), { unit: null, users: [], ports: [] }, 'it does nothing unless it is turned on');
 
+    t.match(module('{ enable = true; pools.fast = { path = "/mnt/fast"; replicate = "5m"; }; }'), {
+      settings: { pools: [{ name: 'fast', path: '/mnt/fast', replicate: '5m' }] },
+      unit: { unitConfig: { WantsMountsFor: ['/mnt/fast'] } },
+    });
+
     const plain = module('{ enable = true; settings.labels.zone = "x"; }');
     t.match(plain, {
       failed: [],

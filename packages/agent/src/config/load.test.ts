@@ -20,6 +20,23 @@ function loaded(text: string) {
   return read.loaded;
 }
 
+t.test('a pool has a type, and settings for replicas', async (t) => {
+  const pool = '[[pools]]\nname = "fast"\npath = "/mnt/fast"\n';
+  const { settings, pools } = loaded(`${pool}replicate = "5m"\nreplicas = 2`).config;
+  t.same(settings.pools?.[1], {
+    name: 'fast',
+    path: '/mnt/fast',
+    reserveMib: 1024,
+    replicateSeconds: 300,
+    replicas: 2,
+  });
+  t.match(pools[1], { keys: { type: 'directory' } });
+  t.match(problems(`${pool}replicate = "1s"`), [/ pools\[0\].replicate: replicas need at least 5s/]);
+  t.match(problems(`${pool}replicas = 0`), [/ pools\[0\].replicas: /]);
+  t.match(problems(`${pool}replicat = "5m"`), [/unknown key, did you mean "replicate"/]);
+  t.match(problems(`${pool}type = "btrfs"`), [/ pools\[0\].type: .*directory/]);
+});
+
 t.test('an empty file has every default', async (t) => {
   const { config } = loaded('');
   t.match(config, {

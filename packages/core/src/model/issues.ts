@@ -191,6 +191,7 @@ function chooseOption(def: z.core.$ZodUnionDef, input: unknown): z.core.$ZodType
   const key = 'discriminator' in def ? (def as z.core.$ZodDiscriminatedUnionDef).discriminator : undefined;
   if (key === undefined) return undefined;
   const wanted = valueAt(input, [key]);
+  if (wanted === undefined) return def.options.find((one) => shapeOf(unwrap(one))[key]?._zod.def.type === 'default');
   return def.options.find((option) => literals(shapeOf(unwrap(option))[key]).includes(String(wanted)));
 }
 
@@ -201,6 +202,7 @@ function discriminatorValues(schema: z.core.$ZodType | undefined, key: string): 
 }
 
 function literals(schema: z.core.$ZodType | undefined): string[] {
-  if (schema === undefined || schema._zod.def.type !== 'literal') return [];
-  return (schema._zod.def as z.core.$ZodLiteralDef<string>).values.map(String);
+  const def = schema && unwrap(schema)._zod.def;
+  if (def?.type !== 'literal') return [];
+  return (def as z.core.$ZodLiteralDef<string>).values.map(String);
 }

@@ -71,7 +71,11 @@ export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>
     await guest.note('frozen', true);
     guard = await startGuard(conversation, { request: commandText(THAW, 'n3x-undo'), answer: 'n3x-undo' }, limitMs);
     began = performance.now();
-    frozen = await conversation.execute('guest-fsfreeze-freeze', Math.min(ANSWER_MS, limitMs));
+    frozen = await conversation
+      .execute('guest-fsfreeze-freeze', Math.min(ANSWER_MS, limitMs))
+      .catch((error: unknown) => {
+        throw new Error(`the guest did not freeze (${describeError(error)})`);
+      });
     if (typeof frozen !== 'number' || frozen === 0) throw new Error('the guest has no file system that can be frozen');
   } catch (error) {
     // A freeze that is late still happens. The guard's request follows it.

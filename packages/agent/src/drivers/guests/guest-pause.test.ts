@@ -56,9 +56,9 @@ t.test('QEMU', async (t) => {
   await whilePaused(guest, async () => undefined);
   t.notOk(await runs(), 'a guest that somebody else has paused stays so');
 
-  let worked = 0;
-  const frozen = await whileFrozen(guest, async () => void (worked += 1), WAIT_MS);
-  t.same([frozen, worked], [{ frozenMs: 0, problem: 'its runner has no port for qemu-ga' }, 1]);
+  const worked: boolean[] = [];
+  const frozen = await whileFrozen(guest, async () => void worked.push(true), WAIT_MS);
+  t.same([frozen, worked], [{ frozenMs: 0, problem: 'its runner has no port for qemu-ga' }, [true]]);
 });
 
 for (const [hypervisor, flag, pause, resume] of [

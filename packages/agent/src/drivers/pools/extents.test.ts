@@ -8,7 +8,14 @@ const line = (flags: string) => `   3:    36864..   40959: 172889247744..1728892
 t.test('only a certain place of a shared extent counts', async (t) => {
   t.same(parseExtent(line('last,shared,eof')), { offset: 36_864, length: 4096, sharedAt: 172_889_247_744 });
   t.equal(parseExtent(line('unwritten,shared')), 'zeros');
-  for (const flags of ['', 'last', 'encoded,shared', 'unknown_loc,delalloc,unwritten', 'inline,shared', 'shared,0x8000']) {
+  for (const flags of [
+    '',
+    'last',
+    'encoded,shared',
+    'unknown_loc,delalloc,unwritten',
+    'inline,shared',
+    'shared,0x8000',
+  ]) {
     t.same(parseExtent(line(flags)), { offset: 36_864, length: 4096, sharedAt: undefined }, flags);
   }
 });
@@ -29,7 +36,11 @@ t.test('a list that may be incomplete is unknown', async (t) => {
 });
 
 t.test('differences are those of a comparison block by block', async (t) => {
-  const piece = fc.record({ gap: fc.nat(3), length: fc.integer({ min: 1, max: 5 }), shift: fc.constantFrom(0, 1, null) });
+  const piece = fc.record({
+    gap: fc.nat(3),
+    length: fc.integer({ min: 1, max: 5 }),
+    shift: fc.constantFrom(0, 1, null),
+  });
   const list = fc.array(piece, { maxLength: 8 }).map((pieces) => {
     let end = 0;
     return pieces.map(({ gap, length, shift }): Extent => {
