@@ -43,7 +43,8 @@ function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
 /** Whether a host is still fetching the last round. A new round would make it begin again. */
 function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
   if (!holds(last, last.hostId) || state.host(last.hostId)?.reachable !== true) return false;
-  const isPatient = Math.abs(wallMs - last.atMs) < RETRY_MS;
+  // A host that cannot fetch gets some time, unless another one has the round and waits for the next.
+  const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
   return last.targets.some(
     ({ hostId, problem }) => state.host(hostId)?.reachable === true && (problem === undefined || isPatient),
   );

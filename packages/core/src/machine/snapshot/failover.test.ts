@@ -39,6 +39,20 @@ t.test('a pool can ask for replicas, and a VM says when it has too few', async (
   t.match(said(lab.apply({ type: 'hostLeave', name: 'n3' })), /only host n3 has the replica of db/);
 });
 
+t.test('a host that cannot fetch does not make the replica on another host older', async (t) => {
+  const lab = new DataCluster({ ...MOVES, maxLossSeconds: 15 });
+  lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicas: 2 } });
+  lab.idle.add(3);
+  lab.settle(5);
+  const id = newest(lab);
+  const since = lab.state.table('snapshot').get(id)?.targets[0]?.since ?? 0;
+  lab.run({ type: 'snapshotFetched', hostId: 3, id, since, problem: 'DiskFull: no room' });
+  for (let round = 0; round < 3; round += 1) {
+    lab.settle(5);
+    t.match(newestReplica(lab.state, lab.db), { snapshot: { atMs: lab.wallMs }, hosts: [{ name: 'n2' }] });
+  }
+});
+
 t.test('another host gets the replicas after a long absence, not after a reboot', async (t) => {
   const lab = new DataCluster(MOVES);
   lab.reach(2, false);
