@@ -82,7 +82,8 @@ function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: 
   const last = kept.find(({ purpose }) => purpose === 'schedule');
   if (last !== undefined) {
     // Identical snapshots of a volume that nobody writes to would push the older ones out of the retention.
-    const isSame = vm === undefined ? last.of === undefined : isUnchangedSince(vm, last);
+    const isAloneSince = 'createdAtMs' in volume && last.of === undefined && last.atMs >= volume.createdAtMs;
+    const isSame = vm === undefined ? isAloneSince : isUnchangedSince(vm, last);
     if (isSame && last.failure === undefined && last.parts[0]?.uid === volume.uid) return [];
     if (isPending(last) || !isOld(last, everySeconds, wallMs)) return [];
   }

@@ -141,6 +141,19 @@ t.test('a schedule keeps what its retention says, catches up once, and rests whi
   t.same([lab.all().length, lab.db.volumes?.[0]?.protection], [3, undefined]);
 });
 
+t.test('a volume without a VM gets one more scheduled snapshot each time that a VM has had it', async (t) => {
+  const lab = new DataCluster();
+  const uid = lab.uid(1);
+  lab.stop();
+  lab.run({ type: 'volumeDetach', uid });
+  lab.run({ type: 'volumeSet', uid, changes: { snapshotSeconds: 3600 } });
+  lab.settle(60);
+  lab.run({ type: 'volumeAttach', name: 'db', uid });
+  lab.run({ type: 'volumeDetach', uid });
+  for (let step = 0; step < 3; step += 1) lab.settle(3600);
+  t.equal(lab.all('schedule').length, 2);
+});
+
 t.test('a moving VM runs until the target has a snapshot, and its own snapshots follow it', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'vmSnapshot', name: 'db', as: 'mine' });
