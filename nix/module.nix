@@ -76,6 +76,7 @@ let
       inherit (pkgs) coreutils;
       inherit (cfg) joinTokenFile;
       inherit separateUnits;
+      blockDevices = lib.any (pool: (pool.type or "directory") != "directory") (cfg.settings.pools or [ ]);
       dataDir = cfg.settings.data_dir;
       mounts = [ cfg.settings.microvm.state_dir ];
       wantedMounts =
@@ -121,7 +122,10 @@ let
     ;
 in
 {
-  imports = [ ./host-network.nix ];
+  imports = [
+    ./block-pools.nix
+    ./host-network.nix
+  ];
 
   options.services.n3x = {
     enable = mkEnableOption "n3xd, which makes this machine a host of an n3x cluster";

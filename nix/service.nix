@@ -20,6 +20,8 @@
   joinTokenFile ? null,
   # Whether all VMs run in separate units, from microvm.nix's host module. VMs that n3xd starts itself inherit its limits.
   separateUnits ? false,
+  # Whether n3xd manages block devices, as it does for pools on LVM or ZFS.
+  blockDevices ? false,
   # Directory of n3xd's socket.
   runDir ? "/run/n3x",
   shell ? "/bin/sh",
@@ -57,7 +59,7 @@ let
 
   # For an n3xd whose VMs have units.
   ofAlone = {
-    CapabilityBoundingSet = concatStringsSep " " [
+    CapabilityBoundingSet = concatStringsSep " " ([
       # Files of VMs, of the user `microvm`, and of other owners.
       "CAP_CHOWN CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH CAP_FOWNER CAP_FSETID CAP_SYS_RESOURCE"
       # EFI variables, which are protected from accidents.
@@ -66,7 +68,9 @@ let
       "CAP_KILL CAP_SETGID CAP_SETUID CAP_SYS_PTRACE"
       # Removes taps that VMs left, listens on any port, and lets a rollout's checks use ping.
       "CAP_NET_ADMIN CAP_NET_BIND_SERVICE CAP_NET_RAW"
-    ];
+    ]
+    # The device mapper and ZFS demand the first. LVM makes nodes of devices, and stays in memory while one is suspended.
+    ++ (if blockDevices then [ "CAP_SYS_ADMIN CAP_MKNOD CAP_IPC_LOCK CAP_SYS_NICE" ] else [ ]));
     NoNewPrivileges = true;
     RestrictAddressFamilies = "AF_UNIX AF_INET AF_INET6 AF_NETLINK AF_VSOCK";
     RestrictNamespaces = true;

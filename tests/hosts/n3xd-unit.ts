@@ -13,9 +13,9 @@ export const NIX_UNITS: Files = {
   'nix-daemon.service': '[Service]\nExecStart=/usr/bin/nix-daemon --daemon\nKillMode=process\n',
 };
 
-/** The unit files by their names, including those for NixOS. */
-export async function n3xdUnits(checkout: string): Promise<Files> {
-  const expression = `with import ${join(checkout, 'nix/service.nix')} { ${ARGUMENTS} }; files // nixosFiles`;
+/** The unit files by their names, including those for NixOS. `more` has further arguments of service.nix. */
+export async function n3xdUnits(checkout: string, more = ''): Promise<Files> {
+  const expression = `with import ${join(checkout, 'nix/service.nix')} { ${ARGUMENTS} ${more} }; files // nixosFiles`;
   const evaluated = await run(['nix-instantiate', '--eval', '--strict', '--json', '-E', expression]);
   if (evaluated.code !== 0) throw new Error(`nix/service.nix cannot be evaluated: ${evaluated.stderr}`);
   return JSON.parse(evaluated.stdout) as Files;

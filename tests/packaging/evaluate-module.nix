@@ -43,11 +43,13 @@ let
     "openssh"
     "socat"
     "util-linux"
+    "thin-provisioning-tools"
     "qemu-utils"
   ] package // {
     callPackage = path: _: package (baseNameOf path);
     formats.toml = _: tomlFormat;
     runCommand = name: _: script: { inherit name script; };
+    writeTextDir = name: text: { inherit name text; };
     runtimeShell = "/bin/sh";
     stdenv.buildPlatform.canExecute = _: true;
     stdenv.hostPlatform = { };
@@ -74,6 +76,8 @@ let
       "virtualisation"
     ] (_: tree) // {
       assertions = list;
+      services.lvm = tree;
+      services.udev.packages = list;
       # The module reads one of these, and sets others.
       networking = {
         dhcpcd = tree;
@@ -94,6 +98,7 @@ let
       nix.enable = true;
       nix.package = package "nix";
       systemd.package = package "systemd";
+      services.lvm.package = package "lvm2";
       virtualisation.libvirtd.enable = false;
       networking.nftables.enable = nftables;
     };
@@ -121,6 +126,8 @@ in
   inherit (config.services.n3x) settings;
   unit = config.systemd.services.n3xd or null;
   rolloutUnit = config.systemd.services.n3x-rollout-boot or null;
+  udev = config.services.udev.packages;
+  zfsPools = config.boot.zfs.extraPools or [ ];
   kernelParams = config.boot.kernelParams or [ ];
   ports = lib.sort lib.lessThan config.networking.firewall.allowedTCPPorts;
   inherit (config.networking) useNetworkd;

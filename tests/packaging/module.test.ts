@@ -42,6 +42,11 @@ t.test('the unit keeps what VMs and their dead-man’s switch live from', async 
   t.match(apart, /^RequiresMountsFor=\/srv\/n3x$/m);
   t.match(apart, /^RequiresMountsFor=\/var\/lib\/microvms$/m);
   t.match(apart, /^LoadCredential=join-token:\/run\/token$/m);
+  t.notMatch(apart, /CAP_SYS_ADMIN/);
+  t.match(
+    unit('n3x = "/opt/n3x"; separateUnits = true; blockDevices = true;'),
+    /^CapabilityBoundingSet=.*CAP_SYS_ADMIN/m,
+  );
   t.notMatch(apart, /StateDirectory=/, 'systemd makes directories in /var/lib only');
   const separateMounts = /^(?:Private(?!Users)|Protect|Inaccessible|Read|Bind|TemporaryFileSystem|Mount)\w+=/m;
   t.notMatch(apart, separateMounts, 'n3xd sees the mounts of its host');
@@ -143,6 +148,20 @@ else
     t.match(plain, { firewall: { interfaces: { 'n3-br+': { allowedUDPPorts: [53, 67] } } } });
     const { firewall } = module('{ enable = true; openFirewall = true; }', 'nftables = true;');
     t.match(firewall, { allowedUDPPorts: [7420, 7421], extraInputRules: /iifname "n3-br\*" udp dport 67 accept/ });
+
+    const withPool = (keys: string, more = '') =>
+      module(`{ enable = true; settings.pools = [ { name = "p"; path = "/srv/p"; ${keys} } ]; }`, more);
+    const thin = withPool('type = "lvm-thin"; thin_pool = "vg/vms";');
+    t.match(thin, { failed: [], udev: [{ name: /12-n3x-pools/, text: /dm\/name/ }] });
+    t.match(JSON.stringify(thin['unit']), /lvm2.*thin-provisioning-tools/);
+    t.notMatch(JSON.stringify(thin['udev']), /zvol_id/);
+    const withZfs = (isEnabled: boolean) =>
+      withPool(
+        'type = "zfs"; dataset = "tank/vms";',
+        `boot.zfs = { enabled = ${isEnabled}; package = { type = "derivation"; outPath = "/nix/store/zfs"; }; };`,
+      );
+    t.match(withZfs(true), { zfsPools: ['tank'], udev: [{ text: '"/nix/store/zfs/lib/udev/zvol_id $devnode"' }] });
+    t.match(withZfs(false), { failed: [/this system has no ZFS/] });
 
     t.hasStrict(plain, { useNetworkd: false, networkd: null }, 'without hostNetwork it leaves the links alone');
     const withVlan = (vlan: number) =>

@@ -1,11 +1,24 @@
 /** The types of pools, and the keys that only one type has. drivers/pools/pool-types.ts has their drivers. */
 import { z } from 'zod';
 
+/** The characters that lvm(8) allows in names. A leading dash would be an option. */
+const thinPool = z
+  .string()
+  .regex(/^[\w+][\w+.-]{0,47}\/[\w+][\w+.-]{0,47}$/, 'write the volume group and its thin pool, for example "vg0/vms"');
+
+/** The characters that zfs(8) allows in names, except the space: udev would split a link there. */
+const dataset = z
+  .string()
+  .max(160)
+  .regex(/^[A-Za-z][\w.:-]*(?:\/[\w:-][\w.:-]*)*$/, 'write the name of a file system of ZFS, for example "tank/vms"');
+
 /** The table of one pool: the `common` keys, its `type`, and the keys of that type. */
 export function poolTable<Common extends z.ZodRawShape>(common: Common) {
   return z.discriminatedUnion('type', [
     // Files in the pool's directory.
     z.strictObject({ ...common, type: z.literal('directory').default('directory') }),
+    z.strictObject({ ...common, type: z.literal('lvm-thin'), thin_pool: thinPool }),
+    z.strictObject({ ...common, type: z.literal('zfs'), dataset }),
   ]);
 }
 

@@ -1,6 +1,9 @@
 /** The driver of each type of pool. The keys of each type are in config/pool-keys.ts. */
 import type { Exec } from '../exec.ts';
 import type { Pool } from '../volumes/pool.ts';
+import { DevicePool } from './blocks/device-pool.ts';
+import { ThinStore } from './blocks/thin-store.ts';
+import { ZfsStore } from './blocks/zfs-store.ts';
 import { DirectoryPool } from './directory-pool.ts';
 import type { PoolDriver } from './pool-driver.ts';
 
@@ -10,5 +13,9 @@ export function poolDriver(pool: Pool, exec: Exec): PoolDriver {
   switch (keys.type) {
     case 'directory':
       return new DirectoryPool(pool.path, exec);
+    case 'lvm-thin':
+      return new DevicePool(new ThinStore(keys.thin_pool, exec));
+    case 'zfs':
+      return new DevicePool(new ZfsStore(keys.dataset, exec));
   }
 }

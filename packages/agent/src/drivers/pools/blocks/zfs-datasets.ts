@@ -1,0 +1,92 @@
+/**
+ * The datasets of a pool on ZFS, and how n3x gets rid of removed ones.
+ *
+ * An image is the volume `ROOT/NAME`. A snapshot is `ROOT/ANY@NAME`. Once it was opened, it also has the read-only volume
+ * `ROOT/NAME`, which is its device.
+ *
+ * ZFS destroys no volume that has snapshots, and no snapshot that has clones. So n3x lets a clone inherit the snapshots
+ * of a removed volume (zfs-promote(8)), and then destroys the volume. A removed snapshot is destroyed by ZFS together with
+ * its last clone. It stays only while two living branches begin at it.
+ */
+import { DEVICE_NAME, type DeviceSize } from './device-store.ts';
+
+/** The property of a volume that waits to be destroyed. */
+export const REMOVED_PROPERTY = 'n3x:removed';
+/** The columns of `zfs list` for {@link parseDatasets}. */
+export const COLUMNS = `name,origin,createtxg,volsize,logicalreferenced,defer_destroy,readonly,${REMOVED_PROPERTY}`;
+
+/** A volume of n3x, or any snapshot of one. */
+export interface Dataset extends DeviceSize {
+  /** Its whole name in ZFS. */
+  readonly path: string;
+  /** The last part of its name. */
+  readonly name: string;
+  /** The path of the volume. */
+  readonly volume: string;
+  readonly isSnapshot: boolean;
+  /** The path of the snapshot that a volume was cloned from. */
+  readonly origin: string | undefined;
+  readonly isRemoved: boolean;
+  readonly isWritable: boolean;
+}
+
+/** Reads the output of `zfs list -H -p`, and sorts it from old to new. Ignores all that is not within a volume of n3x. */
+export function parseDatasets(text: string, root: string): Dataset[] {
+  const rows = text.split('\n').map((line) => line.split('\t'));
+  return rows
+    .sort((one, other) => Number(one[2] ?? 0) - Number(other[2] ?? 0))
+    .flatMap(([path = '', origin, , bytes, usedBytes, isDeferred, isReadOnly, isMarked]) => {
+      const [volume = '', snapshot] = path.split('@');
+      const name = volume.slice(root.length + 1);
+      if (!volume.startsWith(`${root}/`) || !DEVICE_NAME.test(name)) return [];
+      return {
+        ...{ path, volume, name: snapshot ?? name, isSnapshot: snapshot !== undefined },
+        ...{ origin: origin === '-' ? undefined : origin, bytes: Number(bytes), usedBytes: Number(usedBytes) },
+        // Snapshots inherit the property from their volume, so it says nothing about them.
+        isRemoved: snapshot === undefined ? isMarked === 'yes' : isDeferred === 'on',
+        isWritable: snapshot === undefined && isReadOnly === 'off',
+      };
+    });
+}
+
+/** What has the data of a device: its snapshot, or else its volume. */
+export function findDevice(all: readonly Dataset[], name: string): Dataset | undefined {
+  const named = all.filter((one) => one.name === name);
+  if (named.some(({ isRemoved }) => isRemoved)) return undefined;
+  return named.find(({ isSnapshot }) => isSnapshot) ?? named[0];
+}
+
+/** A snapshot and all that it descends from, newest first. */
+export function lineage(all: readonly Dataset[], path: string): Dataset[] {
+  const line: Dataset[] = [];
+  for (let next: string | undefined = path; next !== undefined && line.length < all.length; ) {
+    const volume: string | undefined = next.split('@')[0];
+    const snapshots = all.filter((one) => one.isSnapshot && one.volume === volume);
+    const at = snapshots.findIndex((one) => one.path === next);
+    if (at < 0) break;
+    line.push(...snapshots.slice(0, at + 1).reverse());
+    next = all.find((one) => one.path === volume)?.origin;
+  }
+  return line;
+}
+
+/** One step towards the end of a removed volume. `view` gives a snapshot its own volume, which can inherit then. */
+export interface Step {
+  readonly action: 'destroy' | 'promote' | 'view' | 'drop';
+  readonly dataset: Dataset;
+}
+
+/** The next step for a removed volume. Undefined when a hold or a clone of somebody else keeps it. */
+export function nextStep(all: readonly Dataset[], volume: Dataset): Step | undefined {
+  const newest = all.findLast((one) => one.isSnapshot && one.volume === volume.path);
+  if (newest === undefined) return { action: 'destroy', dataset: volume };
+  const clones = all.filter(({ origin }) => origin === newest.path);
+  const heir = clones.find(({ isRemoved }) => !isRemoved);
+  if (heir !== undefined) return { action: 'promote', dataset: heir };
+  // Removed clones go first. They must not inherit, or two volumes would hand the same snapshots back and forth.
+  const [removed] = clones;
+  if (removed !== undefined) return nextStep(all, removed);
+  if (newest.isRemoved) return undefined;
+  // A snapshot that n3x has not named ends with its volume.
+  return { action: DEVICE_NAME.test(newest.name) ? 'view' : 'drop', dataset: newest };
+}

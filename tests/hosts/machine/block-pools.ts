@@ -1,0 +1,132 @@
+/**
+ * Takes a pool on LVM or ZFS through its trials, on a machine with spare disks: `block-pools.ts lvm-thin|zfs [PART...]`.
+ * docs/operations/block-pools.md describes the parts.
+ */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { until } from '../../e2e/until.ts';
+import type { Host } from '../host.ts';
+import { CHECKOUT, PACKAGE, unitFiles } from '../host-root.ts';
+import { Lab } from '../lab.ts';
+import { n3xdUnits } from '../n3xd-unit.ts';
+
+const N3X = join(PACKAGE, 'lib/n3x');
+const LIMIT = { timeoutMs: 3 * 3_600_000 };
+const POOL = '/srv/blocks';
+const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd'];
+
+/** For each type: its keys, and shell commands that make its storage usable after a boot, make it, and list it. */
+const TYPES = new Map([
+  [
+    'lvm-thin',
+    {
+      keys: 'thin_pool = "lab-vg/vms"',
+      load: 'modprobe dm-thin-pool',
+      make: 'vgcreate -s 1m lab-vg /dev/vdb; lvcreate --type thin-pool --size 1g --name vms lab-vg',
+      list: 'lvs -o name',
+    },
+  ],
+  [
+    'zfs',
+    {
+      keys: 'dataset = "tank/vms"',
+      load: 'modprobe zfs; zpool import -a',
+      make: 'zpool create -m none tank /dev/vdb; zfs create -o compression=on tank/vms',
+      list: 'zfs list -t all -o name',
+    },
+  ],
+]);
+
+/** The filter is that of the manual. The rest spares an emulated machine work. */
+const LVM_SETTINGS = `devices/global_filter = [ "r|^/dev/zvol/.*/n3x_|" ]
+activation/monitoring = 0
+activation/reserved_memory = 0
+activation/mlock_filter = [ "/" ]
+global/notify_dbus = 0
+`;
+
+const [type = '', ...named] = process.argv.slice(2);
+const storage = TYPES.get(type);
+assert.ok(storage !== undefined, `name a type: ${[...TYPES.keys()].join(' or ')}`);
+const { keys, load, make, list } = storage;
+for (const part of named) assert.ok(PARTS.includes(part), `there is no part ${part}, only ${PARTS.join(', ')}`);
+const parts = named.length > 0 ? named : PARTS;
+
+async function within(host: Host, ...names: string[]): Promise<void> {
+  const trial = join(N3X, 'tests/hosts/machine/block-pool-trial.ts');
+  console.log(await host.must([join(PACKAGE, 'lib/node'), '--no-warnings', trial, type, ...names], LIMIT));
+}
+
+/** Without random addresses, the emulator can reuse its translation of a program. */
+function prepare(host: Host, script: string): Promise<string> {
+  return host.must(['sh', '-ec', `echo 0 >/proc/sys/kernel/randomize_va_space; ${script}`], LIMIT);
+}
+
+/** A real n3xd, within the limits of its unit, takes a volume from its creation to its deletion. */
+async function tryDaemon(host: Host): Promise<void> {
+  const ctl = (...words: string[]) => host.must(['n3xctl', ...words, '--timeout', '20m'], LIMIT);
+  const devices = async () => (await host.must(['sh', '-c', list], LIMIT)).match(/n3x_/g)?.length ?? 0;
+  await host.must(['mkdir', POOL]);
+  await host.answers();
+  await ctl('cluster', 'init');
+  await ctl(
+    'vm',
+    'create',
+    'db',
+    '--no-start',
+    '--memory',
+    '64M',
+    '--volume',
+    'name=data,size=16M,mount=/data,pool=blocks',
+  );
+  await until('the volume is created', LIMIT.timeoutMs, async () => {
+    await new Promise((resolve) => setTimeout(resolve, 5_000));
+    return (await host.ask<{ items: { state: string }[] }>('/v1/volumes')).items[0]?.state === 'attached';
+  });
+  console.log(await ctl('volume', 'pools'));
+  console.log(await ctl('volume', 'snapshot', 'create', 'db-data', 'first'));
+  console.log(await ctl('volume', 'grow', 'db-data', '32M'));
+  console.log(await ctl('volume', 'snapshot', 'restore', 'db-data', 'first', '--as', 'old'));
+  const sizes = `for image in ${POOL}/v*/volume.img; do e2fsck -fn $image >&2 && blockdev --getsize64 $image; done | sort`;
+  assert.deepEqual((await host.must(['sh', '-c', sizes], LIMIT)).trim().split('\n'), ['16777216', '33554432']);
+  await ctl('volume', 'snapshot', 'delete', 'db-data', 'first', '--yes');
+  await ctl('volume', 'delete', 'old', '--yes');
+  await ctl('vm', 'delete', 'db', '--yes');
+  await until('no device is left', LIMIT.timeoutMs, async () => (await devices()) === 0);
+  console.log(`${type}: n3xd passed`);
+}
+
+const files = {
+  ...unitFiles(await n3xdUnits(CHECKOUT, 'blockDevices = true;')),
+  'etc/systemd/system/n3xd.service.d/later.conf': `[Unit]\nConditionPathExists=${POOL}\n[Service]\nTimeoutStartSec=20min\n`,
+  'etc/udev/rules.d/12-n3x-pools.rules': await readFile(join(CHECKOUT, 'nix/n3x-pools.rules'), 'utf8'),
+  'etc/lvm/lvm.conf': LVM_SETTINGS,
+};
+const configuration = `[[pools]]\nname = "blocks"\npath = "${POOL}"\nreserve = "16M"\ntype = "${type}"\n${keys}\n`;
+const lab = await Lab.start({
+  hosts: 1,
+  kind: 'machine',
+  spareDisks: [2048],
+  configuration,
+  files: { n1: files },
+  say: console.log,
+});
+try {
+  // No VM runs here.
+  await lab.watch.stop();
+  const host = lab.host('n1');
+  await prepare(host, `${load}; ${make}; sync`);
+  const inner = parts.filter((part) => part !== 'power-cut' && part !== 'n3xd');
+  if (parts.includes('power-cut')) inner.push('before-cut');
+  if (inner.length > 0) await within(host, ...inner);
+  if (parts.includes('power-cut')) {
+    await host.crash();
+    await host.boot();
+    await prepare(host, load);
+    await within(host, 'after-cut');
+  }
+  if (parts.includes('n3xd')) await tryDaemon(host);
+} finally {
+  await lab.destroy();
+}
