@@ -50,7 +50,7 @@ in
         services.n3x.extraPackages = [ zfsPackage ];
         # NixOS imports only pools that it mounts or is told about.
         boot.zfs.extraPools = lib.unique (map (pool: lib.head (lib.splitString "/" (pool.dataset or ""))) zfs);
-        systemd.services.n3xd.after = [ "zfs-import.target" ];
+        systemd.targets.zfs-import.before = [ "n3xd.service" ];
         # The host's LVM would take the volume groups of guests for its own.
         environment.etc."lvm/lvm.conf".text = ''devices/global_filter = [ "r|^/dev/zvol/.*/n3x_|" ]'';
       })
