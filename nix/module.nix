@@ -103,6 +103,8 @@ let
         pkgs.iputils
         # Connects to guests over vsock.
         pkgs.socat
+        # Backups. They also need setpriv from util-linux.
+        cfg.resticPackage
         # File systems of volumes, and the extents and flags of their images.
         pkgs.e2fsprogs
         pkgs.dosfstools
@@ -135,6 +137,13 @@ in
       default = pkgs.callPackage ./package.nix { };
       defaultText = literalExpression "pkgs.n3x";
       description = "The package with n3xd and n3xctl.";
+    };
+
+    resticPackage = mkOption {
+      type = types.package;
+      default = pkgs.restic;
+      defaultText = literalExpression "pkgs.restic";
+      description = "The restic that makes the backups of VMs. See `docs/operations/backups.md` of n3x.";
     };
 
     settings = mkOption {

@@ -66,6 +66,7 @@ have nix || need 'Nix' nix-bin
 have "$qemu" || need "QEMU ($qemu)" "$qemu_package"
 have_kernel || need 'a Linux kernel in /boot' "$kernel_package"
 have_static_busybox || need 'a static busybox' busybox-static
+have restic || need 'restic' restic
 have ssh-keygen || need 'OpenSSH' openssh-client
 # The guest's ssh server. Its directory is not on every PATH.
 have "${N3X_GUEST_DROPBEAR:-dropbear}" || [ -x /usr/sbin/dropbear ] || need 'dropbear' dropbear-bin

@@ -21,6 +21,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../access/access-host.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
+import type { BackupRunner } from '../backups/runner.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { HostMetrics } from '../metrics/scope.ts';
 import type { Keyring } from '../secrets/keyring.ts';
@@ -147,6 +148,7 @@ export interface ApiBackend extends AccessHost {
   /** The keys with which this member opens secrets. */
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
+  readonly backups: Pick<BackupRunner, 'restic' | 'clients'>;
   readonly diagnosis: HostDiagnosis;
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;

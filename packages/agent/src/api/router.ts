@@ -1,8 +1,10 @@
 /** Connects the route table with its handlers. */
+
 import type { Readable } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { type OperationId, ROUTES, type RouteBody, type RouteParams, type RouteQuery } from '@n3x/core/api/routes';
 import { CONSOLE_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
+import { IMPORT_UPGRADE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -14,6 +16,8 @@ import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
 import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
 import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.ts';
 import { getBackup } from './handlers/backup.ts';
+import { BACKUP_JOB_HANDLERS } from './handlers/backup-jobs.ts';
+import { BACKUP_SETTING_HANDLERS } from './handlers/backup-settings.ts';
 import { COLLECTION_HANDLERS } from './handlers/collections.ts';
 import { DOCTOR_HANDLERS } from './handlers/doctor.ts';
 import { FORECAST_HANDLERS } from './handlers/forecasts.ts';
@@ -40,6 +44,7 @@ import { SNAPSHOT_HANDLERS } from './handlers/snapshots.ts';
 import { USAGE_HANDLERS } from './handlers/usage.ts';
 import { USER_HANDLERS } from './handlers/users.ts';
 import { accessOfPut, putVm } from './handlers/vm-put.ts';
+import { getVmExport, VM_RESTORE_HANDLERS } from './handlers/vm-restores.ts';
 import { getVmLogs } from './handlers/vm-streams.ts';
 import { VM_HANDLERS } from './handlers/vms.ts';
 import { VOLUME_HANDLERS } from './handlers/volumes.ts';
@@ -62,7 +67,9 @@ type StreamId =
   | 'getBackup'
   | 'getMetrics'
   | 'getRolloutLog'
+  | 'getVmExport'
   | 'getVmLogs'
+  | 'openVmImport'
   | 'openVmConsole'
   | 'openVmTunnel'
   | 'watch';
@@ -72,6 +79,9 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...ADOPTION_HANDLERS,
   ...ANNOTATION_HANDLERS,
   ...AUDIT_HANDLERS,
+  ...BACKUP_JOB_HANDLERS,
+  ...BACKUP_SETTING_HANDLERS,
+  ...VM_RESTORE_HANDLERS,
   ...COLLECTION_HANDLERS,
   ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,
@@ -117,6 +127,8 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
   registerStream(app, context, 'getMetrics', (call) => ending(call, context, getMetrics));
   registerStream(app, context, 'getRolloutLog', (call) => ending(call, context, getRolloutLog));
   registerStream(app, context, 'getVmLogs', (call) => ending(call, context, getVmLogs));
+  registerStream(app, context, 'getVmExport', (call) => ending(call, context, getVmExport));
+  registerStream(app, context, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import'));
   registerStream(app, context, 'watch', (call) => watch(call, context));
   registerStream(app, context, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console'));
   registerStream(app, context, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel'));

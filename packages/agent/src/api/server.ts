@@ -1,4 +1,5 @@
 /** The HTTP API of one n3xd, on a Unix socket and, for other hosts, through tunnels. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -15,6 +16,7 @@ import type { ApiBackend } from './backend.ts';
 import { type BUDGETS, Budgets } from './budgets.ts';
 import { CONSOLE } from './console.ts';
 import { refuseCrossSite } from './cross-site.ts';
+import { IMPORT } from './handlers/vm-restores.ts';
 import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './problems.ts';
 import { registerRoutes, routeAt, unknownRoute } from './router.ts';
 import { listenAt } from './socket-path.ts';
@@ -31,7 +33,7 @@ const LINGER_MS = 1_000;
 const STREAM_LISTENERS_MAX = 20;
 const MAIN_SOCKET: Entrance = { via: 'socket' };
 /** Protocols that a connection can upgrade to. */
-const UPGRADES = [CONSOLE, TUNNEL];
+const UPGRADES = [CONSOLE, TUNNEL, IMPORT];
 /** Time limit in ms for a request to arrive completely. */
 const REQUEST_ARRIVAL_MS = 30_000;
 

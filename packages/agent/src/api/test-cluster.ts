@@ -21,6 +21,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
+import { testBackups } from '../backups/test-backups.ts';
 import { Keyring } from '../secrets/keyring.ts';
 import { steadyMeter } from '../usage/test-meter.ts';
 import type {
@@ -305,6 +306,8 @@ export class TestHost implements ApiBackend {
   readonly packets = new Map<string, number>();
 
   neighbours: Neighbours = { duplicates: [], offers: [] };
+
+  readonly backups = testBackups();
 
   readonly networks: ApiBackend['networks'] = {
     addressProblem: async () => undefined,

@@ -18,6 +18,9 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   vm: { word: 'VM' },
   vmset: { word: 'set', hint: () => '`n3xctl vm sets` shows those that do' },
   secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
+  backup: { word: 'backup job', hint: () => '`n3xctl backup jobs` shows those that do' },
+  backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
+  backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
   rollout: { hint: () => '`n3xctl rollout history` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {

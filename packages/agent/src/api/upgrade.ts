@@ -33,7 +33,7 @@ export interface GuestStreams {
 
 /** A kind of connection that a VM offers on its host. */
 export interface GuestUpgrade {
-  readonly operation: 'openVmConsole' | 'openVmTunnel';
+  readonly operation: 'openVmConsole' | 'openVmTunnel' | 'openVmImport';
   /** Its name in error messages. */
   readonly what: string;
   /** Whether one direction may end before the other. */

@@ -215,6 +215,10 @@ export class DaemonBackend implements ApiBackend {
     return (await this.#daemon.requireMember().secrets.keeper()).keyring;
   }
 
+  get backups(): ApiBackend['backups'] {
+    return this.#daemon.requireMember().backups;
+  }
+
   get systems(): HostSystems {
     return hostSystems(this.#daemon.system, this.#daemon.config.name);
   }

@@ -2,6 +2,7 @@
  * This host as a member of a cluster: its loop, connected with transport, store and driver. It exists from `cluster
  * init` or `join` (or the start of a daemon that is already a member) until it leaves or stops.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
@@ -18,6 +19,7 @@ import type { VolumePort } from '@n3x/core/ports/volumes';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { ChangeRecorder } from '../audit/change-recorder.ts';
 import { storedPosition } from '../audit/stored-position.ts';
+import { BackupRunner } from '../backups/runner.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { MemberView } from '../drivers/mark.ts';
 import { storedSource } from '../drivers/microvm/flake-lock.ts';
@@ -122,6 +124,7 @@ export class Member {
   readonly #discovery: LanDiscovery | null;
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
+  readonly backups: BackupRunner;
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -175,6 +178,10 @@ export class Member {
     this.shell.onInput = (input) => components.tracing.tracer?.input(input);
     const places = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
     this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
+    this.backups = new BackupRunner({
+      ...{ name: config.name, dataDir: config.dataDir, hostId: membership.hostId, shell: this.shell, journal },
+      ...{ store: volumes.store, images: volumes.snapshots },
+    });
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
       ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
@@ -270,6 +277,7 @@ export class Member {
     member.tell(info);
     member.shell.start();
     member.secrets.start();
+    member.backups.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
     return member;
@@ -395,6 +403,7 @@ export class Member {
   async stop(): Promise<void> {
     this.shell.stop();
     this.#losses.stop();
+    await this.backups.stop();
     await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);
     await this.secrets.stop();

@@ -22,6 +22,7 @@ const WITHOUT_N3XD: Readonly<Record<string, number>> = {
   logout: 2,
   // There is no such file.
   'cluster verify-backup': 2,
+  'vm import': 2,
 };
 
 /** Verbs with the words that lead to them. */

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { Terminal } from '../output/terminal.ts';
 import { addApi } from './api/tree.ts';
 import { addAudit } from './audit/tree.ts';
+import { addBackups } from './backup/tree.ts';
 import { addCluster } from './cluster/tree.ts';
 import { addCollections } from './collection/tree.ts';
 import { addContexts, addLogin } from './context/tree.ts';
@@ -29,6 +30,7 @@ const NOUNS = [
   ...[
     addVms,
     addVolumes,
+    addBackups,
     addNetworks,
     addSecrets,
     addProjects,

@@ -5,6 +5,7 @@ import { allocatedTexts } from '@n3x/core/model/allocated-texts';
 import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
+import { backupFields, lastBackupCell } from './backup-text.ts';
 import { keysText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
@@ -223,6 +224,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Failover', failoverText(vm)],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
     ...dataFields(vm, paint, nowMs),
+    ...backupFields(vm, paint, nowMs),
     ['Only on', spec.placement.host],
     ['Requires', labelsText(spec.placement.requireLabels)],
     ...placementFields(spec),

@@ -2,6 +2,7 @@
  * Every route of the HTTP API. The server registers its handlers, the client types its calls and the OpenAPI document
  * is generated from this one table.
  */
+
 import type { z } from 'zod';
 import { ADOPTION_ROUTES } from './adoption-routes.ts';
 import { AUDIT_ROUTES } from './audit-routes.ts';
@@ -28,6 +29,7 @@ import { SUPPORT_ROUTES } from './support-routes.ts';
 import { TOKEN_ROUTES } from './token-routes.ts';
 import { USAGE_ROUTES } from './usage-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
+import { VM_BACKUP_ROUTES } from './vm-backup-routes.ts';
 import { VM_ROUTES } from './vm-routes.ts';
 import { VOLUME_ROUTES } from './volume-routes.ts';
 
@@ -54,6 +56,7 @@ export const ROUTES = {
   ...SET_ROUTES,
   ...VOLUME_ROUTES,
   ...SNAPSHOT_ROUTES,
+  ...VM_BACKUP_ROUTES,
   ...ROLLOUT_ROUTES,
   ...LOCK_ROUTES,
   ...AUDIT_ROUTES,

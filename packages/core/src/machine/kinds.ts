@@ -1,4 +1,5 @@
 /** Every kind that the state machine has rules for. To add one, add a line here and one in `model/object-kinds.ts`. */
+import { BACKUP } from './backup/kind.ts';
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
 import { HOST } from './host/kind.ts';
@@ -21,6 +22,7 @@ export const KINDS = [
   VM_SET,
   VOLUME,
   SNAPSHOT,
+  BACKUP,
   NETWORK,
   LOCK,
   PROJECT,

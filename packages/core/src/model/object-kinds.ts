@@ -2,7 +2,11 @@
  * The kinds of replicated objects. To add a kind, add a line here: its objects are then stored and replicated, clients
  * can watch them, and events can refer to them.
  */
+
 import type { z } from 'zod';
+import { backupJobSchema } from './backup-job.ts';
+import { backupScheduleSchema } from './backup-schedule.ts';
+import { backupTargetSchema } from './backup-target.ts';
 import { clusterSchema, tokenSchema } from './cluster.ts';
 import { hostSchema } from './host.ts';
 import { lockSchema } from './lock.ts';
@@ -41,6 +45,9 @@ export const OBJECT_KINDS = {
   vm: ofProjects(vmSchema),
   vmset: ofProjects(vmSetSchema),
   secret: ofProjects(secretSchema),
+  backup: ofProjects(backupJobSchema),
+  backupschedule: ofProjects(backupScheduleSchema),
+  backuptarget: named(backupTargetSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
   user: named(userSchema),
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,

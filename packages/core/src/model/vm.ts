@@ -15,6 +15,7 @@ import { vmSecretsSchema } from './secret.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
 import { allocatedAddressSchema, networkChoiceSchema } from './vm-address.ts';
+import { vmBackupsSchema } from './vm-backups.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { fileSystemSchema, vmVolumeSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
@@ -378,6 +379,8 @@ export const vmSchema = z.strictObject({
   replication: z
     .strictObject({ hostIds: z.array(z.int().min(1)).max(REPLICAS_MAX), problem: z.string().max(256).optional() })
     .optional(),
+  /** Absent until a backup was tried. */
+  backups: vmBackupsSchema.optional(),
   /** The host that may have data of it that n3x does not manage. Only for VMs with the user's own flake. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */

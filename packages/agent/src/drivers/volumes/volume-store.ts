@@ -226,6 +226,25 @@ export class VolumeStore {
     });
   }
 
+  /**
+   * The same for several volumes, whose data `write` puts into empty images. None of them exists until it has
+   * resolved. A volume that exists already has no path.
+   */
+  async fill(
+    volumes: readonly HostVolume[],
+    write: (images: readonly (string | undefined)[]) => Promise<void>,
+  ): Promise<void> {
+    const [volume, ...others] = volumes;
+    if (volume === undefined) return await write([]);
+    const rest = (image: string | undefined) => this.fill(others, (images) => write([image, ...images]));
+    if ((await this.find(volume)) !== undefined) return await rest(undefined);
+    await this.#make(volume, async (driver, directory) => {
+      await driver.create(directory, volume.sizeMib * MIB);
+      await rest(await driver.open(directory));
+      return volume.sizeMib;
+    });
+  }
+
   /** `fill` creates the image, and returns its size in MiB. */
   #make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
     return this.#queue.run(volume.uid, async () => {

@@ -5,6 +5,7 @@ import { EXPLAINED_AS_OF } from '../../arguments/choices.ts';
 import { shapeArgument } from '../../arguments/shape.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
+import { addVmFiles } from '../backup/tree.ts';
 import { addLogins } from '../guest/tree.ts';
 import { atOption } from '../moment.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
@@ -27,6 +28,8 @@ export function addVms(program: Command, terminal: Terminal): void {
   addAnnotate(add, 'vm', async () => (await import('../annotate.ts')).annotateVm);
   vm.commandsGroup('Data:');
   addData(add);
+  vm.commandsGroup('Files:');
+  addVmFiles(add);
   vm.commandsGroup('Placement:');
   addPlacement(add);
   vm.commandsGroup('Sets of VMs:');

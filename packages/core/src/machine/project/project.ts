@@ -215,6 +215,11 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     const message = `project ${name} has the secret ${secret}: delete it first with \`n3xctl secret delete ${secret}\``;
     return no(ERROR_CODES.refused, message, { name, secret });
   }
+  const schedule = [...tx.state.table('backupschedule').all()].find((one) => projectOf(one.name) === name);
+  if (schedule !== undefined) {
+    const message = `project ${name} has a backup schedule: run \`n3xctl backup schedule remove ${schedule.name}\` first`;
+    return no(ERROR_CODES.refused, message, { name });
+  }
   tx.delete(found.project);
   dropGrantsIn(tx, name);
   if (found.project.approved !== undefined) accessChanged(tx);

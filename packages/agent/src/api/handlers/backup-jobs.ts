@@ -1,0 +1,114 @@
+/** Backups of VMs, and the jobs that make, check and delete them. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import type { BackupCommand } from '@n3x/core/machine/backup/commands';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { BackupJob } from '@n3x/core/model/backup-job';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { Stored } from '../../backups/catalog.ts';
+import { findBackup, oneTarget, visibleBackups } from '../backup-lookup.ts';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+
+/** The job with this name. Throws `N3X_NOT_FOUND`. */
+export function findJob(state: ClusterState, name: string): JobView {
+  const job = state.table('backup').get(name);
+  if (job === undefined) throw unknownObject(state, 'backup', name);
+  return jobView(job);
+}
+
+function jobView({ saved: _, ...job }: BackupJob): JobView {
+  return job;
+}
+
+/** Proposes a command that creates a job, and answers with that job. */
+export async function startJob(
+  call: Pick<Call, 'command' | 'stateAt'>,
+  command: BackupCommand,
+  notes: string[] = [],
+): Promise<RouteResult<'createBackup'>> {
+  const { index, values } = await call.command(command);
+  return { job: findJob(await call.stateAt(index), String(values?.['job'])), notes };
+}
+
+/** A backup as commands name it. */
+export function storedAs({ target, id, vm }: Stored): BackupCommand<'backupVerify'>['of'] {
+  return { target, backup: id, vm };
+}
+
+/** This host has just reached the repository, so it does the job. */
+function here(call: Pick<Call, 'backend'>): number {
+  return call.backend.local().hostId ?? 0;
+}
+
+/** `GET /v1/backups` */
+async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'listBackups'>> {
+  const { project, vm, target, consistency } = call.query;
+  const { index } = await call.stateFor(consistency);
+  const { found, problems } = await visibleBackups(call, target);
+  const items = found
+    .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
+    .map(({ clusterId: _c, vmUid: _v, isWhole: _w, ...view }) => view);
+  return { items, index, stale: consistency === 'stale', problems };
+}
+
+/** `POST /v1/vms/:name/backups` */
+async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'createBackup'>> {
+  const { quiesce, full } = call.body;
+  const target = oneTarget(await call.stateFor('linearizable'), call.body.target).name;
+  return await startJob(call, {
+    type: 'backupNow',
+    ...call.params,
+    target,
+    ...(quiesce && { quiesce }),
+    ...(full && { full }),
+  });
+}
+
+/** `POST /v1/backups/verify` */
+async function verifyBackup(call: Call<'verifyBackup'>): Promise<RouteResult<'verifyBackup'>> {
+  const of = storedAs(await findBackup(call, 'backup.verify', call.body));
+  return await startJob(call, { type: 'backupVerify', on: here(call), of });
+}
+
+/** `POST /v1/backup-targets/:name/verify` */
+function verifyBackupTarget(call: Call<'verifyBackupTarget'>): Promise<RouteResult<'verifyBackupTarget'>> {
+  return startJob(call, { type: 'backupTargetVerify', on: here(call), ...call.params });
+}
+
+/** `POST /v1/backups/delete` */
+async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'deleteBackup'>> {
+  const of = storedAs(await findBackup(call, 'backup.delete', call.body));
+  return await startJob(call, { type: 'backupDelete', on: here(call), of });
+}
+
+/** `GET /v1/backup-jobs` */
+function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult<'listBackupJobs'>> {
+  const { project } = call.query;
+  return call.list(call.query, (state) =>
+    [...state.table('backup').all()]
+      .filter(({ name }) => (project ?? projectOf(name)) === projectOf(name) && call.caller.sees('backup', name))
+      .sort((a, b) => a.index - b.index)
+      .map(jobView),
+  );
+}
+
+/** `GET /v1/backup-jobs/:name` */
+async function getBackupJob(call: Call<'getBackupJob'>): Promise<RouteResult<'getBackupJob'>> {
+  return findJob(await call.stateFor(call.query.consistency), call.params.name);
+}
+
+/** `POST /v1/backup-jobs/:name/cancel` */
+async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResult<'cancelBackupJob'>> {
+  const { name, vm, target } = findJob(await call.stateFor('linearizable'), call.params.name);
+  // Work on a whole repository is for all projects.
+  if (vm === undefined) call.caller.require({ action: 'backuptarget.verify', name: target, project: undefined });
+  const { changed, index } = await call.command({ type: 'backupCancel', job: name });
+  return { changed, index };
+}
+
+/** Handlers for backups and their jobs, by operation id. */
+export const BACKUP_JOB_HANDLERS = {
+  ...{ listBackups, createBackup, verifyBackup, verifyBackupTarget, deleteBackup },
+  ...{ listBackupJobs, getBackupJob, cancelBackupJob },
+};

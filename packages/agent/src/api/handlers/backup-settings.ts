@@ -1,0 +1,96 @@
+/** Backup targets and schedules. */
+
+import type { RouteResult } from '@n3x/core/api/routes';
+import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { selects } from '@n3x/core/machine/backup/due';
+import { poolProblem } from '@n3x/core/machine/snapshot/request';
+import { vmsOfProject } from '@n3x/core/machine/state/project-use';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import { projectOf } from '@n3x/core/model/vm-name';
+import { isTimeZone, slotsAround } from '../../backups/slots.ts';
+import { oneTarget, withRepository } from '../backup-lookup.ts';
+import type { Call } from '../call.ts';
+import { unknownObject } from '../unknown-object.ts';
+
+/** Most warnings about the VMs of a new schedule. */
+const NOTES_MAX = 5;
+
+/** `GET /v1/backup-targets` */
+function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult<'listBackupTargets'>> {
+  return call.list(call.query, (state) =>
+    [...state.table('backuptarget').all()].map(({ settings, ...target }) =>
+      call.caller.sees('backuptarget', target.name) ? { ...target, settings } : target,
+    ),
+  );
+}
+
+/** `PUT /v1/backup-targets/:name` */
+async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResult<'addBackupTarget'>> {
+  const target = { name: call.params.name, settings: call.body };
+  // The log decides about a name that exists, and no repository is created for it.
+  const isKnown = (await call.stateFor('linearizable')).table('backuptarget').get(target.name) !== undefined;
+  const isNewRepository = !isKnown && (await withRepository(call, target, (restic) => restic.openOrCreate()));
+  const { changed, index } = await call.command({ type: 'backupTargetAdd', ...target });
+  return { changed, index, isNewRepository };
+}
+
+/** `DELETE /v1/backup-targets/:name` */
+async function removeBackupTarget(call: Call<'removeBackupTarget'>): Promise<RouteResult<'removeBackupTarget'>> {
+  const { changed, index } = await call.command({ type: 'backupTargetRemove', ...call.params });
+  return { changed, index };
+}
+
+function scheduleView(state: ClusterState, schedule: BackupSchedule): ScheduleView {
+  const vms = [...vmsOfProject(state, projectOf(schedule.name))].filter((vm) => selects(schedule, vm));
+  return { ...schedule, nextAtMs: slotsAround(schedule.settings, Date.now()).nextMs, vms: vms.map(({ name }) => name) };
+}
+
+/** `GET /v1/backup-schedules` */
+function listBackupSchedules(call: Call<'listBackupSchedules'>): Promise<RouteResult<'listBackupSchedules'>> {
+  const { project } = call.query;
+  return call.list(call.query, (state) =>
+    [...state.table('backupschedule').all()]
+      .filter(
+        ({ name }) => (project ?? projectOf(name)) === projectOf(name) && call.caller.sees('backupschedule', name),
+      )
+      .map((schedule) => scheduleView(state, schedule)),
+  );
+}
+
+/** `PUT /v1/backup-schedules/:name` */
+async function addBackupSchedule(call: Call<'addBackupSchedule'>): Promise<RouteResult<'addBackupSchedule'>> {
+  const { name } = call.params;
+  if (!isTimeZone(call.body.timeZone)) {
+    throw new N3xError('N3X_INVALID', `${call.body.timeZone} is no time zone: name one like UTC or Europe/Berlin`);
+  }
+  const target = oneTarget(await call.stateFor('linearizable'), call.body.target).name;
+  const { changed, index } = await call.command({
+    type: 'backupScheduleAdd',
+    name,
+    settings: { ...call.body, target },
+  });
+  const state = await call.stateAt(index);
+  const schedule = state.table('backupschedule').get(name);
+  if (schedule === undefined) throw unknownObject(state, 'backupschedule', name);
+  const view = scheduleView(state, schedule);
+  const notes = view.vms.flatMap((one) => {
+    const vm = state.vm(one);
+    const problem = vm?.volumes?.map((volume) => poolProblem(state, volume, true)).find(Boolean);
+    return problem === undefined ? [] : `its backups of ${one} fail while that runs: ${problem}`;
+  });
+  return { changed, index, schedule: view, notes: notes.slice(0, NOTES_MAX) };
+}
+
+/** `DELETE /v1/backup-schedules/:name` */
+async function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise<RouteResult<'removeBackupSchedule'>> {
+  const { changed, index } = await call.command({ type: 'backupScheduleRemove', ...call.params });
+  return { changed, index };
+}
+
+/** Handlers for targets and schedules, by operation id. */
+export const BACKUP_SETTING_HANDLERS = {
+  ...{ listBackupTargets, addBackupTarget, removeBackupTarget },
+  ...{ listBackupSchedules, addBackupSchedule, removeBackupSchedule },
+};

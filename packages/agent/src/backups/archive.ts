@@ -1,0 +1,148 @@
+/** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup. */
+import { type FileHandle, open } from 'node:fs/promises';
+import { INDEX_FILE, MANIFEST_FILE, readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/api/vm-archive';
+import { N3xError } from '@n3x/core/base/errors';
+import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { jsonIn } from './catalog.ts';
+import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
+
+/** Largest `whole.json`, in bytes. */
+const INDEX_BYTES_MAX = 256 * 1_048_576;
+/** Written data is synced after this many bytes, so that other writers never wait for much of it. */
+const SYNC_BYTES = 64 * 1_048_576;
+const MIB = 1_048_576;
+
+/** The content of `vm.json`. */
+export function manifestFile(manifest: Manifest): Buffer {
+  return Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`);
+}
+
+/** The stream of an export. */
+export async function* writeArchive(
+  manifest: Manifest,
+  images: readonly Image[],
+  count: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
+  const entry = (name: string, data: Buffer): Uint8Array[] =>
+    [tarHeader(name, data.length, manifest.atMs), data, new Uint8Array(tarPadding(data.length))].filter(
+      ({ length }) => length > 0,
+    );
+  const first = manifestFile(manifest);
+  const index: Index = { manifest: await sha256(first), pieces: {} };
+  yield* entry(MANIFEST_FILE, first);
+  for (const [position, image] of images.entries()) {
+    for await (const { name, length, data } of piecesOf({ ...image, changes: undefined }, position, {}, count)) {
+      index.pieces[name] = length;
+      if (data !== undefined) yield* entry(name, data);
+    }
+  }
+  yield* entry(INDEX_FILE, Buffer.from(JSON.stringify(index)));
+  yield new Uint8Array(2 * TAR_BLOCK);
+}
+
+function damaged(what: string, how: string): N3xError {
+  return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
+}
+
+/** The plain files of a tar stream. It never ends by itself, because a saved VM ends with a known file. */
+async function* filesIn(stream: AsyncIterable<Uint8Array>, what: string): AsyncGenerator<[string, Buffer], never> {
+  const chunks = stream[Symbol.asyncIterator]();
+  let rest: Uint8Array = new Uint8Array(0);
+  const take = async (bytes: number): Promise<Buffer> => {
+    const taken = Buffer.allocUnsafe(bytes);
+    for (let at = 0; at < bytes; ) {
+      if (rest.length === 0) {
+        const next = await chunks.next();
+        if (next.done === true) throw damaged(what, 'it ends too early');
+        rest = next.value;
+      }
+      const part = rest.subarray(0, bytes - at);
+      taken.set(part, at);
+      at += part.length;
+      rest = rest.subarray(part.length);
+    }
+    return taken;
+  };
+  for (;;) {
+    const header = readTarHeader(await take(TAR_BLOCK));
+    if (header === undefined || header.bytes > (header.name === INDEX_FILE ? INDEX_BYTES_MAX : WINDOW)) {
+      throw damaged(what, 'one of its files has no valid header');
+    }
+    const data = await take(header.bytes);
+    await take(tarPadding(header.bytes));
+    if (header.isFile) yield [header.name, data];
+  }
+}
+
+/** Reads `vm.json`. Throws `N3X_CORRUPT`. `what` names the backup or the file. */
+export function parseManifest(text: string, what: string): Manifest {
+  const parsed = manifestSchema.safeParse(jsonIn(text));
+  if (parsed.success) return parsed.data;
+  throw damaged(what, `its ${MANIFEST_FILE} is not valid, or is from a newer n3x`);
+}
+
+/** Where the content of a saved VM goes. */
+export interface Sink {
+  /** May throw to refuse the VM. */
+  begin?(manifest: Manifest): void;
+  piece(position: number, offset: number, data: Buffer): Promise<void> | void;
+}
+
+/** Reads a saved VM, and checks every byte. Rejects with `N3X_CORRUPT` unless it is whole. The stream stays open. */
+export async function readArchive(stream: AsyncIterable<Uint8Array>, what: string, sink: Sink): Promise<void> {
+  const files = filesIn(stream, what);
+  const [firstName, first] = (await files.next()).value;
+  if (firstName !== MANIFEST_FILE) throw damaged(what, `it does not begin with ${MANIFEST_FILE}`);
+  const manifest = parseManifest(first.toString(), what);
+  sink.begin?.(manifest);
+  const seen: string[] = [];
+  let end = { position: 0, offset: 0 };
+  for await (const [name, data] of files) {
+    if (name === INDEX_FILE) {
+      const index = indexSchema.safeParse(jsonIn(data.toString())).data;
+      if (index?.manifest !== (await sha256(first)))
+        throw damaged(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
+      const isComplete = Object.keys(index.pieces).length === seen.length && seen.every((one) => one in index.pieces);
+      if (!isComplete) throw damaged(what, `its pieces are not those in ${INDEX_FILE}`);
+      return;
+    }
+    const { position = -1, offset = 0, hash } = placeOf(name) ?? {};
+    const volume = manifest.volumes[position];
+    const isInOrder = position > end.position || (position === end.position && offset >= end.offset);
+    if (volume === undefined || !isInOrder || data.length === 0 || offset + data.length > volume.sizeMib * MIB) {
+      throw damaged(what, 'it has a file that is no piece of its volumes');
+    }
+    if ((await sha256(data)) !== hash) throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
+    await sink.piece(position, offset, data);
+    seen.push(name);
+    end = { position, offset: offset + data.length };
+  }
+}
+
+/**
+ * Runs `read` with a function that writes pieces into empty images. Zeros stay holes, and the pieces of a volume
+ * without a path are dropped. Durable when it resolves.
+ */
+export async function intoImages(
+  paths: readonly (string | undefined)[],
+  read: (piece: Sink['piece']) => Promise<void>,
+): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const files: (FileHandle | undefined)[] = [];
+  for (const path of paths) files.push(path === undefined ? undefined : stack.use(await open(path, 'r+')));
+  let unsynced = 0;
+  await read(async (position, start, data) => {
+    const file = files[position];
+    if (file === undefined) return;
+    for (const { offset, length } of filled(data, 1)) {
+      for (let done = 0; done < length; ) {
+        done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
+      }
+      unsynced += length;
+    }
+    if (unsynced < SYNC_BYTES) return;
+    unsynced = 0;
+    await file.datasync();
+  });
+  for (const file of files) await file?.sync();
+}

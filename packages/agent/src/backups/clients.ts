@@ -1,0 +1,45 @@
+/** Connects exports and imports with the requests that carry their files. Either side may come first. */
+import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { N3xError } from '@n3x/core/base/errors';
+
+/** In ms: how long a job waits for its client, and the time between two looks. */
+const [CLIENT_MS, LOOK_MS] = [60_000, 50];
+
+/** The clients of this host's jobs, by job name. */
+export class Clients {
+  readonly #pipes = new Map<string, PassThrough>();
+
+  /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request. */
+  attach(job: string): PassThrough {
+    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `job ${job} has its client already`);
+    const pipe = new PassThrough();
+    // Both sides learn of a broken pipe when they use it.
+    pipe.on('error', () => pipe.destroy());
+    this.#pipes.set(job, pipe);
+    return pipe;
+  }
+
+  /** Waits for the request of a job. The pipe breaks with the signal. */
+  async wait(job: string, signal: AbortSignal): Promise<PassThrough> {
+    for (const dueMs = performance.now() + CLIENT_MS; performance.now() < dueMs; ) {
+      signal.throwIfAborted();
+      const pipe = this.#pipes.get(job);
+      if (pipe !== undefined) {
+        signal.addEventListener('abort', () => pipe.writableFinished || pipe.destroy());
+        return pipe;
+      }
+      await sleep(LOOK_MS, undefined, { signal });
+    }
+    throw new N3xError('N3X_TIMEOUT', 'no client has come for the file within a minute');
+  }
+
+  /** Forgets the pipes of ended jobs. A finished pipe may still have bytes for its reader. */
+  keepOnly(isActive: (job: string) => boolean): void {
+    for (const [job, pipe] of this.#pipes) {
+      if (isActive(job)) continue;
+      if (!pipe.writableFinished) pipe.destroy();
+      this.#pipes.delete(job);
+    }
+  }
+}

@@ -1,0 +1,98 @@
+/** Turns the files of a target into restic's options and environment. Their content goes nowhere else. */
+import { readFile, stat } from 'node:fs/promises';
+import { N3xError } from '@n3x/core/base/errors';
+import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
+import { childEnvironment } from '../drivers/exec.ts';
+
+/** Variables that a credentials file may set, and whether their values are secret. */
+const VARIABLES: Readonly<Record<string, boolean>> = {
+  AWS_ACCESS_KEY_ID: true,
+  AWS_SECRET_ACCESS_KEY: true,
+  AWS_SESSION_TOKEN: true,
+  AWS_DEFAULT_REGION: false,
+  RESTIC_REST_USERNAME: false,
+  RESTIC_REST_PASSWORD: true,
+};
+/** Largest key or credentials file, in bytes. */
+const FILE_BYTES_MAX = 1_048_576;
+
+/** How restic reaches a repository. */
+export interface Access {
+  readonly options: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  /** Texts to remove from restic's output. */
+  readonly secrets: readonly string[];
+}
+
+async function checkFile(what: string, path: string, host: string): Promise<void> {
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX) return;
+  const problem = found === undefined ? 'does not exist' : 'is empty, too large or no plain file';
+  throw new N3xError('N3X_CONFIG', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
+}
+
+async function readVariables(path: string, host: string): Promise<Record<string, string>> {
+  const variables: Record<string, string> = {};
+  for (const [at, line] of (await readFile(path, 'utf8')).split('\n').entries()) {
+    if (/^\s*(?:#|$)/.test(line)) continue;
+    const [, name = '', , value = ''] = /^(?:export )?(\w+)=(["']?)(\P{Cc}*)\2$/u.exec(line.trim()) ?? [];
+    if (!Object.hasOwn(VARIABLES, name)) {
+      const names = Object.keys(VARIABLES).join(', ');
+      throw new N3xError(
+        'N3X_CONFIG',
+        `line ${at + 1} of ${path} on host ${host} must be NAME=VALUE, with one of ${names}`,
+      );
+    }
+    variables[name] = value;
+  }
+  return variables;
+}
+
+/** restic 0.14 cannot add options to its ssh command, so this replaces the whole command. */
+function sshOptions({ repository, sshKeyFile, knownHostsFile }: TargetSettings): string[] {
+  const { user, host, port } = sftpLogin(repository) ?? {};
+  if (host === undefined) return [];
+  const words = [
+    ...['ssh', '-oBatchMode=yes', '-oConnectTimeout=15', '-oServerAliveInterval=30'],
+    ...(sshKeyFile === undefined ? [] : ['-oIdentitiesOnly=yes', '-i', sshKeyFile]),
+    ...(knownHostsFile === undefined ? [] : [`-oUserKnownHostsFile=${knownHostsFile}`]),
+    ...(user === undefined ? [] : ['-l', user]),
+    ...(port === undefined ? [] : ['-p', port]),
+    ...[host.replace(/[[\]]/g, ''), '-s', 'sftp'],
+  ];
+  return ['--option', `sftp.command=${words.join(' ')}`];
+}
+
+/** Reads the files of a target. Rejects with `N3X_CONFIG`, and never quotes a file. `host` is this host's name. */
+export async function accessTo(settings: TargetSettings, host: string): Promise<Access> {
+  const { repository, keyFile, credentialsFile, caFile } = settings;
+  const files = {
+    'key file': keyFile,
+    'credentials file': credentialsFile,
+    'CA file': caFile,
+    'ssh key': settings.sshKeyFile,
+    'file of known hosts': settings.knownHostsFile,
+  };
+  for (const [what, path] of Object.entries(files)) if (path !== undefined) await checkFile(what, path, host);
+  const variables = credentialsFile === undefined ? {} : await readVariables(credentialsFile, host);
+  // Without them, restic would ask a cloud's metadata service for the rights of the machine.
+  if (repository.startsWith('s3:') && !(variables['AWS_ACCESS_KEY_ID'] && variables['AWS_SECRET_ACCESS_KEY'])) {
+    throw new N3xError('N3X_CONFIG', 'S3 needs a --credentials-file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+  }
+  // restic reads these two variables only since 0.16.1. Every version takes them in the URL.
+  const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: password = '' } = variables;
+  const login = user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(password)}@`;
+  const inherited = Object.entries(childEnvironment()).filter(([name]) => !/^(?:RESTIC|AWS|MINIO)_/.test(name));
+  const secrets = Object.entries(variables).flatMap(([name, value]) => (VARIABLES[name] === true && value) || []);
+  return {
+    options: [...sshOptions(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
+    env: {
+      ...Object.fromEntries(inherited),
+      ...variables,
+      RESTIC_REPOSITORY: repository.replace(/^rest:https?:\/\//, (start) => `${start}${login}`),
+      RESTIC_PASSWORD_FILE: keyFile,
+      TZ: 'UTC',
+    },
+    secrets: secrets.flatMap((secret) => [secret, encodeURIComponent(secret)]),
+  };
+}

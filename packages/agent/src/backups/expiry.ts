@@ -1,0 +1,28 @@
+/** Decides which snapshots of a repository a prune deletes. */
+import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import type { Cluster } from '@n3x/core/model/cluster';
+import { retained } from '@n3x/core/model/retention';
+import { isOwn, type Stored } from './catalog.ts';
+
+/**
+ * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts by itself, so
+ * a new VM never pushes out the backups of a deleted one with the same name. `stored` has the newest first. `good` has
+ * the ids of the last good backups, which always stay.
+ */
+export function expired(
+  stored: readonly Stored[],
+  cluster: Cluster,
+  schedules: readonly BackupSchedule[],
+  good: ReadonlySet<string>,
+): Stored[] {
+  const own = stored.filter((one) => isOwn(cluster, one));
+  const old = own.filter(({ isWhole }) => !isWhole);
+  for (const { name, settings } of schedules) {
+    const made = own.filter((one) => one.isWhole && one.schedule === name && one.target === settings.target);
+    for (const ofVm of Map.groupBy(made, ({ vmUid }) => vmUid).values()) {
+      const kept = retained(settings.keep, ofVm);
+      old.push(...ofVm.filter((one) => !kept.has(one) && !good.has(one.id)));
+    }
+  }
+  return old;
+}

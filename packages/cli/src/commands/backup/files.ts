@@ -1,0 +1,198 @@
+/** `vm export` and `vm import`. The host checks the content of a file, so these only carry it. */
+import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
+import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { IMPORT_UPGRADE, MANIFEST_BYTES_MAX, MANIFEST_FILE, readTarHeader, TAR_BLOCK } from '@n3x/core/api/vm-archive';
+import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { reasonOf } from '../../arguments/file-error.ts';
+import { nameInProject, vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { ConnectionError } from '../../client/connection-error.ts';
+import { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { jobLine } from '../../output/backup-text.ts';
+import { Interrupted } from '../../output/error-report.ts';
+import { formatBytes } from '../../output/memory.ts';
+import { startProgress } from '../../wait/progress.ts';
+import { openBeside } from '../cluster/backup.ts';
+import { waitForJob } from './jobs.ts';
+import type { Flags } from './verbs.ts';
+
+/** Time limits in ms: until a stream opens, and for cancelling a job. */
+const [OPEN_MS, CANCEL_MS] = [12_000, 3_000];
+
+/** Runs the transfer of a job. If that fails here, it cancels the job, which would otherwise wait for a minute. */
+async function carrying<T>(context: Context, job: JobView, transfer: () => Promise<T>): Promise<T> {
+  try {
+    return await transfer();
+  } catch (error) {
+    const cancel = { deadline: new Deadline(CANCEL_MS), params: { name: job.name } };
+    await context.client.call('cancelBackupJob', cancel).catch(() => context.tell(`job ${job.name} ends by itself`));
+    if (context.terminal.interrupted.aborted) throw new Interrupted(`stopped the ${job.type}`, 'nothing of it remains');
+    throw error;
+  }
+}
+
+/** Sends the file of a VM to `write`. It is whole when this resolves. */
+async function download(
+  context: Context,
+  name: string,
+  { quiesce }: Flags,
+  write: (bytes: Uint8Array) => Promise<unknown>,
+) {
+  const { client, terminal } = context;
+  const started = await client.call('exportVm', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body: { quiesce },
+  });
+  const progress = startProgress(terminal.stderr, context.hidesProgress);
+  let bytes = 0;
+  const isWhole = await carrying(context, started.job, async () => {
+    const { body } = await client.stream('getVmExport', {
+      params: { name: started.job.name },
+      signal: terminal.interrupted,
+      openMs: OPEN_MS,
+    });
+    try {
+      for await (const chunk of body) {
+        await write(chunk);
+        if ((bytes + chunk.length) >>> 24 !== bytes >>> 24) progress.update(`export of ${name}: ${formatBytes(bytes)}`);
+        bytes += chunk.length;
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof N3xError || terminal.interrupted.aborted) throw error;
+      return false;
+    }
+  }).finally(() => progress.stop());
+  // The job knows why a stream has broken.
+  const job = await waitForJob(context, started.job);
+  if (!isWhole) throw new ConnectionError('the connection broke during the export', { connected: true });
+  return { job, bytes };
+}
+
+/** `vm export NAME FILE`. The file is there whole or not at all. */
+export async function exportVm(
+  context: Context,
+  [name = '', file = '']: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  context.refuseStale();
+  const cannotWrite = (cause: unknown): never => {
+    throw new N3xError(ERROR_CODES.storage, `cannot write ${file === '-' ? 'the output' : file}: ${reasonOf(cause)}`, {
+      cause,
+    });
+  };
+  const { stdout, cwd } = context.terminal;
+  if (file === '-') {
+    if (stdout.isTTY === true) throw new UsageError('an export is not text: name a file, or redirect the output');
+    await download(
+      context,
+      name,
+      flags,
+      async (bytes) => stdout.write(bytes) || (await once(stdout, 'drain').catch(cannotWrite)),
+    );
+    return;
+  }
+  const path = await realpath(resolve(cwd, file)).catch(() => resolve(cwd, file));
+  if ((await stat(path).catch(() => undefined))?.isFile() === false) {
+    throw new UsageError(`${file} is no plain file: name one, or - for standard output`);
+  }
+  const beside = await openBeside(path);
+  try {
+    await using output = beside.file;
+    const made = await download(context, name, flags, (bytes) => output.writeFile(bytes).catch(cannotWrite));
+    await output.sync().catch(cannotWrite);
+    await rename(beside.path, path).catch(cannotWrite);
+    await using directory = await open(dirname(path), 'r');
+    await directory.sync();
+    const text = () => `vm ${name}: exported to ${file}, ${formatBytes(made.bytes)} with ${made.job.message}\n`;
+    await context.show({ name, file, ...made }, { names: [file], text });
+  } finally {
+    await rm(beside.path, { force: true });
+  }
+}
+
+async function* chunksOf(context: Context, file: string): AsyncGenerator<Uint8Array> {
+  const { cwd, stdin } = context.terminal;
+  try {
+    yield* file === '-' ? stdin : createReadStream(resolve(cwd, file), { highWaterMark: 1_048_576 });
+  } catch (cause) {
+    throw new N3xError(ERROR_CODES.invalid, `cannot read ${file}: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+/** Reads `vm.json`, and returns all bytes that were read for it. */
+async function readHead(
+  chunks: AsyncGenerator<Uint8Array>,
+  file: string,
+): Promise<{ head: Buffer; manifest: Manifest }> {
+  let head = Buffer.alloc(0);
+  const fill = async (bytes: number): Promise<void> => {
+    while (head.length < bytes) {
+      const next = await chunks.next();
+      if (next.done === true) return;
+      head = Buffer.concat([head, next.value]);
+    }
+  };
+  await fill(TAR_BLOCK);
+  const header = readTarHeader(head.subarray(0, TAR_BLOCK));
+  if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) {
+    throw new UsageError(`${file} is not a file of \`n3xctl vm export\`: unpack it first if it is compressed`);
+  }
+  await fill(TAR_BLOCK + header.bytes);
+  try {
+    return {
+      head,
+      manifest: manifestSchema.parse(JSON.parse(head.toString('utf8', TAR_BLOCK, TAR_BLOCK + header.bytes))),
+    };
+  } catch (cause) {
+    throw new N3xError(
+      ERROR_CODES.corrupt,
+      `${file} is damaged: its ${MANIFEST_FILE} is not valid, or is from a newer n3x`,
+      { cause },
+    );
+  }
+}
+
+/** `vm import FILE`. */
+export async function importVm(context: Context, [file = '']: readonly string[], flags: Flags): Promise<void> {
+  context.refuseStale();
+  const chunks = chunksOf(context, file);
+  const { head, manifest } = await readHead(chunks, file);
+  const { client, terminal } = context;
+  const params = { name: vmNameIn(context.project, flags.as ?? nameInProject(manifest.name)) };
+  const body = { manifest, host: flags.to, pool: flags.pool, start: flags.start };
+  const { job: started, notes } = await client.call('importVm', { deadline: context.requestDeadline(), params, body });
+  context.warn(notes);
+  const signal = terminal.interrupted;
+  const progress = startProgress(terminal.stderr, context.hidesProgress);
+  const stream = await carrying(context, started, async () => {
+    const { stream: opened } = await client.upgrade('openVmImport', IMPORT_UPGRADE, {
+      params,
+      signal,
+      openMs: OPEN_MS,
+    });
+    async function* whole(): AsyncGenerator<Uint8Array> {
+      let bytes = head.length;
+      yield head;
+      for await (const chunk of chunks) {
+        bytes += chunk.length;
+        progress.update(`import of ${params.name}: ${formatBytes(bytes)}`);
+        yield chunk;
+      }
+    }
+    // The host closes the connection when it refuses the file, and the job says why.
+    await pipeline(whole(), opened.resume(), { signal }).catch((error: unknown) => {
+      if (error instanceof N3xError || signal.aborted) throw error;
+    });
+    return opened;
+  }).finally(() => progress.stop());
+  const job = await waitForJob(context, started).finally(() => stream.destroy());
+  await context.show({ job, notes }, { names: [params.name], text: () => jobLine(job) });
+}

@@ -1,0 +1,72 @@
+/** Backup jobs: waiting for one, listing them, and cancelling one. */
+import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import type { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { jobSubject, jobTable, progressText } from '../../output/backup-text.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { poll } from '../../wait/poll.ts';
+import { startProgress } from '../../wait/progress.ts';
+import { showList } from '../listing.ts';
+
+/** Default time limits in ms: of a request that reads a repository, and of a job. */
+const [REPOSITORY_MS, JOB_MS] = [180_000, 72 * 3_600_000];
+
+/** Limits for a request that reads a repository. One host gets all the time, because another would be as slow. */
+export function patiently(context: Context): { readonly deadline: Deadline; readonly pinned: true } {
+  return { deadline: context.deadline(REPOSITORY_MS), pinned: true };
+}
+
+/** The query of a list of the chosen project, or of all. */
+export function projectQuery(context: Context, { allProjects }: { readonly allProjects?: true }) {
+  return { ...context.consistency, ...(allProjects ? {} : { project: context.project }) };
+}
+
+/** Waits until a job has ended. Rejects with its reason when it has failed. */
+export async function waitForJob(context: Context, first: JobView): Promise<JobView> {
+  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
+  const { name } = first;
+  try {
+    const job = await poll(context, {
+      deadline: context.deadline(JOB_MS),
+      look: async () => {
+        const now = await context.client.call('getBackupJob', {
+          deadline: context.requestDeadline(),
+          params: { name },
+        });
+        progress.update(`${jobSubject(now)}: ${progressText(now)}`);
+        return now.endedAtMs === undefined ? undefined : now;
+      },
+      onTrouble: (text) => progress.update(text),
+      standing: () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup jobs' }),
+    });
+    if (job.state === 'done') return job;
+    throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
+  } finally {
+    progress.stop();
+  }
+}
+
+/** `backup jobs`. */
+export async function list(
+  context: Context,
+  _: readonly string[],
+  flags: { readonly allProjects?: true },
+): Promise<void> {
+  const query = projectQuery(context, flags);
+  const answer = await context.client.call('listBackupJobs', { deadline: context.requestDeadline(), query });
+  await showList(context, answer, { name: ({ name }) => name, table: jobTable });
+}
+
+/** `backup cancel JOB`. */
+export async function cancel(context: Context, [given = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const name = vmNameIn(context.project, given);
+  const answer = await context.client.call('cancelBackupJob', {
+    deadline: context.requestDeadline(),
+    params: { name },
+  });
+  const text = () => `job ${name}: ${answer.changed ? 'cancelled' : 'had ended already'}\n`;
+  await context.show({ name, ...answer }, { names: [name], text });
+}

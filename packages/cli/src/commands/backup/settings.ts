@@ -1,0 +1,126 @@
+/** The verbs of targets and schedules. */
+import { parseRetention } from '@n3x/core/model/retention';
+import { parseLabels } from '../../arguments/labels.ts';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { formatTime } from '../../output/age.ts';
+import { scheduleTable, targetTable } from '../../output/backup-text.ts';
+import { showList } from '../listing.ts';
+import { patiently, projectQuery } from './jobs.ts';
+
+type TargetFlags = { readonly keyFile: string } & Partial<
+  Record<'credentialsFile' | 'caFile' | 'sshKeyFile' | 'knownHostsFile', string>
+>;
+
+/** `backup target add NAME REPOSITORY`. */
+export async function addTarget(
+  context: Context,
+  [name = '', repository = '']: readonly string[],
+  flags: TargetFlags,
+): Promise<void> {
+  context.refuseStale();
+  const answer = await context.client.call('addBackupTarget', {
+    ...patiently(context),
+    params: { name },
+    body: { repository, ...flags },
+  });
+  const how = answer.isNewRepository ? 'added, with a new repository' : 'added, with the repository that was there';
+  await context.show(
+    { name, ...answer },
+    { names: [name], text: () => `backup target ${name}: ${answer.changed ? how : 'unchanged'}\n` },
+  );
+  if (answer.isNewRepository)
+    context.tell(`keep a copy of ${flags.keyFile} away from the hosts: nothing can be restored without it`);
+  if (answer.changed && repository.startsWith('/'))
+    context.tell(`every host must have the same file system at ${repository}`);
+}
+
+/** `backup target list`. */
+export async function listTargets(context: Context): Promise<void> {
+  const answer = await context.client.call('listBackupTargets', {
+    deadline: context.requestDeadline(),
+    query: context.consistency,
+  });
+  await showList(context, answer, { name: ({ name }) => name, table: targetTable });
+}
+
+/** `backup target remove NAME`. */
+export async function removeTarget(context: Context, [name = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const answer = await context.client.call('removeBackupTarget', {
+    deadline: context.requestDeadline(),
+    params: { name },
+  });
+  await context.show(
+    { name, ...answer },
+    { names: [name], text: () => `backup target ${name}: removed; its repository stays\n` },
+  );
+}
+
+interface ScheduleFlags {
+  readonly select?: readonly string[];
+  readonly at: string;
+  readonly keep: string;
+  readonly timeZone?: string;
+  readonly target?: string;
+  readonly quiesce?: true;
+}
+
+function readTimes(text: string): string[] {
+  const times = text.split(',').map((time) => time.trim().replace(/^\d:/, '0$&'));
+  const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
+  if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is no time of the day: write one like 02:30`);
+  return [...new Set(times)].sort();
+}
+
+/** `backup schedule add NAME`. */
+export async function addSchedule(
+  context: Context,
+  [given = '']: readonly string[],
+  flags: ScheduleFlags,
+): Promise<void> {
+  context.refuseStale();
+  const name = vmNameIn(context.project, given);
+  const keep = parseRetention(flags.keep);
+  if (!keep.ok) throw new UsageError(`--keep: ${keep.reason}`);
+  const { target, quiesce, timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC' } = flags;
+  const select = parseLabels('--select', flags.select?.flatMap((pairs) => pairs.split(',')) ?? []);
+  const body = { target, select, at: readTimes(flags.at), timeZone, keep: keep.retention, quiesce };
+  const answer = await context.client.call('addBackupSchedule', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body,
+  });
+  const { vms, nextAtMs } = answer.schedule;
+  const text = () =>
+    `backup schedule ${name}: ${answer.changed ? 'added' : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
+  await context.show(answer, { names: [name], text });
+  if (vms.length === 0) context.tell('it selects no VM of this project yet');
+  context.warn(answer.notes);
+}
+
+/** `backup schedule list`. */
+export async function listSchedules(
+  context: Context,
+  _: readonly string[],
+  flags: { readonly allProjects?: true },
+): Promise<void> {
+  const query = projectQuery(context, flags);
+  const answer = await context.client.call('listBackupSchedules', { deadline: context.requestDeadline(), query });
+  await showList(context, answer, { name: ({ name }) => name, table: scheduleTable });
+}
+
+/** `backup schedule remove NAME`. */
+export async function removeSchedule(context: Context, [given = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const name = vmNameIn(context.project, given);
+  const answer = await context.client.call('removeBackupSchedule', {
+    deadline: context.requestDeadline(),
+    params: { name },
+  });
+  await context.show(
+    { name, ...answer },
+    { names: [name], text: () => `backup schedule ${name}: removed; its backups stay\n` },
+  );
+}

@@ -1,0 +1,192 @@
+/** The verbs of backups, and the two verbs of VMs that make and read files. */
+import type { Command } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { type AddVerb, repeated, verbsOf } from '../verb.ts';
+
+const TARGET = ['--target <name>', 'the backup target, if there are several'] as const;
+const ALL = ['-A, --all-projects', 'those of all projects'] as const;
+const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
+const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
+const NO_WAIT = ['--no-wait', 'return once the job is accepted'] as const;
+const STOPPED = 'If its pool cannot take instant snapshots, as on ext4, the VM must be stopped.';
+const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
+ports. An existing VM is never changed.`;
+
+function placed(command: Command): Command {
+  return command
+    .option('--to <host>', 'the host for the VM (default: one that fits)')
+    .option('--pool <pool>', 'the pool for all its volumes (default: as before)');
+}
+
+function created(command: Command): Command {
+  return placed(command.option('--as <name>', 'another name for the VM')).option('--no-start', 'leave the VM stopped');
+}
+
+function addTargets(add: AddVerb): void {
+  add({
+    name: 'add',
+    description: 'add a restic repository, and create it if there is none',
+    examples: [
+      'n3xctl backup target add offsite sftp:backup@vault.example.org:/srv/n3x --key-file /run/keys/backup',
+      'n3xctl backup target add cloud s3:s3.example.org/n3x --key-file /run/keys/backup --credentials-file /run/keys/s3',
+    ],
+    notes:
+      'All files are on the hosts, and every host needs them. Keep a copy of the key elsewhere: nothing can be restored without it.',
+    load: async () => (await import('./settings.ts')).addTarget,
+  })
+    .argument('<name>', 'name of the target')
+    .argument('<repository>', '/PATH, sftp:USER@HOST:PATH, s3:HOST/BUCKET or rest:https://HOST/PATH')
+    .requiredOption('--key-file <path>', 'the password that encrypts the repository')
+    .option('--credentials-file <path>', 'lines of NAME=VALUE for S3 or REST')
+    .option('--ca-file <path>', "the authority of the server's certificate")
+    .option('--ssh-key-file <path>', "the ssh key for SFTP (default: root's)")
+    .option('--known-hosts-file <path>', "the ssh keys of SFTP servers (default: root's)");
+  add({
+    name: 'list',
+    description: 'list the backup targets',
+    examples: ['n3xctl backup target list -o wide'],
+    load: async () => (await import('./settings.ts')).listTargets,
+  });
+  add({
+    name: 'remove',
+    description: 'forget a target; its repository stays as it is',
+    examples: ['n3xctl backup target remove offsite'],
+    load: async () => (await import('./settings.ts')).removeTarget,
+  }).argument('<name>', 'name of the target');
+}
+
+function addSchedules(add: AddVerb): void {
+  add({
+    name: 'add',
+    description: 'back up VMs of a project every day',
+    examples: ['n3xctl backup schedule add nightly --select tier=prod --at 02:30 --keep 7d,4w,12m'],
+    notes: STOPPED,
+    load: async () => (await import('./settings.ts')).addSchedule,
+  })
+    .argument('<name>', 'name of the schedule')
+    .addOption(repeated('--select <key=value>', 'only VMs with this label; default: all with volumes'))
+    .requiredOption('--at <times>', 'times of the day, like 02:30 or 06:00,18:00')
+    .requiredOption('--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months')
+    .option('--time-zone <zone>', "the zone of --at (default: this machine's)")
+    .option(...TARGET)
+    .option(...QUIESCE);
+  add({
+    name: 'list',
+    description: 'list the schedules of a project',
+    examples: ['n3xctl backup schedule list -A'],
+    load: async () => (await import('./settings.ts')).listSchedules,
+  }).option(...ALL);
+  add({
+    name: 'remove',
+    description: 'remove a schedule; its backups stay',
+    examples: ['n3xctl backup schedule remove nightly'],
+    load: async () => (await import('./settings.ts')).removeSchedule,
+  }).argument('<name>', 'name of the schedule');
+}
+
+function addReading(add: AddVerb): void {
+  created(
+    add({
+      name: 'restore',
+      description: 'create a VM from a backup, also from one of another cluster',
+      examples: ['n3xctl backup restore web', 'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start'],
+      notes: NEW_VM,
+      load: async () => (await import('./verbs.ts')).restore,
+    }).argument(...BACKUP),
+  )
+    .option(...TARGET)
+    .option(...NO_WAIT);
+  add({
+    name: 'verify',
+    description: 'check a repository, and read a backup or all of it',
+    examples: ['n3xctl backup verify web', 'n3xctl backup verify --target offsite'],
+    load: async () => (await import('./verbs.ts')).verify,
+  })
+    .argument('[backup]', `${BACKUP[1]} (default: everything)`)
+    .option(...TARGET)
+    .option(...NO_WAIT);
+  placed(
+    add({
+      name: 'test',
+      description: 'boot a backup without a network until it is ready, then delete that VM',
+      examples: ['n3xctl backup test web'],
+      load: async () => (await import('./verbs.ts')).test,
+    }).argument(...BACKUP),
+  )
+    .option(...TARGET)
+    .option(...NO_WAIT);
+}
+
+/** Adds the noun. */
+export function addBackups(program: Command, terminal: Terminal): void {
+  const noun = program.command('backup').description('back up VMs with restic, and restore them');
+  const add = verbsOf(noun, terminal);
+  addTargets(verbsOf(noun.command('target').description('choose where backups go'), terminal));
+  addSchedules(verbsOf(noun.command('schedule').description('make backups regularly'), terminal));
+  add({
+    name: 'now',
+    description: 'back up a VM with all its volumes',
+    examples: ['n3xctl backup now web'],
+    notes: `${STOPPED} No retention deletes this backup.`,
+    load: async () => (await import('./verbs.ts')).now,
+  })
+    .argument('<vm>', 'name of the VM')
+    .option(...TARGET)
+    .option(...QUIESCE)
+    .option('--full', 'read all data, also what has not changed')
+    .option(...NO_WAIT);
+  add({
+    name: 'list',
+    description: 'list the backups in the repositories, newest first',
+    examples: ['n3xctl backup list web', 'n3xctl backup list -A -o wide'],
+    load: async () => (await import('./verbs.ts')).list,
+  })
+    .argument('[vm]', 'only those of this VM')
+    .option(...TARGET)
+    .option(...ALL);
+  addReading(add);
+  add({
+    name: 'delete',
+    description: 'delete one backup',
+    examples: ['n3xctl backup delete 3f9a01c2'],
+    load: async () => (await import('./verbs.ts')).remove,
+  })
+    .argument('<id>', 'id of the backup')
+    .option(...TARGET)
+    .option(...NO_WAIT);
+  add({
+    name: 'jobs',
+    description: 'list the running and the recent jobs, with their results',
+    examples: ['n3xctl backup jobs -A'],
+    load: async () => (await import('./jobs.ts')).list,
+  }).option(...ALL);
+  add({
+    name: 'cancel',
+    description: 'end a job; a VM that it was restoring is deleted',
+    examples: ['n3xctl backup cancel j1042'],
+    load: async () => (await import('./jobs.ts')).cancel,
+  }).argument('<job>', 'name of the job');
+}
+
+/** Adds `vm export` and `vm import`. */
+export function addVmFiles(add: AddVerb): void {
+  add({
+    name: 'export',
+    description: 'write a VM with its volumes to a file',
+    examples: ['n3xctl vm export web web.tar'],
+    notes: `${STOPPED} The file is not encrypted.`,
+    load: async () => (await import('./files.ts')).exportVm,
+  })
+    .argument('<name>', 'name of the VM')
+    .argument('<path>', 'the file, or - for standard output')
+    .option(...QUIESCE);
+  created(
+    add({
+      name: 'import',
+      description: 'create a VM from a file of `vm export`',
+      examples: ['n3xctl vm import web.tar --as web2'],
+      notes: NEW_VM,
+      load: async () => (await import('./files.ts')).importVm,
+    }).argument('<path>', 'the file, or - for standard input'),
+  );
+}

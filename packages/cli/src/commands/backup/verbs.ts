@@ -1,0 +1,89 @@
+/** The verbs that make, list and read backups. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { backupTable, jobLine } from '../../output/backup-text.ts';
+import { showList } from '../listing.ts';
+import { patiently, projectQuery, waitForJob } from './jobs.ts';
+
+/** Flags of these verbs. Each verb has some of them. */
+export interface Flags extends Partial<Record<'target' | 'as' | 'to' | 'pool', string>> {
+  readonly wait?: boolean;
+  readonly start?: boolean;
+  readonly quiesce?: true;
+  readonly full?: true;
+  readonly allProjects?: true;
+}
+
+/** Starts a job, waits for it unless told not to, and shows it. */
+async function run(context: Context, flags: Flags, start: () => Promise<RouteResult<'createBackup'>>): Promise<void> {
+  context.refuseStale();
+  const { job: started, notes } = await start();
+  context.warn(notes);
+  const job = flags.wait === false ? started : await waitForJob(context, started);
+  const made = job.type === 'backup' ? job.backup?.slice(0, 8) : job.type === 'restore' ? job.creates?.name : undefined;
+  await context.show({ job, notes }, { names: [(job.state === 'done' && made) || job.name], text: () => jobLine(job) });
+}
+
+function chosen(context: Context, [backup = '']: readonly string[], { target }: Flags) {
+  return { backup, project: context.project, target };
+}
+
+/** `backup now VM`. */
+export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
+  const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
+  return run(context, flags, () =>
+    context.client.call('createBackup', { deadline: context.requestDeadline(), params: { name }, body }),
+  );
+}
+
+/** `backup list [VM]`. It shows what it has found, and fails if a target could not be read. */
+export async function list(context: Context, [vm]: readonly string[], flags: Flags): Promise<void> {
+  const query = {
+    ...(vm === undefined ? projectQuery(context, flags) : { ...context.consistency, vm }),
+    target: flags.target,
+  };
+  const answer = await context.client.call('listBackups', { ...patiently(context), query });
+  await showList(context, answer, { name: ({ id }) => id.slice(0, 8), table: backupTable });
+  if (answer.problems.length > 0)
+    throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
+}
+
+/** `backup restore BACKUP`. */
+export function restore(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
+  const body = { ...chosen(context, args, flags), as, host: flags.to, pool: flags.pool, start: flags.start };
+  return run(context, flags, () => context.client.call('restoreBackup', { ...patiently(context), body }));
+}
+
+/** `backup test BACKUP`. */
+export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  const body = { ...chosen(context, args, flags), host: flags.to, pool: flags.pool };
+  return run(context, flags, () => context.client.call('testBackup', { ...patiently(context), body }));
+}
+
+/** `backup verify [BACKUP]`. */
+export function verify(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  return run(context, flags, async () => {
+    const { client } = context;
+    if (args.length > 0)
+      return await client.call('verifyBackup', { ...patiently(context), body: chosen(context, args, flags) });
+    const deadline = context.requestDeadline();
+    const names =
+      flags.target === undefined
+        ? (await client.call('listBackupTargets', { deadline })).items.map(({ name }) => name)
+        : [flags.target];
+    const [name] = names;
+    if (name === undefined || names.length > 1) throw new UsageError('name a VM, a backup, or a target with --target');
+    return await client.call('verifyBackupTarget', { deadline, params: { name } });
+  });
+}
+
+/** `backup delete ID`. */
+export function remove(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  return run(context, flags, () =>
+    context.client.call('deleteBackup', { ...patiently(context), body: chosen(context, args, flags) }),
+  );
+}

@@ -1,0 +1,139 @@
+/** Backups, their targets, schedules and jobs as text. */
+import type { VmView } from '@n3x/core/api/schemas';
+import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
+import { formatAge, formatSpan, formatTime } from './age.ts';
+import { formatBytes, formatMemory } from './memory.ts';
+import { type Column, printable, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+const UNITS = [
+  ['last', ''],
+  ['hours', 'h'],
+  ['days', 'd'],
+  ['weeks', 'w'],
+  ['months', 'm'],
+  ['years', 'y'],
+] as const;
+
+/** The table of targets. */
+export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<TargetView>[] = [
+    { head: 'NAME', cell: ({ name }) => name },
+    { head: 'REPOSITORY', cell: ({ settings }) => printable(settings?.repository ?? '(hidden)') },
+    { head: 'KEY FILE', cell: ({ settings }) => settings?.keyFile ?? '(hidden)', wide: true },
+    {
+      head: 'CREDENTIALS',
+      cell: ({ settings }) => settings?.credentialsFile ?? settings?.sshKeyFile ?? '-',
+      wide: true,
+    },
+    { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
+  ];
+  return renderTable(columns, targets, wide);
+}
+
+/** The table of schedules. */
+export function scheduleTable(schedules: readonly ScheduleView[], _: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<ScheduleView>[] = [
+    { head: 'NAME', cell: ({ name }) => name },
+    { head: 'TARGET', cell: ({ settings }) => settings.target },
+    {
+      head: 'SELECT',
+      cell: ({ settings }) =>
+        Object.entries(settings.select)
+          .map((pair) => pair.join('='))
+          .join(',') || 'all',
+    },
+    { head: 'AT', cell: ({ settings }) => `${settings.at.join(',')} ${settings.timeZone}` },
+    {
+      head: 'KEEP',
+      cell: ({ settings: { keep } }) =>
+        UNITS.flatMap(([unit, letter]) => (keep[unit] ? `${keep[unit]}${letter}` : [])).join(','),
+    },
+    { head: 'NEXT', cell: ({ nextAtMs }) => `in ${formatSpan(nextAtMs - nowMs)}` },
+    { head: 'VMS', cell: ({ vms }) => (wide ? vms.join(',') || '-' : String(vms.length)) },
+  ];
+  return renderTable(columns, schedules, wide);
+}
+
+/** The table of backups. */
+export function backupTable(backups: readonly BackupView[], _: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<BackupView>[] = [
+    { head: 'ID', cell: ({ id }) => id.slice(0, 8) },
+    { head: 'VM', cell: ({ vm }) => vm },
+    { head: 'TIME', cell: ({ atMs }) => formatTime(atMs) },
+    { head: 'AGE', cell: ({ atMs }) => formatAge(atMs, nowMs) },
+    { head: 'SIZE', cell: ({ sizeMib }) => (sizeMib === 0 ? '-' : formatMemory(sizeMib)) },
+    { head: 'TARGET', cell: ({ target }) => target },
+    { head: 'SCHEDULE', cell: ({ schedule }) => printable(schedule ?? '-') },
+    { head: 'GUEST', cell: ({ consistency }) => printable(consistency), wide: true },
+    { head: 'CLUSTER', cell: ({ cluster }) => printable(cluster), wide: true },
+  ];
+  return renderTable(columns, backups, wide);
+}
+
+/** What a job does, such as `the backup of web`. */
+export function jobSubject({ type, vm, creates, target, backup }: JobView): string {
+  const noun = type === 'verify' ? 'check' : type === 'delete' ? 'deletion' : type;
+  if (type === 'restore' || backup === undefined || type === 'backup')
+    return `the ${noun} of ${creates?.name ?? vm ?? target}`;
+  return `the ${noun} of backup ${backup.slice(0, 8)} of ${vm}`;
+}
+
+/** How far an active job is. */
+export function progressText({ state, host, bytes }: JobView): string {
+  if (state === 'waiting') return `waits for its turn on ${host}`;
+  return `runs on ${host}${bytes === 0 ? '' : `, ${formatBytes(bytes)} so far`}`;
+}
+
+/** The line for a job that was accepted, or that went well. */
+export function jobLine(job: JobView): string {
+  const { type, vm, creates, host, target } = job;
+  const [id, message] = [job.backup?.slice(0, 8), printable(job.message ?? '')];
+  if (job.state !== 'done') return `job ${job.name}: ${jobSubject(job)} ${progressText(job)}\n`;
+  if (type === 'backup') return `backup ${id}: ${vm} is in ${target}; ${message}\n`;
+  if (type !== 'restore' && type !== 'import')
+    return `${id === undefined ? `backup target ${target}` : `backup ${id} of ${vm}`}: ${message}\n`;
+  const how = id === undefined ? 'imported' : `restored from backup ${id}`;
+  return `vm ${creates?.name}: ${how} on ${host}, ${creates?.start === true ? 'and starts' : 'and stays stopped'}; ${message}\n`;
+}
+
+/** The table of jobs. */
+export function jobTable(jobs: readonly JobView[], paint: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<JobView>[] = [
+    { head: 'JOB', cell: ({ name }) => name },
+    { head: 'TYPE', cell: ({ type }) => type },
+    { head: 'VM', cell: ({ type, vm, creates }) => (type === 'test' ? vm : (creates?.name ?? vm)) ?? '-' },
+    { head: 'TARGET', cell: ({ target }) => target ?? '-' },
+    { head: 'BACKUP', cell: ({ backup }) => backup?.slice(0, 8) ?? '-', wide: true },
+    { head: 'HOST', cell: ({ host }) => host, wide: true },
+    { head: 'STATE', cell: ({ state }) => (state === 'failed' ? paint('bad', state) : state) },
+    { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
+    { head: 'RESULT', cell: (job) => printable(job.message ?? progressText(job)) },
+  ];
+  return renderTable(columns, jobs, wide);
+}
+
+/** The age of a VM's last good backup, for a table. */
+export function lastBackupCell({ backups }: VmView, nowMs: number): string {
+  const [last] = backups?.good ?? [];
+  const trouble = backups?.schedules.some(({ overdue }) => overdue) ? 'overdue' : backups?.failure && 'failing';
+  return [last && formatAge(last.atMs, nowMs), trouble].filter(Boolean).join(',') || '-';
+}
+
+/** The lines about backups in `vm show`. */
+export function backupFields(
+  { backups }: VmView,
+  paint: Paint,
+  nowMs: number,
+): (readonly [string, string | undefined])[] {
+  const { good = [], schedules = [], failure } = backups ?? {};
+  const late = schedules.flatMap(({ schedule, overdue }) => (overdue ? schedule : []));
+  return [
+    ...good.map(
+      ({ id, target, atMs }) =>
+        ['Last backup', `${id.slice(0, 8)} in ${target}, ${formatTime(atMs)} (${formatAge(atMs, nowMs)} ago)`] as const,
+    ),
+    ['Backup failed', failure && paint('bad', `${formatAge(failure.atMs, nowMs)} ago: ${printable(failure.message)}`)],
+    ['Backup overdue', late.length === 0 ? undefined : paint('bad', `by schedule ${late.join(', ')}`)],
+  ];
+}

@@ -1,0 +1,234 @@
+/** Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { backupJobSchema, manifestSchema } from '../model/backup-job.ts';
+import { backupScheduleSchema, scheduleSettingsSchema } from '../model/backup-schedule.ts';
+import { backupTargetSchema, targetSettingsSchema } from '../model/backup-target.ts';
+import { nameSchema } from '../model/names.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { CHANGE, READ } from './route-errors.ts';
+import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { ARCHIVE_MEDIA_TYPE, IMPORT_UPGRADE } from './vm-archive.ts';
+
+/** A backup in a repository. */
+export const backupViewSchema = z.object({
+  id: z.string(),
+  target: z.string(),
+  vm: z.string(),
+  /** The name of the cluster that made it. */
+  cluster: z.string(),
+  /** The moment of its data. */
+  atMs: z.number(),
+  /** Null for a backup that a user asked for. No retention deletes those. */
+  schedule: z.string().nullable(),
+  consistency: z.string(),
+  /** The size of all its volumes. */
+  sizeMib: z.int(),
+});
+/** A backup in a repository. */
+export type BackupView = z.infer<typeof backupViewSchema>;
+
+/** A target as clients see it. Only those who may read the whole cluster get its settings. */
+export const targetViewSchema = backupTargetSchema.partial({ settings: true });
+/** A target as clients see it. */
+export type TargetView = z.infer<typeof targetViewSchema>;
+
+/** A schedule as clients see it. */
+export const scheduleViewSchema = backupScheduleSchema.extend({ nextAtMs: z.number(), vms: z.array(z.string()) });
+/** A schedule as clients see it. */
+export type ScheduleView = z.infer<typeof scheduleViewSchema>;
+
+/** A job as clients see it. */
+export const jobViewSchema = backupJobSchema.omit({ saved: true });
+/** A job as clients see it. */
+export type JobView = z.infer<typeof jobViewSchema>;
+
+const target = nameSchema.optional();
+const named = z.strictObject({ name: vmNameSchema });
+const ofTarget = z.strictObject({ name: nameSchema });
+const inProject = readQuerySchema.extend({ project: projectNameSchema.optional() });
+const quiesce = z.boolean().default(false);
+/** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
+const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: projectNameSchema.optional(), target });
+/** The host and the pool of the new VM, and whether it starts. */
+const placed = { host: nameSchema.optional(), pool: nameSchema.optional(), start: z.boolean().default(true) };
+const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
+const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const REPOSITORY = ['N3X_DRIVER', 'N3X_CONFIG', 'N3X_CORRUPT'] as const;
+const tag = 'backups';
+
+/** Routes of backups, by operation id. */
+export const VM_BACKUP_ROUTES = {
+  listBackupTargets: {
+    ...{ method: 'GET', path: '/v1/backup-targets', tag, summary: 'List backup targets', changes: false },
+    access: { action: 'read', resource: 'backuptarget', verb: 'list', anywhere: true },
+    query: readQuerySchema,
+    answer: { type: 'json', schema: listSchema(targetViewSchema) },
+    errors: READ,
+  },
+  addBackupTarget: {
+    ...{ method: 'PUT', path: '/v1/backup-targets/:name', tag, summary: 'Add a backup target', changes: true },
+    description: 'The host opens the repository with the key, and creates it if there is none.',
+    access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
+    params: ofTarget,
+    body: targetSettingsSchema,
+    answer: { type: 'json', schema: changeResponseSchema.extend({ isNewRepository: z.boolean() }) },
+    errors: [...EDIT, ...REPOSITORY],
+  },
+  removeBackupTarget: {
+    ...{ method: 'DELETE', path: '/v1/backup-targets/:name', tag, changes: true },
+    summary: 'Remove a backup target, and leave its repository as it is',
+    access: { action: 'govern', resource: 'backuptarget', verb: 'remove' },
+    params: ofTarget,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: EDIT,
+  },
+  verifyBackupTarget: {
+    ...{ method: 'POST', path: '/v1/backup-targets/:name/verify', tag, changes: true },
+    summary: 'Start a job that reads and checks a whole repository',
+    access: { action: 'govern', resource: 'backuptarget', verb: 'verify' },
+    params: ofTarget,
+    answer: started,
+    errors: EDIT,
+  },
+  listBackupSchedules: {
+    ...{ method: 'GET', path: '/v1/backup-schedules', tag, summary: 'List backup schedules', changes: false },
+    access: { action: 'read', resource: 'backupschedule', verb: 'list', anywhere: true },
+    query: inProject,
+    answer: { type: 'json', schema: listSchema(scheduleViewSchema) },
+    errors: READ,
+  },
+  addBackupSchedule: {
+    ...{ method: 'PUT', path: '/v1/backup-schedules/:name', tag, summary: 'Add a backup schedule', changes: true },
+    access: { action: 'write', resource: 'backupschedule', verb: 'add' },
+    params: named,
+    body: scheduleSettingsSchema.partial({ target: true }),
+    answer: {
+      type: 'json',
+      schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, notes: z.array(z.string()) }),
+    },
+    errors: EDIT,
+  },
+  removeBackupSchedule: {
+    ...{ method: 'DELETE', path: '/v1/backup-schedules/:name', tag, changes: true },
+    summary: 'Remove a backup schedule, and keep its backups',
+    access: { action: 'write', resource: 'backupschedule', verb: 'remove' },
+    params: named,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: EDIT,
+  },
+  listBackups: {
+    ...{ method: 'GET', path: '/v1/backups', tag, summary: 'List the backups in the repositories', changes: false },
+    description: 'Backups of other clusters are for admins only. `problems` names the targets that could not be read.',
+    access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
+    query: inProject.extend({ vm: vmNameSchema.optional(), target }),
+    answer: { type: 'json', schema: listSchema(backupViewSchema).extend({ problems: z.array(z.string()) }) },
+    errors: [...READ, 'N3X_NOT_FOUND', ...REPOSITORY],
+  },
+  createBackup: {
+    ...{ method: 'POST', path: '/v1/vms/:name/backups', tag, summary: 'Start a backup of a VM', changes: true },
+    access: { action: 'operate', resource: 'backup', verb: 'create' },
+    params: named,
+    body: z.strictObject({ target, quiesce, full: z.boolean().default(false) }),
+    answer: started,
+    errors: EDIT,
+  },
+  restoreBackup: {
+    ...{
+      method: 'POST',
+      path: '/v1/backups/restore',
+      tag,
+      summary: 'Start to create a VM from a backup',
+      changes: true,
+    },
+    description: 'It also needs everything that creating this VM needs.',
+    access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
+    body: chosen.extend({ as: vmNameSchema.optional(), ...placed }),
+    answer: started,
+    errors: [...EDIT, ...REPOSITORY],
+  },
+  testBackup: {
+    ...{ method: 'POST', path: '/v1/backups/test', tag, changes: true },
+    summary: 'Start a job that boots a backup without a network',
+    access: { action: 'write', resource: 'backup', verb: 'test', anywhere: true },
+    body: chosen.extend({ host: placed.host, pool: placed.pool }),
+    answer: started,
+    errors: [...EDIT, ...REPOSITORY],
+  },
+  verifyBackup: {
+    ...{ method: 'POST', path: '/v1/backups/verify', tag, changes: true },
+    summary: 'Start a job that checks a repository and reads one backup',
+    access: { action: 'operate', resource: 'backup', verb: 'verify', anywhere: true },
+    body: chosen,
+    answer: started,
+    errors: [...EDIT, ...REPOSITORY],
+  },
+  deleteBackup: {
+    ...{ method: 'POST', path: '/v1/backups/delete', tag, changes: true },
+    summary: 'Start a job that deletes one backup',
+    access: { action: 'write', resource: 'backup', verb: 'delete', anywhere: true },
+    body: chosen.extend({ backup: z.string().regex(/^[0-9a-f]{8,64}$/, 'name the id of a backup, not its VM') }),
+    answer: started,
+    errors: [...EDIT, ...REPOSITORY],
+  },
+  listBackupJobs: {
+    ...{ method: 'GET', path: '/v1/backup-jobs', tag, summary: 'List backup jobs, oldest first', changes: false },
+    access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
+    query: inProject,
+    answer: { type: 'json', schema: listSchema(jobViewSchema) },
+    errors: READ,
+  },
+  getBackupJob: {
+    ...{ method: 'GET', path: '/v1/backup-jobs/:name', tag, summary: 'Show one backup job', changes: false },
+    access: { action: 'read', resource: 'backup', verb: 'get' },
+    params: named,
+    query: readQuerySchema,
+    answer: { type: 'json', schema: jobViewSchema },
+    errors: [...READ, 'N3X_NOT_FOUND'],
+  },
+  cancelBackupJob: {
+    ...{ method: 'POST', path: '/v1/backup-jobs/:name/cancel', tag, summary: 'Cancel a backup job', changes: true },
+    access: { action: 'write', resource: 'backup', verb: 'cancel' },
+    params: named,
+    answer: { type: 'json', schema: changeResponseSchema },
+    errors: EDIT,
+  },
+  exportVm: {
+    ...{ method: 'POST', path: '/v1/vms/:name/export', tag, summary: 'Start an export of a VM', changes: true },
+    description: 'It takes a snapshot. Get the file of the job within a minute.',
+    access: { action: 'write', resource: 'vm', verb: 'export' },
+    params: named,
+    body: z.strictObject({ quiesce }),
+    answer: started,
+    errors: EDIT,
+  },
+  getVmExport: {
+    ...{ method: 'GET', path: '/v1/backup-jobs/:name/file', tag, summary: 'Get the file of an export', changes: false },
+    access: { action: 'write', resource: 'backup', verb: 'download' },
+    params: named,
+    answer: { type: 'bytes', mediaType: ARCHIVE_MEDIA_TYPE },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
+  },
+  importVm: {
+    ...{
+      method: 'POST',
+      path: '/v1/vms/:name/import',
+      tag,
+      summary: 'Start to create a VM from a file',
+      changes: true,
+    },
+    description: '`manifest` is the `vm.json` of the file. Send the whole file within a minute.',
+    access: { action: 'write', resource: 'vm', verb: 'import' },
+    params: named,
+    body: z.strictObject({ manifest: manifestSchema, ...placed }),
+    answer: started,
+    errors: EDIT,
+  },
+  openVmImport: {
+    ...{ method: 'GET', path: '/v1/vms/:name/import', tag, summary: 'Send the file of an import', changes: false },
+    description: `Needs the headers \`Connection: Upgrade\` and \`Upgrade: ${IMPORT_UPGRADE}\`. Send the file after the answer 101. The job has the result.`,
+    access: { action: 'write', resource: 'vm', verb: 'import' },
+    params: named,
+    answer: { type: 'upgrade', protocol: IMPORT_UPGRADE },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
+  },
+} as const;

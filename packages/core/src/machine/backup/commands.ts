@@ -1,0 +1,65 @@
+/** Commands about backups, exports and imports. Those that create a job have its name as `job` in their result. */
+import { z } from 'zod';
+import { scheduleSettingsSchema } from '../../model/backup-schedule.ts';
+import { targetSettingsSchema } from '../../model/backup-target.ts';
+import { nameSchema } from '../../model/names.ts';
+import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
+import { backupIdSchema } from '../../model/vm-backups.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { hostId, uid } from '../command-fields.ts';
+
+const yes = z.literal(true).optional();
+const [name, job, target] = [vmNameSchema, vmNameSchema, nameSchema];
+const bytes = z.int().min(0);
+/** One backup, with the VM that it is of. */
+const stored = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
+
+/** Commands about backups, exports and imports. */
+export const BACKUP_COMMANDS = [
+  z.strictObject({ type: z.literal('backupTargetAdd'), name: target, settings: targetSettingsSchema }),
+  z.strictObject({ type: z.literal('backupTargetRemove'), name: target }),
+  z.strictObject({ type: z.literal('backupScheduleAdd'), name, settings: scheduleSettingsSchema }),
+  z.strictObject({ type: z.literal('backupScheduleRemove'), name }),
+  z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: yes, full: yes }),
+  z.strictObject({ type: z.literal('backupExport'), name, quiesce: yes }),
+  /** Checks a repository and reads one backup. `on` is the host that does it. */
+  z.strictObject({ type: z.literal('backupVerify'), on: hostId, of: stored }),
+  /** Checks a repository and reads all of it. */
+  z.strictObject({ type: z.literal('backupTargetVerify'), on: hostId, name: target }),
+  z.strictObject({ type: z.literal('backupDelete'), on: hostId, of: stored }),
+  /**
+   * Creates a stopped VM whose volumes wait for their data. Without `of`, the data comes from a file. `labels` has the
+   * name in the label of each volume's file system.
+   */
+  z.strictObject({
+    type: z.literal('backupRestore'),
+    ...{ name, uid, spec: vmSpecSchema, on: hostId, of: stored.optional() },
+    labels: z.array(nameSchema).max(VOLUMES_MAX),
+    after: z.enum(['start', 'stay', 'test']),
+  }),
+  z.strictObject({ type: z.literal('backupCancel'), job }),
+  /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */
+  z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),
+  /** The host begins a job. Refused while the job must wait for others. */
+  z.strictObject({ type: z.literal('backupStart'), hostId, job }),
+  z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes }),
+  /** The VM of a test has its data, and starts. */
+  z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
+  /**
+   * The host has ended a job. `made` is the new backup. With `isBase`, its snapshot stays for the next backup. With
+   * `isUntidy`, the repository has unfinished backups to prune.
+   */
+  z.strictObject({
+    type: z.literal('backupEnd'),
+    ...{ hostId, job, bytes, ok: z.boolean(), message: z.string().max(512), isUntidy: yes },
+    made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
+  }),
+  /** The leader ends the jobs of hosts that are gone, and deletes the snapshots that no backup needs. */
+  z.strictObject({ type: z.literal('backupSweep') }),
+  /** The leader notes that a schedule has made no good backup of a VM for too long. */
+  z.strictObject({ type: z.literal('backupOverdue'), name, schedule: name }),
+] as const;
+
+type Any = z.infer<(typeof BACKUP_COMMANDS)[number]>;
+/** Any of these commands, or the one with the given type. */
+export type BackupCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;

@@ -1,0 +1,41 @@
+/** Backup targets, schedules and jobs. */
+import { kind } from '../kind.ts';
+import { BACKUP_COMMANDS } from './commands.ts';
+import { checkBackups } from './invariants.ts';
+import {
+  applyBackupBoot,
+  applyBackupCancel,
+  applyBackupEnd,
+  applyBackupProgress,
+  applyBackupStart,
+  applyBackupSweep,
+} from './progress.ts';
+import { applyBackupRestore, applyRepositoryJob } from './read.ts';
+import { applyBackupDue, applyBackupExport, applyBackupNow, applyBackupOverdue } from './save.ts';
+import { applyScheduleAdd, applyScheduleRemove, applyTargetAdd, applyTargetRemove } from './settings.ts';
+
+/** Backup targets, schedules and jobs. */
+export const BACKUP = kind({
+  commands: BACKUP_COMMANDS,
+  rules: {
+    backupTargetAdd: { since: 5, needs: 'govern', apply: applyTargetAdd },
+    backupTargetRemove: { since: 5, needs: 'govern', apply: applyTargetRemove },
+    backupTargetVerify: { since: 5, needs: 'govern', apply: applyRepositoryJob },
+    backupScheduleAdd: { since: 5, needs: 'write', apply: applyScheduleAdd },
+    backupScheduleRemove: { since: 5, needs: 'write', apply: applyScheduleRemove },
+    backupNow: { since: 5, needs: 'operate', apply: applyBackupNow },
+    backupExport: { since: 5, needs: 'write', apply: applyBackupExport },
+    backupVerify: { since: 5, needs: 'operate', apply: applyRepositoryJob },
+    backupDelete: { since: 5, needs: 'write', apply: applyRepositoryJob },
+    backupRestore: { since: 5, needs: 'write', apply: applyBackupRestore },
+    backupCancel: { since: 5, needs: 'write', apply: applyBackupCancel },
+    backupDue: { since: 5, needs: 'host', apply: applyBackupDue },
+    backupStart: { since: 5, needs: 'host', apply: applyBackupStart },
+    backupProgress: { since: 5, needs: 'host', apply: applyBackupProgress },
+    backupBoot: { since: 5, needs: 'host', apply: applyBackupBoot },
+    backupEnd: { since: 5, needs: 'host', apply: applyBackupEnd },
+    backupSweep: { since: 5, needs: 'server', apply: applyBackupSweep },
+    backupOverdue: { since: 5, needs: 'server', apply: applyBackupOverdue },
+  },
+  invariants: { all: checkBackups },
+});

@@ -1,0 +1,168 @@
+/** The life of a job, from its start to its end. Every end passes through {@link endJob}, which leaves nothing behind. */
+
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type BackupJob, isActive } from '../../model/backup-job.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { shortId } from '../../model/vm-backups.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { applyVmDelete, setPower } from '../vm/vm.ts';
+import { withVolumes } from '../volume/volumes.ts';
+import type { BackupCommand } from './commands.ts';
+import { abandonedJobs, needlessSnapshots } from './due.ts';
+import { activeJobs, addJob, mayStart } from './queue.ts';
+import { backupsOf, noteFailure, putBackups, putScheduled, scheduledOf } from './record.ts';
+import { unknown } from './settings.ts';
+
+/** A job fails when n3xd has ended this often during it. */
+const STARTS_MAX = 3;
+
+type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made'>;
+
+/** The active job that a host reports on. */
+function ownJob(tx: Transaction, { hostId, job }: { hostId: number; job: string }): BackupJob | undefined {
+  const found = tx.state.table('backup').get(job);
+  return found?.hostId === hostId && isActive(found) ? found : undefined;
+}
+
+/** The VM that a job saves or creates, unless it was deleted. */
+function vmOf(tx: Transaction, { saved, creates }: BackupJob): Vm | undefined {
+  const named = saved ?? creates;
+  const vm = tx.state.vm(named?.name ?? '');
+  return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
+}
+
+function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, message, made }: Outcome): void {
+  const found = vmOf(tx, job);
+  if (found === undefined) return;
+  if (!ok || made === undefined) return noteFailure(tx, found, target, message);
+  const { failure, good, schedules } = backupsOf(found);
+  const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
+  const vm = putBackups(tx, found, {
+    good: [{ target, id: made.id, atMs: made.atMs, ...base }, ...good.filter((one) => one.target !== target)],
+    schedules,
+    ...(failure === undefined || failure.target === target ? {} : { failure }),
+  });
+  if (job.schedule !== undefined && tx.state.table('backupschedule').get(job.schedule) !== undefined) {
+    const { overdue: _, ...last } = scheduledOf(vm, job.schedule);
+    putScheduled(tx, vm, { ...last, goodAtMs: Math.max(tx.atMs, last.triedAtMs) });
+  }
+  tx.event({ kind: 'vm', name: vm.name }, 'BackedUp', `backup ${shortId(made.id)} is in ${target}: ${message}`);
+}
+
+/** Deletes a VM that a job has created, with all its volumes. */
+function takeBack(tx: Transaction, vm: Vm): void {
+  tx.put(
+    withVolumes(
+      vm,
+      vmVolumes(vm).map(({ keep: _, ...volume }) => volume),
+    ),
+  );
+  applyVmDelete(tx, { type: 'vmDelete', name: vm.name });
+}
+
+function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message }: Outcome): void {
+  const vm = vmOf(tx, job);
+  const source = job.backup === undefined ? 'a file' : `backup ${shortId(job.backup)}`;
+  if (ok) {
+    tx.event({ kind: 'vm', name }, 'Restored', `has its data from ${source}`);
+    if (vm !== undefined && job.creates?.start === true) setPower(tx, vm, 'running');
+    return;
+  }
+  tx.event({ kind: 'vm', name }, 'RestoreFailed', `the restore from ${source} failed: ${message}`, 'error');
+  // A VM that has all its images may have been started, and may have new data.
+  const isWhole = vm?.volumes?.every(({ origin }) => origin === undefined) === true;
+  if (vm !== undefined && !isWhole) takeBack(tx, vm);
+}
+
+const REASONS = { test: 'BackupTest', verify: 'BackupVerify', delete: 'BackupDelete', prune: 'BackupPrune' } as const;
+
+function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, { ok, message }: Outcome): void {
+  const copy = vmOf(tx, job);
+  if (copy !== undefined) takeBack(tx, copy);
+  const owner = tx.state.vm(job.vm ?? '');
+  if (type === 'delete' && ok && owner?.backups?.good.some(({ id }) => id === job.backup) === true) {
+    putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
+  }
+  const about =
+    job.vm === undefined
+      ? { kind: 'backuptarget' as const, name: job.target ?? '' }
+      : { kind: 'vm' as const, name: job.vm };
+  const text = job.backup === undefined ? message : `backup ${shortId(job.backup)}: ${message}`;
+  tx.event(about, `${REASONS[type]}${ok ? 'Done' : 'Failed'}`, text, ok ? 'info' : 'error');
+}
+
+function dropSnapshots(tx: Transaction): number {
+  const needless = needlessSnapshots(tx.state);
+  for (const snapshot of needless) tx.delete(snapshot);
+  return needless.length;
+}
+
+function endJob(tx: Transaction, job: BackupJob, outcome: Outcome): void {
+  const { ok, message, made } = outcome;
+  const { saved: _, ...rest } = job;
+  const backup = made === undefined ? {} : { backup: made.id };
+  tx.put({ ...rest, ...backup, state: ok ? 'done' : 'failed', message, endedAtMs: tx.atMs });
+  const { type, vm: name = '' } = job;
+  if (type === 'backup') endBackup(tx, job, job.target ?? '', outcome);
+  else if (type === 'restore' || type === 'import') endRestore(tx, job, job.creates?.name ?? name, outcome);
+  else if (type !== 'export') endOther(tx, job, type, outcome);
+  else if (ok) tx.event({ kind: 'vm', name }, 'Exported', `exported: ${message}`);
+  dropSnapshots(tx);
+}
+
+/** `backupStart`. */
+export function applyBackupStart(tx: Transaction, command: BackupCommand<'backupStart'>): Verdict {
+  const job = ownJob(tx, command);
+  if (job === undefined) return unchanged();
+  if (!mayStart(job, activeJobs(tx.state))) return no(ERROR_CODES.conflict, `job ${job.name} must wait for another`);
+  if (job.starts < STARTS_MAX) tx.put({ ...job, state: 'running', starts: job.starts + 1 });
+  else endJob(tx, job, { ok: false, message: `n3xd on ${job.host} has ended ${STARTS_MAX} times during this job` });
+  return done();
+}
+
+/** `backupProgress`. */
+export function applyBackupProgress(tx: Transaction, command: BackupCommand<'backupProgress'>): Verdict {
+  const job = ownJob(tx, command);
+  if (job === undefined || job.bytes === command.bytes) return unchanged();
+  tx.put({ ...job, bytes: command.bytes });
+  return done();
+}
+
+/** `backupBoot`. */
+export function applyBackupBoot(tx: Transaction, command: BackupCommand<'backupBoot'>): Verdict {
+  const job = ownJob(tx, command);
+  const vm = job?.type === 'test' ? vmOf(tx, job) : undefined;
+  return vm === undefined ? unchanged() : setPower(tx, vm, 'running');
+}
+
+/** `backupEnd`. A scheduled backup leaves a job that applies the retention, unless one waits already. */
+export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
+  const job = ownJob(tx, command);
+  if (job === undefined) return unchanged();
+  endJob(tx, { ...job, bytes: command.bytes }, command);
+  const { target } = job;
+  const host = tx.state.host(job.hostId);
+  const mayHaveOld = job.type === 'backup' && command.ok && (job.schedule !== undefined || command.isUntidy === true);
+  if (!mayHaveOld || target === undefined || host === undefined) return done();
+  if (!activeJobs(tx.state).some((one) => one.type === 'prune' && one.target === target)) {
+    addJob(tx, host, { type: 'prune', target });
+  }
+  return done();
+}
+
+/** `backupCancel`. */
+export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<'backupCancel'>): Verdict {
+  const job = tx.state.table('backup').get(name);
+  if (job === undefined) return unknown('job', name);
+  if (!isActive(job)) return unchanged();
+  endJob(tx, job, { ok: false, message: 'a user has cancelled it' });
+  return done();
+}
+
+/** `backupSweep`. */
+export function applyBackupSweep(tx: Transaction): Verdict {
+  const jobs = abandonedJobs(tx.state, tx.atMs);
+  for (const job of jobs) endJob(tx, job, { ok: false, message: `the cluster has lost host ${job.host}` });
+  return jobs.length + dropSnapshots(tx) > 0 ? done() : unchanged();
+}

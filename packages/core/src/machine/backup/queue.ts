@@ -1,0 +1,57 @@
+/** Creates jobs, and decides which of them may run together. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type BackupJob, isActive } from '../../model/backup-job.ts';
+import type { Host } from '../../model/host.ts';
+import { DEFAULT_PROJECT, projectOf, qualifiedName } from '../../model/vm-name.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { no, type Verdict } from '../verdict.ts';
+
+/** Most jobs of one project that wait or run. */
+const ACTIVE_MAX = 256;
+/** Number of ended jobs that the cluster keeps. */
+const ENDED_KEPT = 200;
+
+/** Jobs that need a repository for themselves, because restic locks it for them. */
+const EXCLUSIVE: ReadonlySet<BackupJob['type']> = new Set(['verify', 'delete', 'prune']);
+
+/** The jobs that wait or run, oldest first. */
+export function activeJobs(state: ClusterState): BackupJob[] {
+  return [...state.table('backup').all()].filter(isActive).sort((a, b) => a.index - b.index);
+}
+
+/** Whether a job may begin beside the others. A host runs one job with a repository at a time. */
+export function mayStart(job: BackupJob, active: readonly BackupJob[]): boolean {
+  if (job.target === undefined) return true;
+  return !active.some((other) => {
+    if (other.name === job.name || other.state !== 'running' || other.target === undefined) return false;
+    if (other.hostId === job.hostId) return true;
+    return other.target === job.target && (EXCLUSIVE.has(job.type) || EXCLUSIVE.has(other.type));
+  });
+}
+
+/** Why a host cannot get another job for a VM of this name. */
+export function queueRefusal(state: ClusterState, vm: string, host: Host | undefined): Verdict | undefined {
+  if (host?.reachable !== true) {
+    const message = `host ${host?.name ?? `of VM ${vm}`} is not reachable, and only it can do this: try again when it is back`;
+    return no(ERROR_CODES.refused, message);
+  }
+  const project = projectOf(vm);
+  if (activeJobs(state).filter(({ name }) => projectOf(name) === project).length < ACTIVE_MAX) return undefined;
+  return no(ERROR_CODES.refused, `project ${project} has ${ACTIVE_MAX} backup jobs that have not ended: wait for them`);
+}
+
+type Asked = Pick<BackupJob, 'type'> &
+  Partial<Pick<BackupJob, 'target' | 'vm' | 'backup' | 'schedule' | 'saved' | 'snapshot' | 'full' | 'creates'>>;
+
+/** Stores a new job, and forgets the oldest ended ones. One entry may create one job. */
+export function addJob(tx: Transaction, host: Host, asked: Asked): BackupJob {
+  const ended = [...tx.state.table('backup').all()].filter((job) => !isActive(job));
+  for (const job of ended.sort((a, b) => b.modifiedIndex - a.modifiedIndex).slice(ENDED_KEPT)) tx.delete(job);
+  const vm = asked.creates?.name ?? asked.vm;
+  const name = qualifiedName(vm === undefined ? DEFAULT_PROJECT : projectOf(vm), `j${tx.index}`);
+  return tx.put({
+    ...{ kind: 'backup', name, index: tx.index, hostId: host.id, host: host.name, state: 'waiting' },
+    ...{ starts: 0, bytes: 0, createdAtMs: tx.atMs, modifiedIndex: tx.index, ...asked },
+  });
+}

@@ -1,0 +1,71 @@
+/** Requests about stored backups: restore, test, verify and delete. An import is a restore from a file. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { Entry } from '../kind.ts';
+import { assign } from '../placement/assign.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { applyVmCreate, unknownVm } from '../vm/vm.ts';
+import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
+import type { BackupCommand } from './commands.ts';
+import { addJob, queueRefusal } from './queue.ts';
+import { unknownTarget } from './settings.ts';
+
+/** The text for a restore whose name is taken. */
+export function takenText(name: string): string {
+  return `VM ${name} exists, and n3x never restores over a VM: choose another name with --as, or delete it first`;
+}
+
+/** The VM with volumes that wait for their images. */
+function waiting(vm: Vm, labels: readonly string[]): Vm {
+  const volumes = vmVolumes(vm).map((volume, position) => {
+    const madeAs = labels[position] ?? volume.name;
+    return {
+      ...volume,
+      created: true,
+      origin: { type: 'outside' } as const,
+      ...(madeAs === volume.name ? {} : { madeAs }),
+    };
+  });
+  return withVolumes(vm, volumes);
+}
+
+/** `backupRestore`. */
+export function applyBackupRestore(tx: Transaction, command: BackupCommand<'backupRestore'>, entry: Entry): Verdict {
+  const { name, uid, spec, of, after } = command;
+  const { state } = tx;
+  if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name), { name });
+  if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  if (volumeSpecs(spec).some(({ from }) => from !== undefined)) {
+    return no(ERROR_CODES.invalid, 'a restored VM gets new volumes, so its spec must not name existing ones');
+  }
+  const host = state.host(command.on);
+  const refusal = queueRefusal(state, name, host);
+  if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
+  return tx.allOrNothing(() => {
+    const created = applyVmCreate(tx, { type: 'vmCreate', name, uid, spec, power: 'stopped' }, entry);
+    const vm = state.vm(name);
+    if (!created.ok || vm === undefined) return created;
+    const assigned = assign(tx, state.cluster ?? entry.cluster, vm, host, ' for its restore', { maker: 'user' });
+    const placed = state.vm(name);
+    if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
+    tx.put(waiting(placed, command.labels));
+    const creates = { name, uid, start: after === 'start' };
+    const type = after === 'test' ? 'test' : 'restore';
+    const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, creates } : { type, ...of, creates });
+    return done({ job: job.name });
+  });
+}
+
+/** `backupVerify`, `backupTargetVerify` and `backupDelete`. */
+export function applyRepositoryJob(
+  tx: Transaction,
+  command: BackupCommand<'backupVerify' | 'backupTargetVerify' | 'backupDelete'>,
+): Verdict {
+  const of = command.type === 'backupTargetVerify' ? { target: command.name } : command.of;
+  if (tx.state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  const host = tx.state.host(command.on);
+  const refusal = queueRefusal(tx.state, 'vm' in of ? of.vm : of.target, host);
+  if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
+  return done({ job: addJob(tx, host, { type: command.type === 'backupDelete' ? 'delete' : 'verify', ...of }).name });
+}

@@ -1,0 +1,37 @@
+/** Reads and changes what a VM's record says about its backups. */
+import type { Vm } from '../../model/vm.ts';
+import type { Scheduled, VmBackups } from '../../model/vm-backups.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
+
+const NONE: VmBackups = { good: [], schedules: [] };
+
+/** What the cluster remembers of a VM's backups. */
+export function backupsOf(vm: Vm): VmBackups {
+  return vm.backups ?? NONE;
+}
+
+/** Stores a VM with these facts. */
+export function putBackups(tx: Transaction, vm: Vm, backups: VmBackups): Vm {
+  const { backups: _, ...bare } = vm;
+  const isEmpty = backups.good.length + backups.schedules.length === 0 && backups.failure === undefined;
+  return tx.put(isEmpty ? bare : { ...bare, backups });
+}
+
+/** How far a schedule has come with a VM. */
+export function scheduledOf(vm: Vm, schedule: string): Scheduled {
+  const found = backupsOf(vm).schedules.find((one) => one.schedule === schedule);
+  return found ?? { schedule, slotMs: 0, tries: 0, triedAtMs: 0 };
+}
+
+/** Stores how far a schedule has come with a VM. */
+export function putScheduled(tx: Transaction, vm: Vm, scheduled: Scheduled): Vm {
+  const backups = backupsOf(vm);
+  const others = backups.schedules.filter(({ schedule }) => schedule !== scheduled.schedule);
+  return putBackups(tx, vm, { ...backups, schedules: [...others, scheduled] });
+}
+
+/** Records that a backup of a VM has failed. */
+export function noteFailure(tx: Transaction, vm: Vm, target: string, why: string): void {
+  putBackups(tx, vm, { ...backupsOf(vm), failure: { target, atMs: tx.atMs, message: clip(why, 512) } });
+  tx.event({ kind: 'vm', name: vm.name }, 'BackupFailed', `the backup to ${target} failed: ${why}`, 'error');
+}

@@ -1,0 +1,92 @@
+/** Requests that read a VM: backups and exports. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { BackupJob } from '../../model/backup-job.ts';
+import { snapshotId } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { requestSnapshot } from '../snapshot/request.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { unknownVm } from '../vm/vm.ts';
+import type { BackupCommand } from './commands.ts';
+import { dataHostId, hasForeignData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
+import { activeJobs, addJob, queueRefusal } from './queue.ts';
+import { noteFailure, putScheduled, scheduledOf } from './record.ts';
+import { unknownTarget } from './settings.ts';
+
+/** Why there is nothing to save of a VM. */
+function emptyReason(vm: Vm): string | undefined {
+  if (vm.deleting) return 'is being deleted';
+  if (hasForeignData(vm)) {
+    return 'is made from a flake of yours, and n3x does not manage its disks: back them up from inside the guest';
+  }
+  if (dataHostId(vm) === undefined || vmVolumes(vm).some(({ created }) => !created)) {
+    return 'has no data yet: start it once';
+  }
+  return vmVolumes(vm).some(({ origin }) => origin !== undefined) ? 'is being restored: wait for that' : undefined;
+}
+
+/** Takes a snapshot of a VM, and creates the job that reads it. */
+function save(
+  tx: Transaction,
+  vm: Vm,
+  asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
+  quiesce: true | undefined,
+): Verdict {
+  const { name, uid, spec } = vm;
+  const reason = emptyReason(vm);
+  if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
+  const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
+  if (twin !== undefined) {
+    const message = `the last ${twin.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${twin.name}\``;
+    return no(ERROR_CODES.conflict, message, { name, job: twin.name });
+  }
+  const host = tx.state.host(dataHostId(vm) ?? 0);
+  const refusal = queueRefusal(tx.state, name, host);
+  if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
+  const saved = { name, uid, spec, pins: vm.status.built?.pins ?? [] };
+  if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });
+  const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: tx.index, quiesce });
+  if (!taken.ok) return taken;
+  return done({ job: addJob(tx, host, { ...asked, vm: name, saved, snapshot: snapshotId(tx.index) }).name });
+}
+
+/** `backupNow`. */
+export function applyBackupNow(tx: Transaction, { name, target, quiesce, full }: BackupCommand<'backupNow'>): Verdict {
+  const vm = tx.state.vm(name);
+  if (vm === undefined) return unknownVm(name);
+  if (tx.state.table('backuptarget').get(target) === undefined) return unknownTarget(target);
+  return save(tx, vm, { type: 'backup', target, ...(full ? { full } : {}) }, quiesce);
+}
+
+/** `backupExport`. */
+export function applyBackupExport(tx: Transaction, { name, quiesce }: BackupCommand<'backupExport'>): Verdict {
+  const vm = tx.state.vm(name);
+  return vm === undefined ? unknownVm(name) : save(tx, vm, { type: 'export' }, quiesce);
+}
+
+/** `backupDue`. A refusal counts as a try, and becomes an event. */
+export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDue'>): Verdict {
+  const { hostId, slotMs } = command;
+  const [found, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
+  if (found === undefined || schedule === undefined || dataHostId(found) !== hostId) return unchanged();
+  // A host that has just returned must not use up a try.
+  if (tx.state.host(hostId)?.reachable !== true || !isDue(schedule, found, slotMs, tx.atMs)) return unchanged();
+  const last = scheduledOf(found, schedule.name);
+  const tries = last.slotMs === slotMs ? last.tries + 1 : 1;
+  const vm = putScheduled(tx, found, { ...last, slotMs, tries, triedAtMs: tx.atMs });
+  const { target, quiesce } = schedule.settings;
+  const verdict = save(tx, vm, { type: 'backup', target, schedule: schedule.name }, quiesce);
+  if (verdict.ok) return verdict;
+  noteFailure(tx, vm, target, verdict.error.message);
+  return done();
+}
+
+/** `backupOverdue`. */
+export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
+  const [vm, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
+  if (vm === undefined || schedule === undefined || !isNewlyOverdue(schedule, vm, tx.atMs)) return unchanged();
+  putScheduled(tx, vm, { ...scheduledOf(vm, schedule.name), overdue: true });
+  const message = `schedule ${schedule.name} has made no good backup for more than ${OVERDUE_HOURS} hours: see \`n3xctl backup jobs\``;
+  tx.event({ kind: 'vm', name: vm.name }, 'BackupOverdue', message, 'warning');
+  return done();
+}

@@ -1,0 +1,103 @@
+/** Adds and removes targets and schedules. Neither touches a repository. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/vm-backups.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { findProject } from '../project/find.ts';
+import { unknownProject } from '../project/project.ts';
+import { differences } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { BackupCommand } from './commands.ts';
+import { activeJobs } from './queue.ts';
+import { backupsOf, putBackups } from './record.ts';
+
+/** The error for something that does not exist. */
+export function unknown(what: 'target' | 'schedule' | 'job', name: string): Verdict {
+  const list = what === 'job' ? 'jobs' : `${what} list`;
+  const message = `backup ${what} ${name} does not exist: \`n3xctl backup ${list}\` shows those that do`;
+  return no(ERROR_CODES.notFound, message, { kind: `backup ${what}`, name });
+}
+
+/** The error for a target that does not exist. */
+export function unknownTarget(name: string): Verdict {
+  return unknown('target', name);
+}
+
+/** The answer when a target or schedule of this name exists. */
+function again(what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
+  const paths = differences(before, asked).map(({ path }) => path);
+  if (paths.length === 0) return unchanged();
+  const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): remove it first, which keeps its backups`;
+  return no(ERROR_CODES.conflict, message, { name });
+}
+
+/** `backupTargetAdd`. */
+export function applyTargetAdd(tx: Transaction, { name, settings }: BackupCommand<'backupTargetAdd'>): Verdict {
+  const targets = tx.state.table('backuptarget');
+  const known = targets.get(name);
+  if (known !== undefined) return again('target', name, known.settings, settings);
+  if (targets.size >= TARGETS_MAX) {
+    return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
+  }
+  const twin = [...targets.all()].find((one) => one.settings.repository === settings.repository);
+  if (twin !== undefined) return no(ERROR_CODES.conflict, `backup target ${twin.name} has this repository: use that`);
+  tx.put({ kind: 'backuptarget', name, settings, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  tx.event({ kind: 'backuptarget', name }, 'Created', `backups may go to ${settings.repository}`);
+  return done();
+}
+
+/** `backupTargetRemove`. */
+export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'backupTargetRemove'>): Verdict {
+  const target = tx.state.table('backuptarget').get(name);
+  if (target === undefined) return unknownTarget(name);
+  const schedule = [...tx.state.table('backupschedule').all()].find(({ settings }) => settings.target === name);
+  if (schedule !== undefined) {
+    const message = `schedule ${schedule.name} uses backup target ${name}: run \`n3xctl backup schedule remove ${schedule.name}\` first`;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  const job = activeJobs(tx.state).find((one) => one.target === name);
+  if (job !== undefined) {
+    const message = `job ${job.name} uses backup target ${name}: wait for it, or run \`n3xctl backup cancel ${job.name}\``;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  tx.delete(target);
+  for (const vm of [...tx.state.vms()]) {
+    const { failure, ...rest } = backupsOf(vm);
+    const good = rest.good.filter((one) => one.target !== name);
+    if (failure?.target === name) putBackups(tx, vm, { ...rest, good });
+    else if (good.length < rest.good.length) putBackups(tx, vm, { ...backupsOf(vm), good });
+  }
+  tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');
+  return done();
+}
+
+/** `backupScheduleAdd`. */
+export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupCommand<'backupScheduleAdd'>): Verdict {
+  const project = projectOf(name);
+  if (findProject(tx.state, project) === undefined) return unknownProject(project);
+  if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
+  const schedules = tx.state.table('backupschedule');
+  const known = schedules.get(name);
+  if (known !== undefined) return again('schedule', name, known.settings, settings);
+  if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
+    return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
+  }
+  tx.put({ kind: 'backupschedule', name, settings, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  const when = `${settings.at.join(', ')} ${settings.timeZone}`;
+  tx.event({ kind: 'backupschedule', name }, 'Created', `backs up to ${settings.target} at ${when}`);
+  return done();
+}
+
+/** `backupScheduleRemove`. */
+export function applyScheduleRemove(tx: Transaction, { name }: BackupCommand<'backupScheduleRemove'>): Verdict {
+  const schedule = tx.state.table('backupschedule').get(name);
+  if (schedule === undefined) return unknown('schedule', name);
+  tx.delete(schedule);
+  for (const vm of [...tx.state.vms()]) {
+    const backups = backupsOf(vm);
+    const schedules = backups.schedules.filter((one) => one.schedule !== name);
+    if (schedules.length < backups.schedules.length) putBackups(tx, vm, { ...backups, schedules });
+  }
+  tx.event({ kind: 'backupschedule', name }, 'Deleted', 'removed; its backups stay');
+  return done();
+}

@@ -1,0 +1,84 @@
+/** Backup jobs: work that one host does with a repository or with an exported file. */
+import { z } from 'zod';
+import { pinSchema } from './built.ts';
+import { nameSchema } from './names.ts';
+import { consistencySchema } from './snapshot.ts';
+import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
+import { backupIdSchema } from './vm-backups.ts';
+import { vmNameSchema } from './vm-name.ts';
+import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema } from './volume.ts';
+
+const savedFields = {
+  name: vmNameSchema,
+  uid: z.string().max(64),
+  spec: vmSpecSchema,
+  /** What the flake references of its build resolved to. */
+  pins: z.array(pinSchema).max(32),
+};
+
+/** `vm.json`: everything but the data that a new cluster needs to create the VM again. */
+export const manifestSchema = z.object({
+  format: z.literal(1),
+  ...savedFields,
+  cluster: z.string().max(64),
+  /** The moment of the data, in ms since 1970. */
+  atMs: z.number(),
+  consistency: consistencySchema,
+  /** In the order of the spec. */
+  volumes: z
+    .array(
+      z.object({
+        name: nameSchema,
+        sizeMib: volumeSizeSchema,
+        fsType: fileSystemSchema,
+        madeAs: nameSchema.optional(),
+      }),
+    )
+    .max(VOLUMES_MAX),
+});
+/** `vm.json`. */
+export type Manifest = z.infer<typeof manifestSchema>;
+
+/** A backup job. It is named like a VM of its project: `j` and the Raft index that created it. */
+export const backupJobSchema = z.strictObject({
+  kind: z.literal('backup'),
+  name: vmNameSchema,
+  /** `prune` applies the retention of all schedules of a target. */
+  type: z.enum(['backup', 'export', 'restore', 'import', 'test', 'verify', 'delete', 'prune']),
+  index: z.int().min(1),
+  hostId: z.int().min(1),
+  /** The name of that host, for display. */
+  host: nameSchema,
+  state: z.enum(['waiting', 'running', 'done', 'failed']),
+  /** Absent for exports and imports. */
+  target: nameSchema.optional(),
+  /** The VM whose data it is about. Absent for work on a whole repository. */
+  vm: vmNameSchema.optional(),
+  /** The backup that it reads, or that it has made. */
+  backup: backupIdSchema.optional(),
+  schedule: vmNameSchema.optional(),
+  /** The VM as it was at the request. Dropped when the job ends. */
+  saved: z.strictObject(savedFields).optional(),
+  /** Absent for a VM without volumes. */
+  snapshot: snapshotIdSchema.optional(),
+  /** Read and store everything, whatever earlier backups have. */
+  full: z.literal(true).optional(),
+  /** The VM that it creates, and whether that starts once it has its data. */
+  creates: z.strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean() }).optional(),
+  /** How often its host has begun it. A restart of n3xd begins it again. */
+  starts: z.int().min(0),
+  /** Bytes of volumes that it has read or written. */
+  bytes: z.int().min(0),
+  /** Its result, or why it failed. */
+  message: z.string().max(512).optional(),
+  createdAtMs: z.number(),
+  endedAtMs: z.number().optional(),
+  modifiedIndex: z.int(),
+});
+/** A backup job. */
+export type BackupJob = z.infer<typeof backupJobSchema>;
+
+/** Whether a job has not ended yet. */
+export function isActive({ state }: Pick<BackupJob, 'state'>): boolean {
+  return state === 'waiting' || state === 'running';
+}

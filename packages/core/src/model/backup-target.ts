@@ -1,0 +1,64 @@
+/** Backup targets: restic repositories. The log has the names of key files, and never their content. */
+import { z } from 'zod';
+import { nameSchema } from './names.ts';
+
+const HOST = String.raw`(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.]+\])`;
+const USER = String.raw`(?:(?<user>\w[\w.-]*)@)?`;
+const SFTP_FORMS = [
+  new RegExp(String.raw`^sftp://${USER}(?<host>${HOST})(?::(?<port>\d{1,5}))?/\P{Cc}+$`, 'u'),
+  new RegExp(String.raw`^sftp:${USER}(?<host>[A-Za-z0-9][\w.-]*):\P{Cc}+$`, 'u'),
+];
+const OTHER_FORMS = [
+  /^\/\P{Cc}+$/u,
+  new RegExp(String.raw`^rest:https?://${HOST}(?::\d{1,5})?(?:/[\w./~%-]*)?$`),
+  new RegExp(String.raw`^s3:(?:https?://)?${HOST}(?::\d{1,5})?/[\w./~%-]+$`),
+];
+
+/** Where ssh must log in for an SFTP repository. Undefined for all other repositories. */
+export function sftpLogin(repository: string): Partial<Record<'user' | 'host' | 'port', string>> | undefined {
+  return SFTP_FORMS.map((form) => form.exec(repository)?.groups).find((groups) => groups !== undefined);
+}
+
+/** Why a text is no repository; undefined when it is one. The reason never repeats the text, which may have a password. */
+export function repositoryProblem(text: string): string | undefined {
+  if (/^(?:rest:|s3:).*@|^sftp:(?:\/\/)?[^/:@]+:[^/@]+@/.test(text)) {
+    return 'the repository must not contain a user with a password, because every host stores it: put them into the file of --credentials-file';
+  }
+  if (text.length <= 512 && [...SFTP_FORMS, ...OTHER_FORMS].some((form) => form.test(text))) return undefined;
+  return 'a repository is /ABSOLUTE/PATH, sftp:USER@HOST:PATH, sftp://USER@HOST:PORT//PATH, s3:HOST/BUCKET or rest:https://HOST/PATH';
+}
+
+/** restic splits its ssh command into words, so these paths have no spaces or quotes. */
+const fileSchema = z
+  .string()
+  .max(512)
+  .regex(/^\/[\w./@+-]+$/, 'a file on the hosts is an absolute path from A-Z a-z 0-9 . _ - + @ /');
+
+/** What an admin says about a target. Each file must exist on every host that has volumes or answers n3xctl. */
+export const targetSettingsSchema = z.strictObject({
+  repository: z.string().superRefine((text, context) => {
+    const message = repositoryProblem(text);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  }),
+  /** The password of the repository. */
+  keyFile: fileSchema,
+  /** Lines of `NAME=VALUE` for S3 and REST. */
+  credentialsFile: fileSchema.optional(),
+  /** Certificates of the authorities that the server's certificate may come from. */
+  caFile: fileSchema.optional(),
+  sshKeyFile: fileSchema.optional(),
+  knownHostsFile: fileSchema.optional(),
+});
+/** What an admin says about a target. */
+export type TargetSettings = z.infer<typeof targetSettingsSchema>;
+
+/** A backup target. */
+export const backupTargetSchema = z.strictObject({
+  kind: z.literal('backuptarget'),
+  name: nameSchema,
+  settings: targetSettingsSchema,
+  createdAtMs: z.number(),
+  modifiedIndex: z.int(),
+});
+/** A backup target. */
+export type BackupTarget = z.infer<typeof backupTargetSchema>;
