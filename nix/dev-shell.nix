@@ -12,6 +12,7 @@
   chromium,
   dropbear,
   openssh,
+  restic,
   socat,
   btrfs-progs,
   e2fsprogs,
@@ -29,6 +30,7 @@ mkShell {
     chromium
     dropbear
     openssh
+    restic
     socat
     btrfs-progs
     e2fsprogs

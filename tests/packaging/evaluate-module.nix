@@ -26,6 +26,7 @@ let
   };
   pkgs = lib.genAttrs [
     "conntrack-tools"
+    "restic"
     "coreutils"
     "dnsmasq"
     "dosfstools"

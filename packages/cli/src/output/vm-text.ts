@@ -99,6 +99,7 @@ function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmVie
     { head: 'SOURCE', wide: true, cell: sourceText },
     { head: 'LABELS', wide: true, cell: (vm) => labelsText(vm.spec.labels) || '-' },
     { head: 'SET', wide: true, cell: (vm) => vm.memberOf?.set ?? '-' },
+    { head: 'BACKUP', wide: true, cell: (vm) => lastBackupCell(vm, nowMs) },
     { head: 'REASON', cell: (vm) => (vm.phase === 'running' ? '' : shorten(reasonText(vm.status), reasonWidth)) },
   ];
 }

@@ -59,14 +59,14 @@ const tag = 'backups';
 /** Routes of backups, by operation id. */
 export const VM_BACKUP_ROUTES = {
   listBackupTargets: {
-    ...{ method: 'GET', path: '/v1/backup-targets', tag, summary: 'List backup targets', changes: false },
+    method: 'GET', path: '/v1/backup-targets', tag, summary: 'List backup targets', changes: false,
     access: { action: 'read', resource: 'backuptarget', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(targetViewSchema) },
     errors: READ,
   },
   addBackupTarget: {
-    ...{ method: 'PUT', path: '/v1/backup-targets/:name', tag, summary: 'Add a backup target', changes: true },
+    method: 'PUT', path: '/v1/backup-targets/:name', tag, summary: 'Add a backup target', changes: true,
     description: 'The host opens the repository with the key, and creates it if there is none.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
     params: ofTarget,
@@ -75,7 +75,7 @@ export const VM_BACKUP_ROUTES = {
     errors: [...EDIT, ...REPOSITORY],
   },
   removeBackupTarget: {
-    ...{ method: 'DELETE', path: '/v1/backup-targets/:name', tag, changes: true },
+    method: 'DELETE', path: '/v1/backup-targets/:name', tag, changes: true,
     summary: 'Remove a backup target, and leave its repository as it is',
     access: { action: 'govern', resource: 'backuptarget', verb: 'remove' },
     params: ofTarget,
@@ -83,7 +83,7 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   verifyBackupTarget: {
-    ...{ method: 'POST', path: '/v1/backup-targets/:name/verify', tag, changes: true },
+    method: 'POST', path: '/v1/backup-targets/:name/verify', tag, changes: true,
     summary: 'Start a job that reads and checks a whole repository',
     access: { action: 'govern', resource: 'backuptarget', verb: 'verify' },
     params: ofTarget,
@@ -91,14 +91,14 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   listBackupSchedules: {
-    ...{ method: 'GET', path: '/v1/backup-schedules', tag, summary: 'List backup schedules', changes: false },
+    method: 'GET', path: '/v1/backup-schedules', tag, summary: 'List backup schedules', changes: false,
     access: { action: 'read', resource: 'backupschedule', verb: 'list', anywhere: true },
     query: inProject,
     answer: { type: 'json', schema: listSchema(scheduleViewSchema) },
     errors: READ,
   },
   addBackupSchedule: {
-    ...{ method: 'PUT', path: '/v1/backup-schedules/:name', tag, summary: 'Add a backup schedule', changes: true },
+    method: 'PUT', path: '/v1/backup-schedules/:name', tag, summary: 'Add a backup schedule', changes: true,
     access: { action: 'write', resource: 'backupschedule', verb: 'add' },
     params: named,
     body: scheduleSettingsSchema.partial({ target: true }),
@@ -109,7 +109,7 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   removeBackupSchedule: {
-    ...{ method: 'DELETE', path: '/v1/backup-schedules/:name', tag, changes: true },
+    method: 'DELETE', path: '/v1/backup-schedules/:name', tag, changes: true,
     summary: 'Remove a backup schedule, and keep its backups',
     access: { action: 'write', resource: 'backupschedule', verb: 'remove' },
     params: named,
@@ -117,7 +117,7 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   listBackups: {
-    ...{ method: 'GET', path: '/v1/backups', tag, summary: 'List the backups in the repositories', changes: false },
+    method: 'GET', path: '/v1/backups', tag, summary: 'List the backups in the repositories', changes: false,
     description: 'Backups of other clusters are for admins only. `problems` names the targets that could not be read.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject.extend({ vm: vmNameSchema.optional(), target }),
@@ -125,7 +125,7 @@ export const VM_BACKUP_ROUTES = {
     errors: [...READ, 'N3X_NOT_FOUND', ...REPOSITORY],
   },
   createBackup: {
-    ...{ method: 'POST', path: '/v1/vms/:name/backups', tag, summary: 'Start a backup of a VM', changes: true },
+    method: 'POST', path: '/v1/vms/:name/backups', tag, summary: 'Start a backup of a VM', changes: true,
     access: { action: 'operate', resource: 'backup', verb: 'create' },
     params: named,
     body: z.strictObject({ target, quiesce, full: z.boolean().default(false) }),
@@ -133,13 +133,11 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   restoreBackup: {
-    ...{
-      method: 'POST',
+    method: 'POST',
       path: '/v1/backups/restore',
       tag,
       summary: 'Start to create a VM from a backup',
       changes: true,
-    },
     description: 'It also needs everything that creating this VM needs.',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     body: chosen.extend({ as: vmNameSchema.optional(), ...placed }),
@@ -147,7 +145,7 @@ export const VM_BACKUP_ROUTES = {
     errors: [...EDIT, ...REPOSITORY],
   },
   testBackup: {
-    ...{ method: 'POST', path: '/v1/backups/test', tag, changes: true },
+    method: 'POST', path: '/v1/backups/test', tag, changes: true,
     summary: 'Start a job that boots a backup without a network',
     access: { action: 'write', resource: 'backup', verb: 'test', anywhere: true },
     body: chosen.extend({ host: placed.host, pool: placed.pool }),
@@ -155,7 +153,7 @@ export const VM_BACKUP_ROUTES = {
     errors: [...EDIT, ...REPOSITORY],
   },
   verifyBackup: {
-    ...{ method: 'POST', path: '/v1/backups/verify', tag, changes: true },
+    method: 'POST', path: '/v1/backups/verify', tag, changes: true,
     summary: 'Start a job that checks a repository and reads one backup',
     access: { action: 'operate', resource: 'backup', verb: 'verify', anywhere: true },
     body: chosen,
@@ -163,7 +161,7 @@ export const VM_BACKUP_ROUTES = {
     errors: [...EDIT, ...REPOSITORY],
   },
   deleteBackup: {
-    ...{ method: 'POST', path: '/v1/backups/delete', tag, changes: true },
+    method: 'POST', path: '/v1/backups/delete', tag, changes: true,
     summary: 'Start a job that deletes one backup',
     access: { action: 'write', resource: 'backup', verb: 'delete', anywhere: true },
     body: chosen.extend({ backup: z.string().regex(/^[0-9a-f]{8,64}$/, 'name the id of a backup, not its VM') }),
@@ -171,14 +169,14 @@ export const VM_BACKUP_ROUTES = {
     errors: [...EDIT, ...REPOSITORY],
   },
   listBackupJobs: {
-    ...{ method: 'GET', path: '/v1/backup-jobs', tag, summary: 'List backup jobs, oldest first', changes: false },
+    method: 'GET', path: '/v1/backup-jobs', tag, summary: 'List backup jobs, oldest first', changes: false,
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject,
     answer: { type: 'json', schema: listSchema(jobViewSchema) },
     errors: READ,
   },
   getBackupJob: {
-    ...{ method: 'GET', path: '/v1/backup-jobs/:name', tag, summary: 'Show one backup job', changes: false },
+    method: 'GET', path: '/v1/backup-jobs/:name', tag, summary: 'Show one backup job', changes: false,
     access: { action: 'read', resource: 'backup', verb: 'get' },
     params: named,
     query: readQuerySchema,
@@ -186,14 +184,14 @@ export const VM_BACKUP_ROUTES = {
     errors: [...READ, 'N3X_NOT_FOUND'],
   },
   cancelBackupJob: {
-    ...{ method: 'POST', path: '/v1/backup-jobs/:name/cancel', tag, summary: 'Cancel a backup job', changes: true },
+    method: 'POST', path: '/v1/backup-jobs/:name/cancel', tag, summary: 'Cancel a backup job', changes: true,
     access: { action: 'write', resource: 'backup', verb: 'cancel' },
     params: named,
     answer: { type: 'json', schema: changeResponseSchema },
     errors: EDIT,
   },
   exportVm: {
-    ...{ method: 'POST', path: '/v1/vms/:name/export', tag, summary: 'Start an export of a VM', changes: true },
+    method: 'POST', path: '/v1/vms/:name/export', tag, summary: 'Start an export of a VM', changes: true,
     description: 'It takes a snapshot. Get the file of the job within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'export' },
     params: named,
@@ -202,20 +200,18 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   getVmExport: {
-    ...{ method: 'GET', path: '/v1/backup-jobs/:name/file', tag, summary: 'Get the file of an export', changes: false },
+    method: 'GET', path: '/v1/backup-jobs/:name/file', tag, summary: 'Get the file of an export', changes: false,
     access: { action: 'write', resource: 'backup', verb: 'download' },
     params: named,
     answer: { type: 'bytes', mediaType: ARCHIVE_MEDIA_TYPE },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
   },
   importVm: {
-    ...{
-      method: 'POST',
+    method: 'POST',
       path: '/v1/vms/:name/import',
       tag,
       summary: 'Start to create a VM from a file',
       changes: true,
-    },
     description: '`manifest` is the `vm.json` of the file. Send the whole file within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'import' },
     params: named,
@@ -224,7 +220,7 @@ export const VM_BACKUP_ROUTES = {
     errors: EDIT,
   },
   openVmImport: {
-    ...{ method: 'GET', path: '/v1/vms/:name/import', tag, summary: 'Send the file of an import', changes: false },
+    method: 'GET', path: '/v1/vms/:name/import', tag, summary: 'Send the file of an import', changes: false,
     description: `Needs the headers \`Connection: Upgrade\` and \`Upgrade: ${IMPORT_UPGRADE}\`. Send the file after the answer 101. The job has the result.`,
     access: { action: 'write', resource: 'vm', verb: 'import' },
     params: named,

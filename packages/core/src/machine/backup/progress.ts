@@ -35,7 +35,10 @@ function vmOf(tx: Transaction, { saved, creates }: BackupJob): Vm | undefined {
 function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, message, made }: Outcome): void {
   const found = vmOf(tx, job);
   if (found === undefined) return;
-  if (!ok || made === undefined) return noteFailure(tx, found, target, message);
+  if (!ok || made === undefined) {
+ noteFailure(tx, found, target, message);
+ return;
+}
   const { failure, good, schedules } = backupsOf(found);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
   const vm = putBackups(tx, found, {
