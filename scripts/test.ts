@@ -39,6 +39,8 @@ const QUICK = /^packages\/(?!agent\/src\/(drivers|recovery|store|transport)\/)/;
 const HOSTS_FOLDER = /^tests\/hosts\//;
 /** Tests that emulate machines. That can take minutes, so they run only when they are named. */
 const MACHINE_TESTS = /^tests\/hosts\/machine\/(grub|trunk|vlan-hosts)\.test\.ts$/;
+/** Trials of backups with real servers. They run only when they are named, too. */
+const BACKUP_TRIALS = 'tests/e2e/backup-trials.test.ts';
 /** The test that boots GRUB. */
 const GRUB_TEST = /^tests\/hosts\/machine\/grub\.test\.ts$/;
 
@@ -178,6 +180,7 @@ const files =
     ? named
     : globSync('{packages,tests,scripts}/**/*.test.ts', { cwd: ROOT, exclude: ['**/node_modules/**'] })
         .sort()
+        .filter((file) => file !== BACKUP_TRIALS)
         .filter((file) => !MACHINE_TESTS.test(file) && (!isQuick || QUICK.test(file)));
 if (named.length === 0) {
   await Promise.all([

@@ -98,11 +98,12 @@ export interface Chosen {
 
 /** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
 export async function findBackup(call: AnyCall, action: string, { backup, project, target }: Chosen): Promise<Stored> {
-  await call.stateFor('linearizable');
-  const { found, problems } = await visibleBackups(call, target);
   const vm = backup.includes('.')
     ? backup.replace(/^default\./, '')
     : qualifiedName(project ?? DEFAULT_PROJECT, backup);
+  if (!/^[0-9a-f]{8,}$/.test(backup)) call.caller.require({ action, name: vm, project: projectOf(vm) });
+  await call.stateFor('linearizable');
+  const { found, problems } = await visibleBackups(call, target);
   const byId = backup.length < 8 ? [] : found.filter(({ id }) => id.startsWith(backup));
   if (byId.length > 1)
     throw new N3xError('N3X_INVALID', `${backup} names several backups: give more digits, or --target`);

@@ -1,14 +1,45 @@
-/** Backups for hosts that tests keep in memory. They run the real restic, and do no jobs. */
+/** Samples for tests of backups. */
+import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Manifest } from '@n3x/core/model/backup-job';
+import { vmSpecSchema } from '@n3x/core/model/vm';
 import { Clients } from './clients.ts';
+import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
 
-/** What the API needs of a host's backups. */
+/** The backups of a host that tests keep in memory. It runs the real restic, and does no jobs. */
 export function testBackups() {
   const host = { name: 'n1', cacheDirectory: join(tmpdir(), 'n3x-restic-cache') };
   return {
     clients: new Clients(),
     restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host, signal),
   };
+}
+
+/** A directory that is removed after the test. */
+export async function scratch(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-backups-'));
+  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+/** The manifest of a VM with one volume. */
+export function sampleManifest(sizeMib: number, name = 'db', cluster = 'elsewhere'): Manifest {
+  const volumes = [{ name: 'data', sizeMib, fsType: 'ext4' as const }];
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes } });
+  return { format: 1, name, uid: name, spec, pins: [], cluster, atMs: Date.now(), consistency: 'stopped', volumes };
+}
+
+/** Creates a sparse image with these writes, which must be in order. */
+export async function sampleImage(
+  path: string,
+  sizeMib: number,
+  writes: readonly { offset: number; data: Buffer }[],
+): Promise<Image> {
+  await using file = await open(path, 'w');
+  const bytes = sizeMib * 1_048_576;
+  await file.truncate(bytes);
+  for (const { offset, data } of writes) await file.write(data, 0, data.length, offset);
+  return { path, bytes, data: writes.map(({ offset, data }) => ({ offset, length: data.length })) };
 }

@@ -36,9 +36,9 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
   const found = vmOf(tx, job);
   if (found === undefined) return;
   if (!ok || made === undefined) {
- noteFailure(tx, found, target, message);
- return;
-}
+    noteFailure(tx, found, target, message);
+    return;
+  }
   const { failure, good, schedules } = backupsOf(found);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
   const vm = putBackups(tx, found, {

@@ -1,4 +1,5 @@
 /** Adds and removes targets and schedules. Neither touches a repository. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/vm-backups.ts';
 import { projectOf } from '../../model/vm-name.ts';
@@ -8,6 +9,7 @@ import { differences } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { BackupCommand } from './commands.ts';
+import { needlessSnapshots } from './due.ts';
 import { activeJobs } from './queue.ts';
 import { backupsOf, putBackups } from './record.ts';
 
@@ -67,6 +69,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     if (failure?.target === name) putBackups(tx, vm, { ...rest, good });
     else if (good.length < rest.good.length) putBackups(tx, vm, { ...backupsOf(vm), good });
   }
+  for (const snapshot of needlessSnapshots(tx.state)) tx.delete(snapshot);
   tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');
   return done();
 }

@@ -1,0 +1,40 @@
+/** Who reaches which backups, in a real repository. */
+import { randomBytes } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t from 'tap';
+import { sampleImage, sampleManifest, scratch, testBackups } from '../backups/test-backups.ts';
+import { upload } from '../backups/upload.ts';
+import { guarded } from './test-access.ts';
+
+t.test('members reach only the backups that this cluster has made of their project', async (t) => {
+  const [lab, directory] = [await guarded(t), await scratch(t)];
+  const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
+  await writeFile(settings.keyFile, 'key');
+  const restic = testBackups().restic({ name: 'vault', settings }, new AbortController().signal);
+  await restic.run(['init']);
+  lab.must({ type: 'backupTargetAdd', name: 'vault', settings });
+  const writes = [0, 1_000_000].map((offset) => ({ offset, data: randomBytes(100) }));
+  const store = async (cluster: string | undefined, stepBytes: number) =>
+    await upload({
+      ...{ restic, stage: join(directory, 'stage'), manifest: sampleManifest(1, 'shop.db', cluster), clusterName: 'c' },
+      images: [await sampleImage(join(directory, 'image'), 1, writes)],
+      ...{ schedule: undefined, parent: undefined, source: undefined, count: () => undefined, stepBytes },
+    });
+  const own = await store(lab.one.host.state()?.cluster?.id, 4096);
+  t.ok(own.hasSteps, 'a backup that is larger than a step leaves a step, which no list shows');
+  await store('another', 1e6);
+  const slow = { 'n3x-timeout-ms': '300000' };
+  const [shop, blog] = [
+    lab.user('shop', { role: 'member', project: 'shop' }),
+    lab.user('blog', { role: 'owner', project: 'blog' }),
+  ];
+  const listed = await shop.ask('GET', '/v1/backups', undefined, slow);
+  t.same([listed.at('items.length'), listed.at('items.0.id')], [1, own.id]);
+  t.equal((await blog.ask('POST', '/v1/backups/restore', { backup: own.id, as: 'blog.db' }, slow)).status, 404);
+  t.equal((await blog.ask('POST', '/v1/backups/restore', { backup: 'shop.db', as: 'blog.db' })).status, 403);
+  const foreign = { manifest: sampleManifest(1) };
+  foreign.manifest.spec.priority = 5;
+  t.match((await blog.ask('POST', '/v1/vms/blog.db/import', foreign)).text, /vm.privileged/, 'a file gives no rights');
+  t.notMatch((await blog.ask('GET', '/v1/backup-targets')).text, directory);
+});

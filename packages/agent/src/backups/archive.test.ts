@@ -1,0 +1,59 @@
+import { randomBytes } from 'node:crypto';
+import { readFile, stat, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import t from 'tap';
+import { intoImages, readArchive, writeArchive } from './archive.ts';
+import { piecesOf, WINDOW } from './pieces.ts';
+import { sampleImage, sampleManifest, scratch } from './test-backups.ts';
+
+const directory = await scratch(t);
+const writes = [0, 8192, WINDOW - 100, 2 * WINDOW + 500_000].map((offset) => ({ offset, data: randomBytes(300) }));
+const image = await sampleImage(join(directory, 'image'), 40, writes);
+const archive = await buffer(writeArchive(sampleManifest(40), [image], () => undefined));
+const read = (bytes: Buffer) => readArchive(Readable.from([bytes]), 'the file', { piece: () => undefined });
+
+t.test('an image comes back byte for byte, and sparse', async (t) => {
+  const copy = join(directory, 'copy');
+  await writeFile(copy, '');
+  await truncate(copy, image.bytes);
+  await intoImages([copy], (piece) => readArchive(Readable.from([archive]), 'the file', { piece }));
+  t.ok((await readFile(copy)).equals(await readFile(image.path)));
+  t.ok((await stat(copy)).blocks * 512 < 1_048_576);
+  t.ok(archive.length < 40_000, 'zeros are left out');
+});
+
+t.test('every cut, every changed byte of content and every lost piece is found', async (t) => {
+  const end = archive.lastIndexOf('}') + 1;
+  const isRefused = (bytes: Buffer) =>
+    read(bytes).then(
+      () => false,
+      (error) => error.code === 'N3X_CORRUPT',
+    );
+  const accepted: number[] = [];
+  for (let at = 0; at < end; at += 509) if (!(await isRefused(archive.subarray(0, at)))) accepted.push(at);
+  for (const at of [3, archive.indexOf('"vcpu": 1') + 8, archive.indexOf(writes[1]?.data ?? ''), end - 20]) {
+    const changed = Buffer.from(archive);
+    changed.writeUInt8(changed.readUInt8(at) ^ 2, at);
+    if (!(await isRefused(changed))) accepted.push(at);
+  }
+  t.same(accepted, []);
+  const [last, index] = [archive.indexOf('volumes/00/00000034'), archive.indexOf('whole.json')];
+  await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
+});
+
+t.test('holes and unchanged windows are not read', async (t) => {
+  const all = await Array.fromAsync(piecesOf(image, 0, {}, () => undefined));
+  const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
+  let bytes = 0;
+  const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: 1 }] };
+  const again = await Array.fromAsync(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
+  t.same(
+    again.map(({ name }) => name),
+    all.map(({ name }) => name),
+  );
+  t.equal(bytes, 300);
+  const trimmed = await Array.fromAsync(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
+  t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
+});

@@ -1,0 +1,166 @@
+import t from 'tap';
+import type { BackupJob } from '../../model/backup-job.ts';
+import { vmSpecSchema } from '../../model/vm.ts';
+import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
+import { hostFor, missingFor, restoredSpec, testSpec } from './draft.ts';
+import { activeJobs } from './queue.ts';
+
+const HOUR_MS = 3_600_000;
+const NOW = { type: 'backupNow', name: 'db', target: 'vault' } as const;
+const OF = { target: 'vault', backup: 'a'.repeat(64), vm: 'db' };
+
+class BackedUp extends DataCluster {
+  constructor(can = XFS) {
+    super({}, can);
+    this.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+    const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+    this.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  }
+
+  job(type: BackupJob['type']): { hostId: number; job: string } {
+    const { hostId = 0, name = '' } = activeJobs(this.state).find((one) => one.type === type) ?? {};
+    return { hostId, job: name };
+  }
+
+  end(type: BackupJob['type'], ok = true): void {
+    const made = ok && type === 'backup' ? { made: { id: OF.backup, atMs: this.wallMs, isBase: true } } : {};
+    this.run({ type: 'backupEnd', ...this.job(type), ok, message: 'so it went', bytes: 0, ...made });
+  }
+
+  due(slotMs: number): number {
+    this.run({ type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs });
+    return activeJobs(this.state).filter(({ type }) => type === 'backup').length;
+  }
+
+  events(reason: string): string[] {
+    return [...this.state.events()].filter((one) => one.reason === reason).map(({ message }) => message);
+  }
+}
+
+t.test('only the snapshot of the last good backup stays, and only while it can be a base', async (t) => {
+  const lab = new BackedUp();
+  for (const ok of [true, true, false]) {
+    lab.run(NOW);
+    t.match(said(lab.apply(NOW)), /the last backup of VM db has not ended/);
+    lab.end('backup', ok);
+    t.same(
+      lab.all('backup').map(({ id }) => id),
+      [lab.db.backups?.good[0]?.base],
+    );
+  }
+  t.match(lab.db.backups?.failure, { message: 'so it went' });
+  t.match(said(lab.apply({ type: 'backupTargetRemove', name: 'vault' })), /schedule nightly uses backup target vault/);
+  lab.run({ type: 'backupScheduleRemove', name: 'nightly' });
+  lab.run({ type: 'backupTargetRemove', name: 'vault' });
+  t.same([lab.all('backup'), lab.db.backups], [[], undefined]);
+});
+
+t.test('missed times make one backup, and a failure is tried three times', async (t) => {
+  const lab = new BackedUp();
+  t.equal(lab.due(lab.wallMs - 1), 0, 'a time from before the schedule does not count');
+  lab.settle(72 * 3600);
+  const slotMs = lab.wallMs - HOUR_MS;
+  t.equal(lab.due(slotMs), 1);
+  lab.end('backup');
+  lab.settle(3600);
+  t.same([lab.due(slotMs), lab.due(slotMs - 24 * HOUR_MS)], [0, 0]);
+  lab.settle(24 * 3600);
+  for (let look = 0; look < 12; look++) {
+    if (lab.due(slotMs + 24 * HOUR_MS) > 0) lab.end('backup', false);
+    lab.settle(600);
+  }
+  t.equal(lab.events('BackupFailed').length, 3);
+  for (let look = 0; look < 3; look++) {
+    lab.run({ type: 'backupOverdue', name: 'db', schedule: 'nightly' });
+    t.equal(lab.events('BackupOverdue').length, Math.min(look, 1));
+    lab.settle(4 * 3600);
+  }
+});
+
+t.test('a pool without instant snapshots backs up only stopped VMs, and says so', async (t) => {
+  const lab = new BackedUp({ backend: 'ext4', snapshots: 'copy', changes: false });
+  t.match(said(lab.apply(NOW)), /cannot take snapshots of a running VM: stop the VM/);
+  t.equal(lab.due(lab.wallMs), 0);
+  t.match(lab.events('BackupFailed'), [/stop the VM/]);
+  lab.stop();
+  t.equal(said(lab.apply(NOW)), 'ok');
+});
+
+t.test('retention runs alone, and the jobs of a lost host end', async (t) => {
+  const lab = new BackedUp();
+  lab.due(lab.wallMs);
+  lab.end('backup');
+  lab.run({ type: 'backupVerify', on: 2, of: OF });
+  lab.run({ type: 'backupStart', ...lab.job('verify') });
+  t.match(said(lab.apply({ type: 'backupStart', ...lab.job('prune') })), /must wait/);
+  lab.reach(2, false);
+  lab.run({ type: 'backupSweep' });
+  t.equal(activeJobs(lab.state).length, 2);
+  lab.settle(301);
+  lab.run({ type: 'backupSweep' });
+  t.match(lab.events('BackupVerifyFailed'), [/has lost host n2/]);
+  for (let start = 0; start < 4; start++) lab.run({ type: 'backupStart', ...lab.job('prune') });
+  t.match(lab.events('BackupPruneFailed'), [/has ended 3 times/]);
+});
+
+t.test('a restore creates a waiting VM, or nothing', async (t) => {
+  const lab = new BackedUp();
+  const spec = (sizeMib: number) =>
+    vmSpecSchema.parse({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib, keep: true }] } });
+  const restore = {
+    type: 'backupRestore' as const,
+    name: 'copy',
+    uid: 'u',
+    spec: spec(100),
+    on: 2,
+    of: OF,
+    labels: ['was'],
+    after: 'start' as const,
+  };
+  t.match(said(lab.apply({ ...restore, name: 'db' })), /never restores over a VM/);
+  t.match(said(lab.apply({ ...restore, spec: spec(5000) })), /cannot go to n2/);
+  t.equal(lab.state.vm('copy'), undefined);
+  lab.run(restore);
+  const waiting = { created: true, origin: { type: 'outside' }, madeAs: 'was', place: { host: 'n2' } };
+  t.match(lab.state.vm('copy'), { power: 'stopped', volumes: [waiting] });
+  t.equal(lab.volumes.get(2)?.size, 0, 'the host makes no empty image');
+  lab.run({ type: 'backupCancel', job: lab.job('restore').job });
+  t.equal(lab.state.vm('copy')?.deleting, true);
+  t.notOk(lab.state.vm('copy')?.volumes?.[0]?.keep, 'no empty volume stays');
+});
+
+t.test('a plan names all that is missing, and a copy or a test takes nothing from the original', async (t) => {
+  const { state } = new BackedUp();
+  const volumes = [{ name: 'data', sizeMib: 100, fsType: 'ext4' as const, pool: 'fast' }];
+  const interfaces = [{ type: 'tap', network: 'lan', ipv4: '10.0.0.5' }];
+  const spec = vmSpecSchema.parse({
+    source: { kind: 'inline', volumes, interfaces, forwards: [{ hostPort: 8080, guestPort: 80 }] },
+    ...{ secrets: ['token'], placement: { host: 'gone' }, readiness: { type: 'tcp', port: 80 }, labels: { a: 'b' } },
+  });
+  const manifest = {
+    format: 1 as const,
+    name: 'shop.web',
+    uid: '',
+    spec,
+    pins: [],
+    cluster: '',
+    atMs: 0,
+    consistency: 'stopped' as const,
+    volumes,
+  };
+  t.same(restoredSpec(manifest, manifest), spec);
+  t.same(
+    missingFor(state, spec, manifest).map((text) => text.split(' (')[0]),
+    ['project shop', 'host gone', 'network lan', 'pool fast', 'secret shop.token'],
+  );
+  t.notMatch(
+    JSON.stringify(restoredSpec(manifest, { name: 'copy', host: 'n2', pool: 'default' })),
+    /10\.0\.0\.5|8080|gone|fast/,
+  );
+  const tested = vmSpecSchema.parse(testSpec(spec));
+  t.notMatch(JSON.stringify(tested), /lan|guestPort|tcp|"a"/);
+  t.match(
+    state.cluster && hostFor(state, state.cluster, { ...tested, secrets: [] }, { name: 'copy' }),
+    /no host can take VM copy: n1 .*fast/,
+  );
+});

@@ -1,0 +1,65 @@
+/** A backup by real restic, from one cluster into a fresh one. backup-trials.test.ts has the long form. */
+import { chmod, copyFile, readFile, stat, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t from 'tap';
+import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from './backup-tools.ts';
+import { Cluster, until } from './cluster.ts';
+
+const [old, fresh] = [await Cluster.create(1), await Cluster.create(1)];
+t.teardown(() => Promise.all([old.destroy(), fresh.destroy()]));
+await Promise.all([old.form(), fresh.form()]);
+const [first, second] = [old.host(0), fresh.host(0)];
+const key = await keyFile(fresh.directory);
+const [repository, file] = [join(fresh.directory, 'repository'), join(fresh.directory, 'db.tar')];
+const target = `backup target add vault ${repository} --key-file ${key}`;
+
+const onlyVm = (name: string): Promise<unknown> =>
+  until(`only ${name} is left`, SLOW_MS, async () => {
+    const [vms, volumes] = [await items(second, 'vm list'), await items(second, 'volume list')];
+    return vms.length === 1 && volumes.length === 1 && vms[0]?.['name'] === name;
+  });
+
+t.test('a VM is backed up and exported', async (t) => {
+  await ok(first, `vm create db ${GUEST_FLAGS} --volume name=data,size=64M,mount=/data`);
+  t.match(await ok(first, target), /with a new repository/);
+  t.match(await consoleOf(first, 'db'), /boot 1 of this volume/);
+  await ok(first, 'vm stop db --wait');
+  t.match(await ok(first, 'backup now db'), /^backup [0-9a-f]{8}: db is in vault; read /);
+  t.match(await ok(first, 'vm show db'), /Last backup: +[0-9a-f]{8} in vault/);
+  await ok(first, `vm export db ${file}`);
+  t.ok((await stat(file)).size < 8 * 1_048_576, 'the file leaves out the holes');
+  const told = `${await first.log()}${await ok(first, 'events -o json')}${await ok(first, 'backup target list -o json')}`;
+  t.notOk(told.includes(await readFile(key, 'utf8')), 'the key is only in its file');
+  await first.kill('SIGKILL');
+});
+
+t.test('a fresh cluster restores it, and the guest finds its data', async (t) => {
+  t.match(await ok(second, target), /with the repository that was there/);
+  t.match(await ok(second, 'backup restore db'), /^vm db: restored from backup [0-9a-f]{8} on n1, and starts/);
+  t.match(await consoleOf(second, 'db'), /mounted \/data .* boot 2 of this volume/);
+  const [volume] = await items<{ usedBytes: number }>(second, 'volume list');
+  t.ok((volume?.usedBytes ?? Number.POSITIVE_INFINITY) < 32 * 1_048_576, 'the image is sparse');
+  t.match(await ctl(second, `vm import ${file}`), {
+    code: 4,
+    stderr: /VM db exists, and n3x never restores over a VM/,
+  });
+});
+
+t.test('damaged data is refused, and leaves nothing behind', async (t) => {
+  const broken = join(fresh.directory, 'broken.tar');
+  await copyFile(file, broken);
+  await truncate(broken, (await stat(file)).size - 2048);
+  t.match(await ctl(second, `vm import ${broken} --as cut`), {
+    code: 1,
+    stderr: /the file is damaged: it ends too early/,
+  });
+  await writeFile(broken, 'hello');
+  t.match(await ctl(second, `vm import ${broken}`), { code: 2, stderr: /is not a file of `n3xctl vm export`/ });
+  for (const pack of await packsOf(repository)) {
+    await chmod(pack, 0o600);
+    await flipByte(pack);
+  }
+  t.match(await ctl(second, 'backup verify'), { code: 1, stderr: /the repository of vault is damaged/ });
+  await onlyVm('db');
+  t.match(await ok(second, `vm import ${file} --as whole --no-start`), /^vm whole: imported on n1, and stays stopped/);
+});
