@@ -27,14 +27,9 @@ t.teardown(async () => {
   await run('umount', ['--lazy', pool]);
   await cluster.destroy();
 });
-await mkdir(pool);
-await must('truncate', ['-s', '8G', `${pool}.img`]);
-await must('mkfs.xfs', ['-q', `${pool}.img`]);
-await must('mount', ['-o', 'loop', `${pool}.img`, pool]);
 const first = await cluster.add('n1');
 const second = await cluster.add('n2', `[[pools]]\nname = "fast"\npath = "${pool}"\n`);
 const third = await cluster.add('n3');
-await cluster.form();
 const key = await keyFile(directory);
 const restic = (...args: string[]) =>
   must('restic', ['--no-cache', ...args], { RESTIC_REPOSITORY: repository, RESTIC_PASSWORD_FILE: key });
@@ -58,6 +53,14 @@ async function scribble(offset: number, bytes: number): Promise<void> {
   await file.write(randomBytes(bytes), 0, bytes, offset);
   await file.sync();
 }
+
+t.before(async () => {
+await mkdir(pool);
+await must('truncate', ['-s', '8G', `${pool}.img`]);
+await must('mkfs.xfs', ['-q', `${pool}.img`]);
+await must('mount', ['-o', 'loop', `${pool}.img`, pool]);
+await cluster.form();
+});
 
 t.test('a running VM is backed up, and the second backup reads only the changes', async (t) => {
   const volumes = '--volume name=data,size=64M,mount=/data,pool=fast --volume name=raw,size=1G,pool=fast';

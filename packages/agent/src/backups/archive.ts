@@ -127,9 +127,9 @@ export async function intoImages(
   paths: readonly (string | undefined)[],
   read: (piece: Sink['piece']) => Promise<void>,
 ): Promise<void> {
-  await using stack = new AsyncDisposableStack();
   const files: (FileHandle | undefined)[] = [];
-  for (const path of paths) files.push(path === undefined ? undefined : stack.use(await open(path, 'r+')));
+  try {
+  for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
   let unsynced = 0;
   await read(async (position, start, data) => {
     const file = files[position];
@@ -145,4 +145,7 @@ export async function intoImages(
     await file.datasync();
   });
   for (const file of files) await file?.sync();
+} finally {
+for (const file of files) await file?.close();
+}
 }

@@ -28,7 +28,7 @@ async function checkFile(what: string, path: string, host: string): Promise<void
   const found = await stat(path).catch(() => undefined);
   if (found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX) return;
   const problem = found === undefined ? 'does not exist' : 'is empty, too large or no plain file';
-  throw new N3xError('N3X_CONFIG', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
+  throw new N3xError('N3X_REFUSED', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
 }
 
 async function readVariables(path: string, host: string): Promise<Record<string, string>> {
@@ -39,7 +39,7 @@ async function readVariables(path: string, host: string): Promise<Record<string,
     if (!Object.hasOwn(VARIABLES, name)) {
       const names = Object.keys(VARIABLES).join(', ');
       throw new N3xError(
-        'N3X_CONFIG',
+        'N3X_REFUSED',
         `line ${at + 1} of ${path} on host ${host} must be NAME=VALUE, with one of ${names}`,
       );
     }
@@ -63,7 +63,7 @@ function sshOptions({ repository, sshKeyFile, knownHostsFile }: TargetSettings):
   return ['--option', `sftp.command=${words.join(' ')}`];
 }
 
-/** Reads the files of a target. Rejects with `N3X_CONFIG`, and never quotes a file. `host` is this host's name. */
+/** Reads the files of a target. Rejects with `N3X_REFUSED`, and never quotes a file. `host` is this host's name. */
 export async function accessTo(settings: TargetSettings, host: string): Promise<Access> {
   const { repository, keyFile, credentialsFile, caFile } = settings;
   const files = {
@@ -77,7 +77,7 @@ export async function accessTo(settings: TargetSettings, host: string): Promise<
   const variables = credentialsFile === undefined ? {} : await readVariables(credentialsFile, host);
   // Without them, restic would ask a cloud's metadata service for the rights of the machine.
   if (repository.startsWith('s3:') && !(variables['AWS_ACCESS_KEY_ID'] && variables['AWS_SECRET_ACCESS_KEY'])) {
-    throw new N3xError('N3X_CONFIG', 'S3 needs a --credentials-file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+    throw new N3xError('N3X_REFUSED', 'S3 needs a --credentials-file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
   }
   // restic reads these two variables only since 0.16.1. Every version takes them in the URL.
   const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: password = '' } = variables;

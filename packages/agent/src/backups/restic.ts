@@ -47,7 +47,7 @@ export class ResticError extends N3xError {
   readonly said: string;
 
   constructor(problem: ResticProblem, message: string, said: string) {
-    super(problem === 'other' ? 'N3X_DRIVER' : 'N3X_CONFIG', message);
+    super(problem === 'other' ? 'N3X_DRIVER' : 'N3X_REFUSED', message);
     this.problem = problem;
     this.said = said;
   }

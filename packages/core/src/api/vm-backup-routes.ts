@@ -53,7 +53,7 @@ const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: proj
 const placed = { host: nameSchema.optional(), pool: nameSchema.optional(), start: z.boolean().default(true) };
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
-const REPOSITORY = ['N3X_DRIVER', 'N3X_CONFIG', 'N3X_CORRUPT'] as const;
+const REPOSITORY = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
 const tag = 'backups';
 
 /** Routes of backups, by operation id. */
@@ -151,7 +151,7 @@ export const VM_BACKUP_ROUTES = {
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject.extend({ vm: vmNameSchema.optional(), target }),
     answer: { type: 'json', schema: listSchema(backupViewSchema).extend({ problems: z.array(z.string()) }) },
-    errors: [...READ, 'N3X_NOT_FOUND', ...REPOSITORY],
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY],
   },
   createBackup: {
     method: 'POST',
