@@ -55,11 +55,11 @@ async function scribble(offset: number, bytes: number): Promise<void> {
 }
 
 t.before(async () => {
-await mkdir(pool);
-await must('truncate', ['-s', '8G', `${pool}.img`]);
-await must('mkfs.xfs', ['-q', `${pool}.img`]);
-await must('mount', ['-o', 'loop', `${pool}.img`, pool]);
-await cluster.form();
+  await mkdir(pool);
+  await must('truncate', ['-s', '8G', `${pool}.img`]);
+  await must('mkfs.xfs', ['-q', `${pool}.img`]);
+  await must('mount', ['-o', 'loop', `${pool}.img`, pool]);
+  await cluster.form();
 });
 
 t.test('a running VM is backed up, and the second backup reads only the changes', async (t) => {

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
 import { intoImages, readArchive, writeArchive } from './archive.ts';
-import { piecesOf, WINDOW } from './pieces.ts';
+import { type Piece, piecesOf, WINDOW } from './pieces.ts';
 import { sampleImage, sampleManifest, scratch } from './test-backups.ts';
 
 const directory = await scratch(t);
@@ -13,6 +13,12 @@ const writes = [0, 8192, WINDOW - 100, 2 * WINDOW + 500_000].map((offset) => ({ 
 const image = await sampleImage(join(directory, 'image'), 40, writes);
 const archive = await buffer(writeArchive(sampleManifest(40), [image], () => undefined));
 const read = (bytes: Buffer) => readArchive(Readable.from([bytes]), 'the file', { piece: () => undefined });
+
+async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
+  const list: Piece[] = [];
+  for await (const piece of pieces) list.push(piece);
+  return list;
+}
 
 t.test('an image comes back byte for byte, and sparse', async (t) => {
   const copy = join(directory, 'copy');
@@ -44,16 +50,16 @@ t.test('every cut, every changed byte of content and every lost piece is found',
 });
 
 t.test('holes and unchanged windows are not read', async (t) => {
-  const all = await Array.fromAsync(piecesOf(image, 0, {}, () => undefined));
+  const all = await listOf(piecesOf(image, 0, {}, () => undefined));
   const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
   let bytes = 0;
   const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: 1 }] };
-  const again = await Array.fromAsync(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
+  const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
   t.same(
     again.map(({ name }) => name),
     all.map(({ name }) => name),
   );
   t.equal(bytes, 300);
-  const trimmed = await Array.fromAsync(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
+  const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
   t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
 });

@@ -129,23 +129,23 @@ export async function intoImages(
 ): Promise<void> {
   const files: (FileHandle | undefined)[] = [];
   try {
-  for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
-  let unsynced = 0;
-  await read(async (position, start, data) => {
-    const file = files[position];
-    if (file === undefined) return;
-    for (const { offset, length } of filled(data, 1)) {
-      for (let done = 0; done < length; ) {
-        done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
+    for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
+    let unsynced = 0;
+    await read(async (position, start, data) => {
+      const file = files[position];
+      if (file === undefined) return;
+      for (const { offset, length } of filled(data, 1)) {
+        for (let done = 0; done < length; ) {
+          done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
+        }
+        unsynced += length;
       }
-      unsynced += length;
-    }
-    if (unsynced < SYNC_BYTES) return;
-    unsynced = 0;
-    await file.datasync();
-  });
-  for (const file of files) await file?.sync();
-} finally {
-for (const file of files) await file?.close();
-}
+      if (unsynced < SYNC_BYTES) return;
+      unsynced = 0;
+      await file.datasync();
+    });
+    for (const file of files) await file?.sync();
+  } finally {
+    for (const file of files) await file?.close();
+  }
 }
