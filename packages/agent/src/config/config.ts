@@ -279,7 +279,7 @@ const POOL_RESERVE_MIB = 1024;
 function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, place: (path: string) => string): PoolSettings[] {
   const plain: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
   const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [plain, ...pools];
-  return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas }) => ({
+  return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas, type }) => ({
     name,
     path: path === undefined ? fallbackPath : place(path),
     ...(capacity === undefined ? {} : { capacityMib: capacity }),
@@ -287,6 +287,7 @@ function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, place: (path:
     ...(overcommit === undefined ? {} : { overcommit }),
     ...(replicate === undefined ? {} : { replicateSeconds: replicate }),
     ...(replicas === undefined ? {} : { replicas }),
+    ...(type === 'drbd' || type === 'rbd' ? { mirror: type } : {}),
   }));
 }
 

@@ -11,6 +11,9 @@ const dataset = z
   .string()
   .max(160)
   .regex(/^[A-Za-z][\w.:-]*(?:\/[\w:-][\w.:-]*)*$/, 'write the name of a file system of ZFS, for example "tank/vms"');
+const cephName = z
+  .string()
+  .regex(/^\w[\w.-]{0,63}$/, 'this is no name in Ceph: write letters, digits, ".", "_" or "-", for example "vms"');
 
 /** The table of one pool: the `common` keys, its `type`, and the keys of that type. */
 export function poolTable<Common extends z.ZodRawShape>(common: Common) {
@@ -19,6 +22,19 @@ export function poolTable<Common extends z.ZodRawShape>(common: Common) {
     z.strictObject({ ...common, type: z.literal('directory').default('directory') }),
     z.strictObject({ ...common, type: z.literal('lvm-thin'), thin_pool: thinPool }),
     z.strictObject({ ...common, type: z.literal('zfs'), dataset }),
+    // Files in the pool's directory, which DRBD mirrors to a second host.
+    z.strictObject({ ...common, type: z.literal('drbd') }),
+    // Images in a pool of Ceph.
+    z.strictObject({
+      ...common,
+      type: z.literal('rbd'),
+      ceph_pool: cephName,
+      ceph_user: cephName.default('admin'),
+      ceph_config: z
+        .string()
+        .regex(/^\/[^\0]{1,1023}$/, 'write the whole path, for example "/etc/ceph/ceph.conf"')
+        .optional(),
+    }),
   ]);
 }
 

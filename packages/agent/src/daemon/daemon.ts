@@ -52,6 +52,7 @@ export class Daemon {
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
   readonly #snapshots: Drivers['snapshots'];
+  readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
   readonly #pace: Pace;
   readonly #addresses: AddressWatch;
@@ -82,6 +83,7 @@ export class Daemon {
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
     this.#snapshots = parts.snapshots;
+    this.#mirrors = parts.mirrors;
     this.#system = parts.system;
     this.#facts = parts.facts;
     this.remote = new RemoteApi(
@@ -337,6 +339,7 @@ export class Daemon {
     await this.remote.close();
     await Promise.all([this.#snapshots.close(), this.#driver.close()]);
     await this.#volumes.close();
+    this.#mirrors.close();
     await this.#system.close();
     await this.#member?.stop();
     await this.#fencing.close();
@@ -385,6 +388,7 @@ export class Daemon {
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
         snapshots: this.#snapshots,
+        mirrors: this.#mirrors,
         system: this.#system,
         pace: this.#pace,
         tracing: this.tracing,
@@ -400,6 +404,7 @@ export class Daemon {
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
     this.#snapshots.observeAgain();
+    this.#mirrors.watch();
     this.#system.observeAgain();
     this.#journal.log('info', 'daemon.member', { cluster: membership.clusterId, hostId: membership.hostId });
   }

@@ -5,12 +5,14 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { HostFacts } from '@n3x/core/model/host';
 import type { AgentConfig } from '../config/config.ts';
 import { keepBootWall } from '../drivers/boot-wall.ts';
+import { exec } from '../drivers/exec.ts';
 import { collectFacts, nixSystem } from '../drivers/facts.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { probeKvm } from '../drivers/kvm.ts';
 import { findOwner } from '../drivers/microvm/layout.ts';
 import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
 import { SnapshotDriver } from '../drivers/snapshots/snapshot-driver.ts';
+import { MirrorDriver } from '../drivers/mirrors/mirror-driver.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { VolumeSource } from '../drivers/volumes/copy-link.ts';
@@ -18,6 +20,7 @@ import { PoolMarks } from '../drivers/volumes/pool-marks.ts';
 import { measurePools } from '../drivers/volumes/pool-sizes.ts';
 import { VolumeDriver } from '../drivers/volumes/volume-driver.ts';
 import { Fencing, openFenceDirectory } from './fencing.ts';
+import { storageFinder } from './host-links.ts';
 import type { Journal } from './journal.ts';
 import type { Member } from './member.ts';
 import { N3X_VERSION } from './version.ts';
@@ -28,6 +31,7 @@ export interface Drivers {
   readonly fencing: Fencing;
   readonly volumes: VolumeDriver;
   readonly snapshots: SnapshotDriver;
+  readonly mirrors: MirrorDriver;
   readonly system: SystemDriver;
   readonly facts: HostFacts;
 }
@@ -70,9 +74,18 @@ export async function createDrivers(
   const owner = await findOwner();
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));
+  const mirrors = new MirrorDriver({
+    ...{ pools, marks, exec, journal, storage: storageFinder(config.network) },
+    own: async (path) => {
+      if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
+    },
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'mirrorDone', token, outcome }),
+    onObserved: (found) => daemon()?.member?.shell.handle({ type: 'mirrorsObserved', ...found }),
+  });
   const volumes: VolumeDriver = new VolumeDriver({
     guests: () => driver.guests,
     pools,
+    mirrors,
     hostName: config.name,
     marks,
     member,
@@ -126,5 +139,5 @@ export async function createDrivers(
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
     daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
   );
-  return { driver, volumes, snapshots, system, fencing, facts };
+  return { driver, mirrors, volumes, snapshots, system, fencing, facts };
 }

@@ -13,6 +13,7 @@ import type { HostFacts, HostSettings } from '@n3x/core/model/host';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
 import type { SnapshotPort } from '@n3x/core/ports/snapshots';
+import type { MirrorPort } from '@n3x/core/ports/mirrors';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { SystemPort } from '@n3x/core/ports/system';
 import type { VolumePort } from '@n3x/core/ports/volumes';
@@ -72,6 +73,7 @@ export interface MemberComponents {
   readonly fencedUntilMs: number | undefined;
   readonly volumes: VolumePort & { readonly store: VolumeStore; readonly snapshots: SnapshotImages };
   readonly snapshots: SnapshotPort;
+  readonly mirrors: MirrorPort;
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
   readonly pace: Pace;
@@ -169,6 +171,7 @@ export class Member {
         fence,
         snapshots: components.snapshots,
         networks: this.networks,
+        mirrors: components.mirrors,
         system,
         journal,
         random: new SeededRandom(randomInt(2 ** 48 - 1)),

@@ -10,6 +10,7 @@
  *
  * The rules for one VM are in `want.ts`, and the memory of attempts is in `backoff.ts`.
  */
+
 import type { Command } from '../machine/command.ts';
 import { writtenIn } from '../machine/fields-since.ts';
 import { inForce } from '../machine/in-force.ts';
@@ -22,11 +23,13 @@ import { restartOf } from '../model/care.ts';
 import { isLeaving, moveOf, moveTargetId } from '../model/move.ts';
 import { buildGeneration, isHalted, type Vm, type VmStatus } from '../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../ports/driver.ts';
+import type { ObservedMirror } from '../ports/mirrors.ts';
 import type { ObservedNetwork } from '../ports/networks.ts';
 import type { BackoffView } from './backoff.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
 import { networkHold } from './host-networks.ts';
+import { mirrorHold } from './mirrors/gate.ts';
 import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-gate.ts';
@@ -49,6 +52,8 @@ export interface ReconcileInput extends Clocks {
   readonly inFlight: ReadonlyMap<string, DriverAction>;
   readonly backoff: BackoffView;
   readonly volumes: VolumeView;
+  /** The mirrors of this host, by name. Absent while it has not looked. */
+  readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
   /** The networks of this host, by name. */
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
 }
@@ -153,6 +158,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const ports: VmPortsInUse[] = [];
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const hold = (vm: Vm) =>
+    mirrorHold(state, vm, hostId, input.mirrors) ??
     volumeHold(vm, hostId, input.volumes) ??
     snapshotHold(state, vm, hostId) ??
     networkHold(state, vm, input.networks) ??

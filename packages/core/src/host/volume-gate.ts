@@ -55,6 +55,8 @@ export function volumeProblem(
 }
 
 function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): VolumeHold | undefined {
+  // mirrors/gate.ts decides about these.
+  if (volume.mirror !== undefined) return undefined;
   if (view.observed === null) return { phase: 'building', reason: 'CreatingVolumes', message: 'looks for its volumes' };
   if (!volume.created) {
     const failure = view.failure(volume.uid);

@@ -10,6 +10,7 @@
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
+import { poolEngine } from '../model/mirror.ts';
 import { isLeaving } from '../model/move.ts';
 import { vmVolumes } from '../model/vm.ts';
 import { madeAt } from '../model/volume.ts';
@@ -80,6 +81,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
     const made: string[] = [];
     for (const volume of vmVolumes(vm)) {
       if (volume.created || volume.place?.hostId !== hostId) continue;
+      if (volume.mirror !== undefined || poolEngine(state.host(hostId), volume.pool) !== undefined) continue;
       if (observed.has(volume.uid)) made.push(volume.uid);
       else offer({ type: 'create', volume: hostVolume(volume) });
     }

@@ -53,6 +53,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...{ uid: volume.uid, name: volume.name, pool: volume.pool },
     ...{ sizeMib: volume.sizeMib, fsType: volume.fsType, writer: volume.writer },
     ...(volume.madeAs === undefined ? {} : { madeAs: volume.madeAs }),
+    ...(volume.mirror === undefined ? {} : { mirror: volume.mirror.name }),
   }));
   return {
     ...{ name, uid, epoch, generation, spec, allocation, fenced: isFenced(spec), rebuilds: revision?.rebuilds ?? 0 },

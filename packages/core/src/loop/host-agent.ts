@@ -3,6 +3,7 @@
  * actions and reports. It acts only while the state is known to be current, so that a host that was away does not act
  * on an old assignment.
  */
+
 import { Backoff } from '../host/backoff.ts';
 import { withoutOthers } from '../host/marks.ts';
 import { reconcile } from '../host/reconcile.ts';
@@ -14,6 +15,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { HostFacts } from '../model/host.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../ports/driver.ts';
 import type { Ports } from '../ports/ports.ts';
+import type { MirrorAgent } from './mirror-agent.ts';
 import type { NetworkAgent } from './network-agent.ts';
 import type { OwnProposals } from './own-proposals.ts';
 
@@ -39,6 +41,7 @@ type HostVolumes = VolumeView & { readonly others: number | null };
 /** The parts of the host that a VM needs before it may start. */
 export interface HostParts {
   readonly volumes: HostVolumes;
+  readonly mirrors: Pick<MirrorAgent, 'observed'>;
   readonly networks: Pick<NetworkAgent, 'observed' | 'facts' | 'guestsChanged'>;
 }
 
@@ -52,6 +55,7 @@ export class HostAgent {
   readonly #ports: Pick<Ports, 'driver' | 'journal'>;
   readonly #own: OwnProposals;
   readonly #volumes: HostVolumes;
+  readonly #mirrors: HostParts['mirrors'];
   readonly #networks: HostParts['networks'];
   readonly #backoff = new Backoff();
   readonly #inFlight = new Map<string, DriverAction>();
@@ -70,6 +74,7 @@ export class HostAgent {
     this.#ports = ports;
     this.#own = own;
     this.#volumes = parts.volumes;
+    this.#mirrors = parts.mirrors;
     this.#networks = parts.networks;
   }
 
@@ -138,6 +143,7 @@ export class HostAgent {
       inFlight: this.#inFlight,
       backoff: this.#backoff,
       volumes: this.#volumes,
+      mirrors: this.#mirrors.observed,
       networks: this.#networks.observed,
       nowMs,
       bootMs: lease.nowMs,

@@ -4,6 +4,7 @@
  * inputs. The daemon calls `flush` once per turn of its event loop, so that everything that arrived together also
  * leaves together. The simulator calls it after every input.
  */
+
 import { assert } from '../base/assert.ts';
 import { CONTROL_OPTIONS } from '../control/plan.ts';
 import { sendRefusal } from '../host/snapshots.ts';
@@ -28,6 +29,7 @@ import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
 import { LeaderControl } from './leader-control.ts';
 import { LeaderLoss } from './leader-loss.ts';
+import { MirrorAgent } from './mirror-agent.ts';
 import { NetworkAgent } from './network-agent.ts';
 import type { LoopOptions } from './options.ts';
 import { OwnProposals } from './own-proposals.ts';
@@ -78,6 +80,7 @@ export class HostLoop {
   readonly #agent: HostAgent;
   readonly #volumes: VolumeAgent;
   readonly #snapshots: SnapshotAgent;
+  readonly #mirrors: MirrorAgent;
   readonly #networks: NetworkAgent;
   readonly #system: SystemAgent;
   readonly #control: LeaderControl;
@@ -111,8 +114,10 @@ export class HostLoop {
     this.#volumes = new VolumeAgent(options.hostId, ports, this.#own);
     this.#snapshots = new SnapshotAgent(options.hostId, ports, this.#own);
     this.#system = new SystemAgent(options.hostId, ports, this.#own);
+    this.#mirrors = new MirrorAgent(options.hostId, ports, this.#own);
     this.#networks = new NetworkAgent(options.hostId, ports);
-    this.#agent = new HostAgent(options.hostId, ports, this.#own, { volumes: this.#volumes, networks: this.#networks });
+    const parts = { volumes: this.#volumes, mirrors: this.#mirrors, networks: this.#networks };
+    this.#agent = new HostAgent(options.hostId, ports, this.#own, parts);
     this.#leases = new Leases(options.hostId, options.bootId, ports, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
@@ -255,6 +260,13 @@ export class HostLoop {
       case 'snapshotsObserved':
         this.#snapshots.look(input.snapshots);
         return;
+      case 'mirrorDone':
+        this.#mirrors.done(input.token, input.outcome, this.#nowMs);
+        return;
+      case 'mirrorsObserved':
+        this.#mirrors.look(input);
+        this.#agent.stateChanged();
+        return;
       case 'networksObserved':
         this.#networks.look(input.networks, input.facts);
         this.#agent.stateChanged();
@@ -289,6 +301,7 @@ export class HostLoop {
     const current = this.#current === 'yes';
     this.#volumes.run(this.state, { nowMs: this.#nowMs, current });
     this.#snapshots.run(this.state, { nowMs: this.#nowMs, current });
+    this.#mirrors.run(this.state, { nowMs: this.#nowMs, current });
     this.#system.run(this.state, { nowMs: this.#nowMs, current });
     this.#networks.run(this.state, { current });
     this.#agent.run(this.state, { nowMs: this.#nowMs, wallMs: this.#wallMs, current, lease: this.#leases.view });
@@ -333,6 +346,7 @@ export class HostLoop {
     this.#agent.tick();
     this.#volumes.tick();
     this.#snapshots.tick();
+    this.#mirrors.tick();
     this.#system.tick();
     this.#networks.tick();
   }

@@ -1,9 +1,11 @@
 /** All inputs of a loop. The daemon and the simulator use nothing else. */
+
 import type { Command } from '../machine/command.ts';
 import type { Permit } from '../model/actor.ts';
 import type { HostFacts, HostSettings } from '../model/host.ts';
 import type { DriverOutcome, ObservedVm } from '../ports/driver.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
+import type { FoundMirrors } from '../ports/mirrors.ts';
 import type { NetworkFacts, ObservedNetwork } from '../ports/networks.ts';
 import type { ObservedSnapshot } from '../ports/snapshots.ts';
 import type { StorageOutcome } from '../ports/storage.ts';
@@ -73,6 +75,9 @@ export type LoopInput =
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
   /** All snapshots in the host's pools. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
+  | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
+  /** Never comes on a host without mirrored pools. */
+  | ({ readonly type: 'mirrorsObserved' } & FoundMirrors)
   /** The networks that n3x connects on this host, and what the host has found out about itself. */
   | { readonly type: 'networksObserved'; readonly networks: readonly ObservedNetwork[]; readonly facts: NetworkFacts }
   | { readonly type: 'systemDone'; readonly token: number; readonly outcome: SystemOutcome }

@@ -79,6 +79,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
     { command, path: ['facts', 'pools', '*', 'can'], since: 5, before: 'omit' },
     { command, path: ['settings', 'pools', '*', 'replicateSeconds'], since: 5, before: 'omit' },
     { command, path: ['settings', 'pools', '*', 'replicas'], since: 5, before: 'omit' },
+    { command, path: ['settings', 'pools', '*', 'mirror'], since: 5, before: 'omit' },
   ]),
   ...(['vmCreate', 'vmUpdate', 'vmAdopt', 'vmSetCreate', 'vmSetUpdate'] as const).map((command): FieldSince => {
     const spec = command.startsWith('vmSet') ? 'template' : 'spec';

@@ -1,9 +1,11 @@
 /** Every kind that the state machine has rules for. To add one, add a line here and one in `model/object-kinds.ts`. */
 import { BACKUP } from './backup/kind.ts';
+
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
 import { HOST } from './host/kind.ts';
 import { LOCK } from './lock/kind.ts';
+import { MIRROR } from './mirror/kind.ts';
 import { NETWORK } from './network/kind.ts';
 import { PROJECT } from './project/kind.ts';
 import { ROLLOUT } from './rollout/kind.ts';
@@ -23,6 +25,7 @@ export const KINDS = [
   VOLUME,
   SNAPSHOT,
   BACKUP,
+  MIRROR,
   NETWORK,
   LOCK,
   PROJECT,

@@ -10,6 +10,7 @@ import { backupTargetSchema } from './backup-target.ts';
 import { clusterSchema, tokenSchema } from './cluster.ts';
 import { hostSchema } from './host.ts';
 import { lockSchema } from './lock.ts';
+import { mirrorSchema } from './mirror.ts';
 import { networkSchema } from './network.ts';
 import { projectSchema } from './project.ts';
 import { rolloutSchema } from './rollout.ts';
@@ -53,6 +54,7 @@ export const OBJECT_KINDS = {
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,
   policy: named(policySchema),
   lock: named(lockSchema),
+  mirror: named(mirrorSchema),
   network: named(networkSchema),
   project: named(projectSchema),
   rollout: named(rolloutSchema),

@@ -1,5 +1,7 @@
 /** Pools: the directories of a host that hold volumes, and how much of each may be used. */
+
 import { z } from 'zod';
+import { mirrorEngineSchema } from './mirror.ts';
 import { nameSchema } from './names.ts';
 import { intervalSecondsSchema, replicaCountSchema } from './protection.ts';
 import { DEFAULT_POOL } from './volume.ts';
@@ -25,6 +27,8 @@ export const poolSettingsSchema = z.strictObject({
   replicateSeconds: intervalSecondsSchema.optional(),
   /** Number of other hosts that hold a replica. 1 when absent. */
   replicas: replicaCountSchema.optional(),
+  /** Set when other hosts can use its volumes without a copy. */
+  mirror: mirrorEngineSchema.optional(),
 });
 /** Settings of a pool from the host's configuration file. */
 export type PoolSettings = z.infer<typeof poolSettingsSchema>;

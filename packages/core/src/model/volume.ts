@@ -1,5 +1,7 @@
 /** Volumes as the cluster records them: their properties, the host with the data, and the last writer. */
+
 import { z } from 'zod';
+import { volumeMirrorSchema } from './mirror.ts';
 import { moveFailureSchema } from './move.ts';
 import { nameSchema } from './names.ts';
 import { protectionSchema } from './protection.ts';
@@ -84,6 +86,8 @@ const fields = {
   problem: z.string().max(256).optional(),
   /** Absent when all settings have their default. */
   protection: protectionSchema.optional(),
+  /** Set for a volume in a mirrored pool, once its mirror is planned. */
+  mirror: volumeMirrorSchema.optional(),
 };
 
 /** A volume of a VM. */
@@ -156,6 +160,8 @@ export interface AttachedVolume extends HostVolume {
   readonly writer: number;
   /** Name in its file system's label, if that is not its own name. */
   readonly madeAs?: string;
+  /** Name of its mirror, if it has one. */
+  readonly mirror?: string;
 }
 
 /**

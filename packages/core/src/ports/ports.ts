@@ -1,10 +1,12 @@
 /** Everything that a loop gets from outside. The daemon implements it for real, the simulator in virtual time. */
+
 import type { Random } from '../base/random.ts';
 import type { AuditPort } from './audit.ts';
 import type { ClientPort } from './client.ts';
 import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
 import type { JournalPort } from './journal.ts';
+import type { MirrorPort } from './mirrors.ts';
 import type { NetworkPort } from './networks.ts';
 import type { SnapshotPort } from './snapshots.ts';
 import type { StoragePort } from './storage.ts';
@@ -22,6 +24,8 @@ export interface Ports {
   readonly volumes: VolumePort;
   /** Without it, the host's pools must not report that they can take snapshots. */
   readonly snapshots?: SnapshotPort;
+  /** Without it, the host must have no mirrored pools. */
+  readonly mirrors?: MirrorPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

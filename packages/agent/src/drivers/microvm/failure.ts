@@ -28,6 +28,7 @@ export type FailureReason =
   | 'SecretNotReady'
   | 'VolumeUnstamped'
   | 'PoolMissing'
+  | 'MirrorFailed'
   | 'FileSystemFailed'
   | 'DiskFull'
   | 'SourceUnreachable'

@@ -1,5 +1,7 @@
 /** The driver of each type of pool. The keys of each type are in config/pool-keys.ts. */
+
 import type { Exec } from '../exec.ts';
+import { MirrorPool } from '../mirrors/mirror-pool.ts';
 import type { Pool } from '../volumes/pool.ts';
 import { DevicePool } from './blocks/device-pool.ts';
 import { ThinStore } from './blocks/thin-store.ts';
@@ -11,6 +13,9 @@ import type { PoolDriver } from './pool-driver.ts';
 export function poolDriver(pool: Pool, exec: Exec): PoolDriver {
   const keys = pool.keys ?? { type: 'directory' };
   switch (keys.type) {
+    case 'drbd':
+    case 'rbd':
+      return new MirrorPool(pool.path, keys, exec);
     case 'directory':
       return new DirectoryPool(pool.path, exec);
     case 'lvm-thin':

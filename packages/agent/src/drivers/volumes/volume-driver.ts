@@ -1,4 +1,5 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
+
 import { volumeProblem } from '@n3x/core/host/volume-gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -14,6 +15,7 @@ import { Slots } from '../microvm/slots.ts';
 import { baseIn, fetchSnapshot } from '../snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from '../snapshots/snapshot-store.ts';
 import type { VolumeSource } from './copy-link.ts';
+import type { MirrorDriver } from '../mirrors/mirror-driver.ts';
 import type { Pool } from './pool.ts';
 import type { PoolMarks } from './pool-marks.ts';
 import { logReceived } from './range-receiver.ts';
@@ -43,6 +45,8 @@ export interface VolumeDriverOptions {
   readonly source: (hostId: NodeId) => VolumeSource;
   /** The guests that are told when a volume has grown. */
   readonly guests?: () => Guests;
+  /** Has the devices of mirrored volumes. */
+  readonly mirrors?: Pick<MirrorDriver, 'device'>;
   readonly exec?: Exec;
 }
 
@@ -107,7 +111,13 @@ export class VolumeDriver implements VolumePort {
    * and links it at `linkOf` its name. If it rejects, which it does with a `DriverFailure`, nothing must start.
    */
   async attach(vm: DriverVm, linkOf: (image: string) => string): Promise<void> {
-    const volumes = vm.volumes ?? [];
+    for (const { name, pool, mirror } of vm.volumes ?? []) {
+      if (mirror === undefined) continue;
+      const device = await this.#options.mirrors?.device(pool, mirror, vm.epoch);
+      if (device === undefined) throw new DriverFailure('PoolMissing', 'this host keeps no mirrors', false);
+      await this.store.link(linkOf(`${name}.img`), device);
+    }
+    const volumes = (vm.volumes ?? []).filter(({ mirror }) => mirror === undefined);
     for (const volume of volumes) {
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);

@@ -1,9 +1,11 @@
 /** Hosts that leave the cluster or are removed from it. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
+import { isMirroredElsewhere } from '../mirror/take-over.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
 import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
 import { heldOnlyBy } from '../snapshot/keeping.ts';
@@ -198,8 +200,9 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
     return;
   }
   const hasData = vmVolumes(vm).some(({ created }) => created) || vm.home !== undefined;
-  const message =
-    newestReplica(tx.state, vm) !== undefined
+  const message = isMirroredElsewhere(vm)
+    ? `host ${host.name} was removed: \`n3xctl vm start ${vm.name}\` continues with its mirrored data on another host`
+    : newestReplica(tx.state, vm) !== undefined
       ? `host ${host.name} was removed: continue from its replica with \`n3xctl vm failover ${vm.name}\`, or bring that host back`
       : hasData
         ? `host ${host.name} was removed, and the VM's data with it: bring that host back, begin anew with \`n3xctl vm recreate-volumes ${vm.name}\` and start it, or delete it`

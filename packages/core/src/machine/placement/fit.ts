@@ -4,6 +4,7 @@
  */
 
 import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host.ts';
+import { canTakeOver } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
 import { poolCapacity, poolNames } from '../../model/pool.ts';
@@ -175,8 +176,10 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
   const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
     const { name, pool, place, sizeMib, created } = volume;
-    // A VM that has a host can only be moved off it, and a move copies its volumes.
-    const comes = mayLeave || (place !== undefined && place.hostId === vm.assignment?.hostId);
+    if (created && canTakeOver(volume, host)) continue;
+    // A VM that has a host can only be moved off it, and a move copies its volumes, unless they are mirrored.
+    const isCopied = volume.mirror === undefined && place !== undefined && place.hostId === vm.assignment?.hostId;
+    const comes = mayLeave || isCopied;
     if (isElsewhere(volume, host.id) && !comes) add({ rule: 'data', volume: name, on: place?.host ?? 'no host' });
     else if (!created || (place?.hostId !== host.id && !hasRoom)) needed.set(pool, (needed.get(pool) ?? 0) + sizeMib);
   }

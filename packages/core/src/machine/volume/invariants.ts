@@ -84,12 +84,12 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
   };
   const stored = new Map<string, number>();
   const note = (
-    { created, place, former, pool, sizeMib }: VmVolume | StoredVolume,
+    { created, place, former, mirror, pool, sizeMib }: VmVolume | StoredVolume,
     others: (number | undefined)[],
   ): void => {
     if (!created || place === undefined) return;
     const coming = others.filter((hostId) => hostId !== place.hostId);
-    for (const hostId of [place.hostId, former?.hostId, ...coming]) {
+    for (const hostId of [place.hostId, former?.hostId, mirror?.peer?.hostId, ...coming]) {
       if (hostId === undefined) continue;
       const key = `${hostId}/${pool}`;
       stored.set(key, (stored.get(key) ?? 0) + sizeMib);

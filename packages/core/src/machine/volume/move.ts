@@ -2,9 +2,11 @@
  * Moves volumes without a VM between hosts. The target copies the data, and one entry hands the volume over when the
  * copy is complete. Nobody writes to such a volume, so nothing has to be stopped first.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import type { StoredVolume, VolumeMove } from '../../model/volume.ts';
+import { moveMirrored } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -51,6 +53,9 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
 /** `volumeMove`. */
 export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeMove'>): Verdict {
   const { uid } = command;
+  const stored = tx.state.table('volume').get(uid);
+  if (stored?.mirror !== undefined && stored.deleting !== true)
+    return moveMirrored(tx, stored, stored.mirror, command.host);
   const found = movable(tx.state, uid);
   if ('refusal' in found) return found.refusal;
   const { volume, source } = found;

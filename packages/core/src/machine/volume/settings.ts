@@ -41,6 +41,8 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if (sizeMib < volume.sizeMib) {
     return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
   }
+  if (volume.mirror !== undefined)
+    return `its pool ${volume.pool} is mirrored, and such volumes cannot grow: add another one`;
   if (!volume.created) return 'it does not exist yet: its host creates it before the VM first starts';
   if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
   if (vm?.moving !== undefined || ('moving' in volume && volume.moving !== undefined)) {

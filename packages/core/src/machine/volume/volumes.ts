@@ -6,9 +6,11 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
+import { canTakeOver } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { mayLoseData, type Vm, type VmSpec, type Volume, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_POOL, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
@@ -19,10 +21,12 @@ export function volumeSpecs(spec: VmSpec): readonly Volume[] {
   return spec.source.kind === 'inline' ? spec.source.volumes : [];
 }
 
-/** The volumes that must be copied before another host can take the VM. */
+/** The volumes that must be copied before another host can take the VM. Target 0 stands for any other host. */
 export function volumesToCopy(vm: Vm, targetId: number): readonly VmVolume[] {
   if (mayLoseData(vm)) return [];
-  return vmVolumes(vm).filter(({ created, place }) => created && place?.hostId !== targetId);
+  const elsewhere = vmVolumes(vm).filter(({ created, place }) => created && place?.hostId !== targetId);
+  // A mirrored volume is never copied. A host that cannot take it over does not fit.
+  return targetId === 0 ? elsewhere : elsewhere.filter(({ mirror }) => mirror === undefined);
 }
 
 /** Where a volume's data is, as text. */
@@ -41,7 +45,7 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
 /** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
 export function emptied(volume: VmVolume, uid: string): VmVolume {
   const { place: _p, former: _f, usedBytes: _u, madeAs: _m, ...fields } = volume;
-  const { line: _l, origin: _o, growing: _g, problem: _t, ...rest } = fields;
+  const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, ...rest } = fields;
   return { ...rest, uid, created: false, writer: 0 };
 }
 
@@ -151,6 +155,7 @@ export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
   const volumes = (vm.volumes ?? []).map((volume, position): VmVolume => {
     if (volume.created && volume.place?.hostId === host.id) return volume;
     if (!volume.created) return { ...volume, place };
+    if (canTakeOver(volume, host)) return takeOver(tx, volume, host);
     assert(mayLoseData(vm), `the data of ${vm.name} may be left behind`);
     letGo(tx, vm, volume, false);
     return { ...emptied(volume, volumeUid(tx.index, position)), place };
@@ -162,7 +167,7 @@ export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
 export function unsettleVolumes(vm: Vm): Vm {
   const volumes = (vm.volumes ?? []).map((volume): VmVolume => {
     if (volume.created) return volume;
-    const { place: _, ...rest } = volume;
+    const { place: _p, mirror: _m, ...rest } = volume;
     return rest;
   });
   return withVolumes(vm, volumes);

@@ -1,0 +1,66 @@
+/** The configuration of one DRBD resource, as drbd.conf(5) describes it for the versions 8.4 and 9. */
+import type { DrbdSetup } from '@n3x/core/ports/mirrors';
+
+/** Everything in the file of a resource. No text of a user is among it. */
+export interface ResourceFile {
+  readonly name: string;
+  readonly setup: DrbdSetup;
+  /** Major version of the kernel's module. */
+  readonly version: 8 | 9;
+  /** The name by which drbdadm recognises this host: `uname -n`. */
+  readonly nodeName: string;
+  /** The block device with the image. */
+  readonly disk: string;
+  /** The command line of the fence-peer handler. */
+  readonly handler: string;
+}
+
+function section(title: string, lines: readonly string[]): string[] {
+  return [`${title} {`, ...lines.map((line) => `  ${line}`), '}'];
+}
+
+function quoted(text: string): string {
+  return `"${text.replace(/["\\]/g, '\\$&')}"`;
+}
+
+/** The text of the file. It sets everything that safety needs, since the host's `common` section may say otherwise. */
+export function resourceText({ name, setup, version, nodeName, disk, handler }: ResourceFile): string {
+  const { minor, port, node, pairedAt } = setup;
+  const fencing = 'fencing resource-and-stonith;';
+  const on = (host: string, id: number, address: string): string[] =>
+    section(`on ${quoted(host)}`, [
+      ...(version === 9 ? [`node-id ${id};`] : []),
+      address.includes(':') ? `address ipv6 [${address}]:${port};` : `address ipv4 ${address}:${port};`,
+    ]);
+  const peerName = `${name}-peer`;
+  const lines = section(`resource ${name}`, [
+    `device /dev/drbd${minor} minor ${minor};`,
+    `disk ${disk};`,
+    'meta-disk internal;',
+    ...(version === 9 ? section('options', ['auto-promote no;', 'quorum off;']) : []),
+    ...section('handlers', [`fence-peer ${quoted(handler)};`]),
+    ...section('disk', [
+      ...(version === 8 ? [fencing] : []),
+      ...['on-io-error detach;', 'disk-flushes yes;', 'md-flushes yes;'],
+      ...['c-fill-target 1M;', 'c-min-rate 10M;', 'c-max-rate 400M;'],
+    ]),
+    ...section('net', [
+      ...(version === 9 ? [fencing] : []),
+      ...['protocol C;', 'allow-two-primaries no;', 'on-congestion block;'],
+      ...[
+        'after-sb-0pri disconnect;',
+        'after-sb-1pri disconnect;',
+        'after-sb-2pri disconnect;',
+        'rr-conflict disconnect;',
+      ],
+      // A peer counts as lost after 5 s of silence, which is before its lease ends.
+      ...['ping-int 3;', 'ping-timeout 20;', 'connect-int 3;', 'max-buffers 8000;'],
+      // This is no secret. It keeps a former peer from being taken for the current one.
+      ...['cram-hmac-alg sha256;', `shared-secret "${name}-${pairedAt}";`],
+    ]),
+    ...on(nodeName, node, setup.address),
+    ...on(peerName, 1 - node, setup.peerAddress),
+    ...(version === 9 ? section('connection-mesh', [`hosts ${quoted(nodeName)} ${quoted(peerName)};`]) : []),
+  ]);
+  return `# Written by n3xd. Changes are lost.\n${lines.join('\n')}\n`;
+}

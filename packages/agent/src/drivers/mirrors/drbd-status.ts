@@ -1,0 +1,50 @@
+/** Reads the output of `drbdsetup events2 --now`, which has the same form in DRBD 8.4 and 9. */
+import type { ObservedDrbd } from '@n3x/core/ports/mirrors';
+
+/** The state of a resource in the kernel. */
+export interface DrbdStatus extends Pick<ObservedDrbd, 'disk' | 'link'> {
+  readonly isPrimary: boolean;
+  /** Whether DRBD holds back all reads and writes. */
+  readonly isFrozen: boolean;
+}
+
+/** Fields by `OBJECT.KEY`, as in `device.disk`. */
+type Fields = Map<string, string>;
+
+function diskOf(state: string | undefined): DrbdStatus['disk'] {
+  if (state === 'UpToDate' || state === 'Consistent') return 'good';
+  if (state === 'Outdated') return 'outdated';
+  return state === undefined || ['Diskless', 'Failed', 'Detaching'].includes(state) ? 'failed' : 'partial';
+}
+
+function linkOf(fields: Fields): DrbdStatus['link'] {
+  const connection = fields.get('connection.connection') ?? 'StandAlone';
+  if (connection !== 'Connected') return connection === 'StandAlone' ? 'alone' : 'searching';
+  if (fields.get('peer-device.replication') !== 'Established') return 'unequal';
+  const disks = `${fields.get('device.disk')} ${fields.get('peer-device.peer-disk')}`;
+  if (disks === 'UpToDate UpToDate') return 'equal';
+  return disks === 'Inconsistent Inconsistent' ? 'blank' : 'unequal';
+}
+
+/** The resources in the output, by name. */
+export function parseStatus(text: string): Map<string, DrbdStatus> {
+  const resources = new Map<string, Fields>();
+  for (const line of text.split('\n')) {
+    const [verb, object, ...words] = line.trim().split(' ');
+    const name = words.find((word) => word.startsWith('name:'))?.slice('name:'.length);
+    if (verb !== 'exists' || name === undefined) continue;
+    const fields = resources.get(name) ?? new Map<string, string>();
+    resources.set(name, fields);
+    for (const word of words) {
+      const colon = word.indexOf(':');
+      fields.set(`${object}.${word.slice(0, colon)}`, word.slice(colon + 1));
+    }
+  }
+  const statusOf = (fields: Fields): DrbdStatus => ({
+    isPrimary: fields.get('resource.role') === 'Primary',
+    isFrozen: (fields.get('resource.suspended') ?? 'no') !== 'no',
+    disk: diskOf(fields.get('device.disk')),
+    link: linkOf(fields),
+  });
+  return new Map([...resources].map(([name, fields]) => [name, statusOf(fields)]));
+}

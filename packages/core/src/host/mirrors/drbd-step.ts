@@ -1,0 +1,118 @@
+/**
+ * The next step of one member of a DRBD mirror. Pure. The "owner" is the host in the volume's `place`.
+ * docs/decisions/mirrors.md explains why these rules lose no acknowledged write.
+ */
+
+import type { Mirrored } from '../../machine/mirror/mirrored.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Mirror } from '../../model/mirror.ts';
+import type { DrbdSetup, MirrorWork, ObservedDrbd, ObservedMirror } from '../../ports/mirrors.ts';
+import { isFromLostFuture } from '../lost-future.ts';
+import { assignedEpoch, type MirrorStep, stepWhenOpen } from './step.ts';
+
+/** A resource that is up, and what the log says about it. */
+interface Resource extends Mirrored {
+  readonly hostId: number;
+  readonly found: ObservedMirror;
+  readonly drbd: ObservedDrbd;
+}
+
+function setupOf({ members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
+  const node = members.findIndex((one) => one.hostId === hostId);
+  const [address, peerAddress] = [members[node]?.address, members[1 - node]?.address];
+  if (drbd === undefined || address === undefined || peerAddress === undefined) return undefined;
+  return { ...drbd, node, address, peerAddress };
+}
+
+/** Whether this host's image may be the only one from now on: it is whole, and not from an old disk. */
+function isTrusted({ mirror, hostId, found, drbd }: Resource): boolean {
+  const recorded = mirror.members.find((one) => one.hostId === hostId)?.epoch ?? 0;
+  return drbd.disk === 'good' && (found.epoch >= recorded || drbd.link === 'equal');
+}
+
+/** The step for a request of DRBD to go on without the peer. Only the log can grant it, and only to the owner. */
+export function answerStep(known: Mirrored, found: ObservedMirror | undefined, hostId: number): MirrorStep {
+  const ask = found?.drbd?.ask;
+  if (found?.drbd === undefined || ask === undefined) return {};
+  const answer = (isGranted: boolean): MirrorStep => ({ work: { type: 'answer', ask, isGranted } });
+  if (known.place.hostId !== hostId || !isTrusted({ ...known, hostId, found, drbd: found.drbd })) return answer(false);
+  if (known.mirror.granted === ask) return answer(true);
+  return { command: { type: 'mirrorBehind', hostId, name: known.mirror.name, ask } };
+}
+
+/** The step of a member without an image. */
+function stepWithoutImage(known: Mirrored, hostId: number, setUp: MirrorWork): MirrorStep {
+  const { mirror, volume, link, place } = known;
+  const inSync = link.peer?.inSync === true;
+  if (place.hostId !== hostId) {
+    return inSync ? { command: { type: 'mirrorBehind', hostId, name: mirror.name } } : { work: setUp };
+  }
+  // A blank image would be filled from the peer, which lacks the newest writes.
+  if (!volume.created || inSync) return { work: setUp };
+  return { problem: `its image is missing, and the one on ${link.peer?.host} is behind: bring the disk back` };
+}
+
+function stepOfPeer(state: ClusterState, { link, found, drbd }: Resource): MirrorStep {
+  if (found.isOpen) return { work: { type: 'close', isTakenOver: true } };
+  if (drbd.link !== 'alone') return {};
+  // After a recovery, the log may have forgotten that this host wrote the newest data.
+  const isForgotten = isFromLostFuture(state, found.epoch);
+  const work = { type: 'connect', discards: link.peer?.inSync === false && !isForgotten } as const;
+  if (!isForgotten) return { work };
+  return { work, problem: 'it has writes that the recovered cluster does not know: choose a side with drbdadm' };
+}
+
+/** The step that records whether the peer is in sync. */
+function stepToKnown(resource: Resource, isUsed: boolean): MirrorStep | undefined {
+  const { mirror, link, hostId, found, drbd } = resource;
+  const { name, revision } = mirror;
+  const isEqual = drbd.link === 'equal';
+  if (isEqual === link.peer?.inSync) return undefined;
+  if (!isEqual) return isUsed && isTrusted(resource) ? { command: { type: 'mirrorBehind', hostId, name } } : undefined;
+  // An older look may be from before the peer was lost.
+  if (found.seenAt !== revision) return { work: { type: 'look' } };
+  return { command: { type: 'mirrorInSync', hostId, name, revision } };
+}
+
+function stepToOpen(resource: Resource, epoch: number): MirrorStep {
+  const { volume, link, hostId, found, drbd } = resource;
+  if (found.isOpen && found.epoch === epoch) return stepWhenOpen(resource, found, hostId);
+  if (isTrusted(resource)) return { work: { type: 'open', epoch, isNew: !volume.created } };
+  if (!volume.created && drbd.link === 'blank') return { work: { type: 'begin' } };
+  if (!volume.created || drbd.link === 'unequal') return {};
+  return { problem: `its image is not up to date: it needs the one on ${link.peer?.host}` };
+}
+
+function stepOfOwner(resource: Resource): MirrorStep {
+  const { hostId, found, drbd } = resource;
+  const epoch = assignedEpoch(resource, hostId);
+  if (drbd.ask !== undefined) return {};
+  if (found.isOpen && epoch === undefined) return { work: { type: 'close', isTakenOver: false } };
+  const known = stepToKnown(resource, epoch !== undefined);
+  if (known !== undefined) return known;
+  const step = epoch === undefined ? {} : stepToOpen(resource, epoch);
+  if (step.work !== undefined || drbd.link !== 'alone') return step;
+  return { ...step, work: { type: 'connect', discards: false } };
+}
+
+/** The next step, apart from {@link answerStep}. */
+export function drbdStep(
+  state: ClusterState,
+  known: Mirrored,
+  found: ObservedMirror | undefined,
+  hostId: number,
+): MirrorStep {
+  const setup = setupOf(known.mirror, hostId);
+  if (setup === undefined) return { problem: 'one of its hosts has no IP address for DRBD: set network.storage' };
+  const setUp = { type: 'setUp', setup } as const;
+  if (found === undefined) return stepWithoutImage(known, hostId, setUp);
+  const { drbd } = found;
+  if (drbd === undefined) return { work: setUp };
+  const resource = { ...known, hostId, found, drbd };
+  const step = known.place.hostId === hostId ? stepOfOwner(resource) : stepOfPeer(state, resource);
+  if (step.work?.type === 'close' || drbd.ask !== undefined) return step;
+  if (drbd.disk === 'failed') return { work: setUp, problem: 'its image cannot be written: see the log of the kernel' };
+  // With another configuration, the connected host may not be the peer that the log means.
+  return same(drbd.setup, setup) ? step : { work: setUp };
+}

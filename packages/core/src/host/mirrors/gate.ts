@@ -1,0 +1,54 @@
+/** Decides whether a VM may start with its mirrored volumes. */
+import { mirrored } from '../../machine/mirror/mirrored.ts';
+import { choosePairing } from '../../machine/mirror/pair.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
+import type { ObservedMirror } from '../../ports/mirrors.ts';
+import type { VolumeHold } from '../volume-gate.ts';
+import { assignedEpoch, isRecorded } from './step.ts';
+
+type Observed = ReadonlyMap<string, ObservedMirror> | undefined;
+
+function waits(message: string): VolumeHold {
+  return { phase: 'building', reason: 'WaitsForMirror', message };
+}
+
+function holdOf(state: ClusterState, vm: Vm, host: Host, volume: VmVolume, observed: Observed): VolumeHold | undefined {
+  const { name, pool, mirror: link } = volume;
+  if (link === undefined) {
+    const engine = volume.created ? undefined : poolEngine(host, pool);
+    if (engine === undefined) return undefined;
+    const pairing = engine === 'drbd' ? choosePairing(state, volume, vm, host) : {};
+    if (!('problem' in pairing)) return waits(`creates its volume ${name}`);
+    return {
+      phase: 'failed',
+      reason: 'NoMirrorPeer',
+      message: `volume ${name} cannot be mirrored: ${pairing.problem}`,
+    };
+  }
+  const known = mirrored(state, link.name);
+  const found = observed?.get(link.name);
+  const isOpen = known !== undefined && found !== undefined && isRecorded(known, found);
+  if (isOpen && found.epoch === assignedEpoch(known, host.id)) return undefined;
+  const problems = (known?.mirror.members ?? []).flatMap(({ hostId, problem }) => {
+    const matters = hostId === host.id || !volume.created;
+    return problem === undefined || !matters ? [] : [`on ${state.host(hostId)?.name ?? 'its peer'}: ${problem}`];
+  });
+  if (problems.length > 0) return waits(`waits for its volume ${name} ${problems.join('; ')}`);
+  const peer = link.peer === undefined ? '' : ` here and on ${link.peer.host}`;
+  return waits(volume.created ? `opens its volume ${name}` : `creates its volume ${name}${peer}`);
+}
+
+/** Why the VM must not start yet. It starts once each mirror is open for its epoch, and the log knows that. */
+export function mirrorHold(state: ClusterState, vm: Vm, hostId: number, observed: Observed): VolumeHold | undefined {
+  const host = state.host(hostId);
+  if (host === undefined) return undefined;
+  for (const volume of vmVolumes(vm)) {
+    const hold = holdOf(state, vm, host, volume, observed);
+    if (hold !== undefined) return hold;
+  }
+  return undefined;
+}

@@ -1,0 +1,106 @@
+/**
+ * The reconciler of a host's mirrors. It compares the log with what DRBD and Ceph report, and returns the next actions
+ * and commands. Pure and level-triggered. It deletes only mirrors that the log knows and whose volume is gone.
+ */
+import { removers } from '../../machine/mirror/mirror.ts';
+import { type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
+import { announcedAddress, choosePairing, needsPairing } from '../../machine/mirror/pair.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host.ts';
+import { type Mirror, poolEngine } from '../../model/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
+import { answerStep, drbdStep } from './drbd-step.ts';
+import { rbdStep } from './rbd-step.ts';
+import type { MirrorProposal, MirrorStep } from './step.ts';
+
+/** Input of a reconciliation. */
+export interface MirrorInput {
+  readonly state: ClusterState;
+  readonly host: Host;
+  /** By name. */
+  readonly observed: ReadonlyMap<string, ObservedMirror>;
+  /** See `FoundMirrors`. */
+  readonly storageAddress: string | null | undefined;
+  /** Whether this host has deleted its part of a mirror. */
+  readonly isRemoved: (name: string) => boolean;
+  /** Why the last action on a mirror failed. */
+  readonly failure: (name: string) => string | undefined;
+}
+
+/** Result of a reconciliation. The caller holds back actions that are in progress or have just failed. */
+export interface MirrorSteps {
+  readonly actions: MirrorAction[];
+  /** Each with a key that identifies the decision. */
+  readonly proposals: { readonly key: string; readonly command: MirrorProposal }[];
+}
+
+function pairingOf({ state, host }: MirrorInput, volume: VmVolume | StoredVolume, vm: Vm | undefined): MirrorStep {
+  if (!needsPairing(state, volume, host)) return {};
+  const pairing = poolEngine(host, volume.pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
+  if ('problem' in pairing) return { problem: `it has no peer: ${pairing.problem}` };
+  return { command: { type: 'mirrorPair', hostId: host.id, volume: volume.uid } };
+}
+
+function stepToRemoved({ state, host, observed, isRemoved }: MirrorInput, mirror: Mirror): MirrorStep {
+  const { name } = mirror;
+  const hosts = removers(state, mirror);
+  const command = { type: 'mirrorRemoved', hostId: host.id, name } as const;
+  const found = observed.get(name);
+  if (found?.isOpen === true) return { work: { type: 'close', isTakenOver: true } };
+  if (hosts.includes(host.id)) return isRemoved(name) ? { command } : { work: { type: 'remove' } };
+  return hosts.length === 0 ? { command } : {};
+}
+
+function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
+  const { state, host, storageAddress } = input;
+  const { name, engine, members } = known.mirror;
+  const found = input.observed.get(name);
+  if (engine === 'rbd') return [rbdStep(known, found, host.id)];
+  const member = members.find(({ hostId }) => hostId === host.id);
+  if (member === undefined) return [];
+  const answer = answerStep(known, found, host.id);
+  if (storageAddress === null && found?.drbd === undefined) {
+    return [{ problem: 'this host has no address on its storage network' }];
+  }
+  // A host listens only at an address that it has reported itself, so no data takes the wrong network.
+  const address = storageAddress === undefined ? announcedAddress(host) : (storageAddress ?? member.address);
+  if (address !== undefined && address !== member.address) {
+    return [answer, { command: { type: 'mirrorReport', hostId: host.id, name, address } }];
+  }
+  return [answer, drbdStep(state, known, found, host.id), pairingOf(input, known.volume, known.vm)];
+}
+
+/** The report of a member whose problem has changed. */
+function reportOf({ host, failure }: MirrorInput, { name, members }: Mirror, steps: readonly MirrorStep[]): MirrorStep {
+  const member = members.find(({ hostId }) => hostId === host.id);
+  const problem = (steps.find((step) => step.problem !== undefined)?.problem ?? failure(name))?.slice(0, 256);
+  if (member === undefined || problem === member.problem) return {};
+  return { command: { type: 'mirrorReport', hostId: host.id, name, ...(problem === undefined ? {} : { problem }) } };
+}
+
+/** Runs one reconciliation for one host. */
+export function reconcileMirrors(input: MirrorInput): MirrorSteps {
+  const { state, host } = input;
+  const result: MirrorSteps = { actions: [], proposals: [] };
+  const propose = (subject: string, { command }: MirrorStep): void => {
+    if (command !== undefined) result.proposals.push({ key: `${command.type}/${subject}`, command });
+  };
+  for (const vm of state.vmsOnHost(host.id)) {
+    for (const volume of vm.deleting ? [] : vmVolumes(vm)) {
+      if (volume.mirror === undefined) propose(volume.uid, pairingOf(input, volume, vm));
+    }
+  }
+  for (const mirror of state.table('mirror').all()) {
+    const { name, engine, pool, sizeMib, revision } = mirror;
+    const known = mirrored(state, name);
+    const steps = known === undefined ? [stepToRemoved(input, mirror)] : stepsInUse(input, known);
+    for (const step of [...steps, reportOf(input, mirror, steps)]) {
+      propose(name, step);
+      if (step.work !== undefined)
+        result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib, revision } });
+    }
+  }
+  return result;
+}

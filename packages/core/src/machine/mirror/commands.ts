@@ -1,0 +1,41 @@
+/** Commands about mirrors. Hosts propose all of them. */
+import { z } from 'zod';
+import { cephClientSchema, mirrorAddressSchema, mirrorNameSchema } from '../../model/mirror.ts';
+import { volumeUidSchema } from '../../model/volume.ts';
+import { epoch, hostId } from '../command-fields.ts';
+
+const name = mirrorNameSchema;
+const revision = z.int().min(1);
+
+/** Commands about mirrors. */
+export const MIRROR_COMMANDS = [
+  /** The host of a volume asks for its mirror, or for another peer in place of one that has left the cluster. */
+  z.strictObject({ type: z.literal('mirrorPair'), hostId, volume: volumeUidSchema }),
+  /** A member reports where it listens, and what does not work. */
+  z.strictObject({
+    type: z.literal('mirrorReport'),
+    hostId,
+    name,
+    address: mirrorAddressSchema.optional(),
+    problem: z.string().max(256).optional(),
+  }),
+  /** The volume's host goes on without its peer, or the peer has lost its image. `ask` is the request of DRBD. */
+  z.strictObject({ type: z.literal('mirrorBehind'), hostId, name, ask: z.string().max(64).optional() }),
+  /** The volume's host saw both images up to date, in a look that began after it knew `revision`. */
+  z.strictObject({ type: z.literal('mirrorInSync'), hostId, name, revision }),
+  /** The host of the volume's VM has opened the mirror for this epoch. It may start the VM only after this. */
+  z.strictObject({
+    type: z.literal('mirrorOpened'),
+    hostId,
+    name,
+    epoch,
+    revision,
+    client: cephClientSchema.optional(),
+  }),
+  /** The host has deleted its part of a mirror without a volume. */
+  z.strictObject({ type: z.literal('mirrorRemoved'), hostId, name }),
+] as const;
+
+type Any = z.infer<(typeof MIRROR_COMMANDS)[number]>;
+/** Any of these commands, or the one with the given type. */
+export type MirrorCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;

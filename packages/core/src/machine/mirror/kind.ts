@@ -1,0 +1,26 @@
+/** Mirrors of volumes, by DRBD or in Ceph. */
+import { kind } from '../kind.ts';
+import { MIRROR_COMMANDS } from './commands.ts';
+import { checkMirrors } from './invariants.ts';
+import {
+  applyMirrorBehind,
+  applyMirrorInSync,
+  applyMirrorOpened,
+  applyMirrorRemoved,
+  applyMirrorReport,
+} from './mirror.ts';
+import { applyMirrorPair } from './pair.ts';
+
+/** Mirrors of volumes, by DRBD or in Ceph. */
+export const MIRROR = kind({
+  commands: MIRROR_COMMANDS,
+  rules: {
+    mirrorPair: { since: 5, needs: 'host', apply: applyMirrorPair },
+    mirrorReport: { since: 5, needs: 'host', apply: applyMirrorReport },
+    mirrorBehind: { since: 5, needs: 'host', apply: applyMirrorBehind },
+    mirrorInSync: { since: 5, needs: 'host', apply: applyMirrorInSync },
+    mirrorOpened: { since: 5, needs: 'host', apply: applyMirrorOpened },
+    mirrorRemoved: { since: 5, needs: 'host', apply: applyMirrorRemoved },
+  },
+  invariants: { all: checkMirrors },
+});

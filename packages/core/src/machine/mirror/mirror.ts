@@ -1,0 +1,96 @@
+/** What hosts record about their mirrors: who is in sync, who may write, and what was deleted. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { MirrorCommand } from './commands.ts';
+import { changeVolume, type Mirrored, mirrored } from './mirrored.ts';
+
+function outdated({ name, hostId }: { readonly name: string; readonly hostId: number }): Verdict {
+  return no(ERROR_CODES.conflict, `mirror ${name} has changed since host ${hostId} looked at it`, { name, hostId });
+}
+
+function withMember(mirror: Mirror, hostId: number, change: (member: MirrorMember) => MirrorMember): Mirror {
+  return { ...mirror, members: mirror.members.map((one) => (one.hostId === hostId ? change(one) : one)) };
+}
+
+function setInSync(tx: Transaction, { volume, link, place }: Mirrored, inSync: boolean): void {
+  const { peer } = link;
+  if (peer === undefined || peer.inSync === inSync) return;
+  changeVolume(tx, volume.uid, { mirror: { ...link, peer: { ...peer, inSync } } });
+  const about = { kind: 'volume', name: volume.uid } as const;
+  if (inSync) tx.event(about, 'MirrorInSync', `${volume.name} is in sync on ${place.host} and ${peer.host}`);
+  else tx.event(about, 'MirrorDegraded', `${peer.host} is behind: only ${place.host} has ${volume.name}`, 'warning');
+}
+
+/** `mirrorReport`. */
+export function applyMirrorReport(tx: Transaction, command: MirrorCommand<'mirrorReport'>): Verdict {
+  const { hostId, address, problem } = command;
+  const mirror = tx.state.table('mirror').get(command.name);
+  const before = mirror?.members.find((one) => one.hostId === hostId);
+  if (mirror === undefined || before === undefined) return unchanged();
+  if ((address ?? before.address) === before.address && problem === before.problem) return unchanged();
+  const news = { ...(address === undefined ? {} : { address }), ...(problem === undefined ? {} : { problem }) };
+  tx.put(withMember(mirror, hostId, ({ problem: _, ...rest }) => ({ ...rest, ...news })));
+  return done();
+}
+
+/** `mirrorBehind`. It always raises the revision, so that no earlier look can declare the peer in sync afterwards. */
+export function applyMirrorBehind(tx: Transaction, command: MirrorCommand<'mirrorBehind'>): Verdict {
+  const { hostId, ask } = command;
+  const found = mirrored(tx.state, command.name);
+  if (found?.link.peer === undefined) return unchanged();
+  const isOwner = found.place.hostId === hostId;
+  // A host that was taken over must stay frozen. A peer may only say that it is behind itself.
+  if (!isOwner && (ask !== undefined || found.link.peer.hostId !== hostId)) return outdated(command);
+  tx.put({ ...found.mirror, revision: tx.index, ...(ask === undefined ? {} : { granted: ask }) });
+  setInSync(tx, found, false);
+  return done();
+}
+
+/** `mirrorInSync`. */
+export function applyMirrorInSync(tx: Transaction, command: MirrorCommand<'mirrorInSync'>): Verdict {
+  const found = mirrored(tx.state, command.name);
+  if (found?.link.peer?.inSync !== false) return unchanged();
+  if (found.place.hostId !== command.hostId || found.mirror.revision !== command.revision) return outdated(command);
+  setInSync(tx, found, true);
+  return done();
+}
+
+/** `mirrorOpened`. */
+export function applyMirrorOpened(tx: Transaction, command: MirrorCommand<'mirrorOpened'>): Verdict {
+  const { hostId, epoch, client } = command;
+  const found = mirrored(tx.state, command.name);
+  if (found === undefined) return unchanged();
+  const { mirror, volume, vm } = found;
+  const isAssigned = vm?.assignment?.hostId === hostId && vm.assignment.epoch === epoch;
+  if (!isAssigned || !volume.created || mirror.revision !== command.revision) return outdated(command);
+  if ((mirror.engine === 'rbd') !== (client !== undefined)) {
+    return no(ERROR_CODES.refused, `only a mirror in Ceph has a client, and it must have one`, { name: mirror.name });
+  }
+  const opened = { epoch, ...(client === undefined ? {} : { client }) };
+  tx.put({ ...withMember(mirror, hostId, (one) => ({ ...one, epoch })), opened, revision: tx.index });
+  changeVolume(tx, volume.uid, { writer: Math.max(volume.writer, epoch) });
+  return done();
+}
+
+/** The hosts that must still delete something of a mirror without a volume. Any host can delete an image in Ceph. */
+export function removers(state: ClusterState, { members, engine, pool }: Mirror): readonly number[] {
+  const left = members.filter(({ hostId, removed }) => removed !== true && state.host(hostId) !== undefined);
+  if (left.length > 0 || engine === 'drbd') return left.map(({ hostId }) => hostId);
+  return [...state.hosts()].filter((host) => poolEngine(host, pool) === 'rbd').map(({ id }) => id);
+}
+
+/** `mirrorRemoved`. The record goes with the last part, or when all hosts with a part have left. */
+export function applyMirrorRemoved(tx: Transaction, command: MirrorCommand<'mirrorRemoved'>): Verdict {
+  const { hostId, name } = command;
+  const mirror = tx.state.table('mirror').get(name);
+  if (mirror === undefined) return unchanged();
+  if (mirrored(tx.state, name) !== undefined) return outdated(command);
+  const hosts = removers(tx.state, mirror);
+  if (hosts.length > 0 && !hosts.includes(hostId)) return unchanged();
+  if (mirror.engine === 'rbd' || hosts.length <= 1) tx.delete(mirror);
+  else tx.put(withMember(mirror, hostId, (one) => ({ ...one, removed: true })));
+  return done();
+}

@@ -1,0 +1,39 @@
+/** Finds a mirror together with its volume, and changes that volume wherever it is stored. */
+import type { Mirror, VolumeMirror } from '../../model/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { StoredVolume, VmVolume, VolumePlace } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+
+/** A mirror that is in use. */
+export interface Mirrored {
+  readonly mirror: Mirror;
+  readonly volume: VmVolume | StoredVolume;
+  readonly link: VolumeMirror;
+  readonly place: VolumePlace;
+  readonly vm: Vm | undefined;
+}
+
+/** The mirror with this name; undefined when it does not exist or its volume no longer refers to it. */
+export function mirrored(state: ClusterState, name: string): Mirrored | undefined {
+  const mirror = state.table('mirror').get(name);
+  const found = mirror === undefined ? undefined : volumeOf(state, mirror.volume);
+  if (mirror === undefined || found === undefined) return undefined;
+  const { mirror: link, place } = found.volume;
+  return link?.name === name && place !== undefined ? { ...found, mirror, link, place } : undefined;
+}
+
+/** Changes fields of a volume, with or without a VM. */
+export function changeVolume(
+  tx: Transaction,
+  uid: string,
+  changes: Partial<Pick<VmVolume, 'mirror' | 'writer'>>,
+): void {
+  const stored = tx.state.table('volume').get(uid);
+  const vm = volumeOf(tx.state, uid)?.vm;
+  if (stored !== undefined) tx.put({ ...stored, ...changes });
+  else if (vm !== undefined) {
+    tx.put({ ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? { ...one, ...changes } : one)) });
+  }
+}

@@ -1,0 +1,121 @@
+/** Creates mirrors: chooses the peer, and allocates the port and the minor number. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type Host, hostZone } from '../../model/host.ts';
+import { FIRST_MINOR, MIRROR_PORTS, type Mirror, mirrorAddressSchema, poolEngine } from '../../model/mirror.ts';
+import { poolCapacity } from '../../model/pool.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import type { Entry } from '../kind.ts';
+import { isLasting, misfits } from '../placement/fit.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+import type { MirrorCommand } from './commands.ts';
+import { changeVolume } from './mirrored.ts';
+
+type Volume = VmVolume | StoredVolume;
+
+/** The address of a host for DRBD when it has no storage network: the first one that it announces, IPv4 before IPv6. */
+export function announcedAddress({ addresses }: Host): string | undefined {
+  const all = addresses.flatMap((one) => /^\/ip[46]\/([^/]+)\//.exec(one)?.[1] ?? []);
+  const usable = all.filter((one) => mirrorAddressSchema.safeParse(one).success && !/^(?:127\.|::1$)/.test(one));
+  return usable.find((one) => !one.includes(':')) ?? usable[0];
+}
+
+/** Free MiB in a host's pool. Images of mirrors count from the moment they are planned. */
+function freeMib(state: ClusterState, host: Host, pool: string): number {
+  let planned = state.indexes.of(host.id).disk(pool);
+  for (const mirror of state.table('mirror').all()) {
+    const volume = volumeOf(state, mirror.volume)?.volume;
+    if (mirror.pool !== pool || volume?.created !== false) continue;
+    if (volume.mirror?.name === mirror.name && volume.mirror.peer?.hostId === host.id) planned += mirror.sizeMib;
+  }
+  return (poolCapacity(host, pool) ?? 0) - state.indexes.stored(host.id, pool) - planned;
+}
+
+/** The peer of the VM's other volumes. A VM can fail over only to a host that has all of them. */
+function commonPeer(state: ClusterState, vm: Vm | undefined): Host | undefined {
+  const peers = vmVolumes(vm ?? {}).flatMap(({ mirror }) => state.host(mirror?.peer?.hostId ?? 0) ?? []);
+  return peers[0];
+}
+
+/** A peer and a port, or the reason why there are none. */
+export type Pairing = { readonly peer: Host; readonly port: number } | { readonly problem: string };
+
+/** Chooses the peer of a volume on `owner`: a host that could run its VM, in another zone, with the most room. */
+export function choosePairing(state: ClusterState, volume: Volume, vm: Vm | undefined, owner: Host): Pairing {
+  const { pool, sizeMib } = volume;
+  const common = commonPeer(state, vm);
+  const ranked = (common === undefined ? [...state.hosts()] : [common])
+    .filter((host) => host.id !== owner.id && poolEngine(host, pool) === 'drbd' && host.reachable)
+    .filter(({ membership }) => membership !== 'joining' && membership !== 'leaving')
+    .filter((host) => host === common || host.cordonedSinceMs === undefined)
+    .map((host) => {
+      const against = vm === undefined ? [] : misfits(vm, host, state.indexes);
+      const fits = against.every((misfit) => misfit.rule === 'data' || !isLasting(misfit));
+      const rank = (fits ? 2 : 0) + (hostZone(host) === hostZone(owner) ? 0 : 1);
+      return { host, rank, free: freeMib(state, host, pool) };
+    })
+    .filter(({ free }) => free >= sizeMib)
+    .sort((a, b) => b.rank - a.rank || b.free - a.free || a.host.id - b.host.id);
+  const peer = ranked[0]?.host;
+  if (peer === undefined) {
+    const who = common === undefined ? 'a second host' : `${common.name}, the peer of the VM's other volumes,`;
+    return { problem: `${who} must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}` };
+  }
+  const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.port));
+  // The search starts at another port each time, so that a removed host does not keep knocking at a port in use.
+  for (let tried = 0; tried < MIRROR_PORTS.count; tried++) {
+    const port = MIRROR_PORTS.first + ((state.index + tried) % MIRROR_PORTS.count);
+    if (!used.has(port)) return { peer, port };
+  }
+  return { problem: `the cluster has ${MIRROR_PORTS.count} DRBD volumes, which is the limit: delete one` };
+}
+
+function freeMinor(state: ClusterState): number {
+  const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.minor));
+  let minor = FIRST_MINOR;
+  while (used.has(minor)) minor++;
+  return minor;
+}
+
+/** Whether the host of a volume must ask for a mirror, or for another peer. */
+export function needsPairing(state: ClusterState, { created, mirror, pool, ...rest }: Volume, host: Host): boolean {
+  if (rest.place?.hostId !== host.id || ('deleting' in rest && rest.deleting === true)) return false;
+  if (mirror === undefined) return !created && poolEngine(host, pool) !== undefined;
+  return mirror.peer !== undefined && state.host(mirror.peer.hostId) === undefined;
+}
+
+function member(host: Host): Mirror['members'][number] {
+  const address = announcedAddress(host);
+  return { hostId: host.id, epoch: 0, ...(address === undefined ? {} : { address }) };
+}
+
+/** `mirrorPair`. */
+export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorPair'>, { cluster }: Entry): Verdict {
+  const { state } = tx;
+  const found = volumeOf(state, command.volume);
+  const owner = state.host(command.hostId);
+  if (found === undefined || owner === undefined || !needsPairing(state, found.volume, owner)) return unchanged();
+  const { uid, pool, sizeMib } = found.volume;
+  const before = state.table('mirror').get(found.volume.mirror?.name ?? '');
+  const name = before?.name ?? `n3x-${cluster.id.slice(0, 8)}-${tx.index}`;
+  const engine = before?.engine ?? poolEngine(owner, pool) ?? 'drbd';
+  const fields = { kind: 'mirror', name, engine, volume: uid, pool, sizeMib, revision: tx.index } as const;
+  if (engine === 'rbd') {
+    tx.put({ ...fields, members: [{ hostId: owner.id, epoch: 0 }], modifiedIndex: tx.index });
+    changeVolume(tx, uid, { mirror: { name, engine } });
+    return done();
+  }
+  const pairing = choosePairing(state, found.volume, found.vm, owner);
+  if ('problem' in pairing) return no(ERROR_CODES.refused, `volume ${uid} has no peer: ${pairing.problem}`, { uid });
+  const { peer, port } = pairing;
+  const members = before?.members.map((one) => (one.hostId === owner.id ? one : member(peer)));
+  const drbd = { minor: before?.drbd?.minor ?? freeMinor(state), port, pairedAt: tx.index };
+  tx.put({ ...before, ...fields, members: members ?? [member(owner), member(peer)], drbd, modifiedIndex: tx.index });
+  changeVolume(tx, uid, { mirror: { name, engine, peer: { hostId: peer.id, host: peer.name, inSync: false } } });
+  tx.event({ kind: 'volume', name: uid }, 'Mirrored', `${found.volume.name} is mirrored to ${peer.name}`);
+  return done();
+}

@@ -1,0 +1,48 @@
+/** Gives a mirrored volume another place, without a copy. */
+
+import { assert } from '../../base/assert.ts';
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { Host } from '../../model/host.ts';
+import { canTakeOver, mirrorText, type VolumeMirror } from '../../model/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+
+/**
+ * The volume with `host` as its place. No guest may be running with it. The former place becomes the peer. It has every
+ * acknowledged write, until the new place records that it goes on alone.
+ */
+export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, volume: V, host: Host): V {
+  const { place, mirror: link } = volume;
+  const mirror = tx.state.table('mirror').get(link?.name ?? '');
+  assert(place !== undefined && link !== undefined && mirror !== undefined, `${volume.uid} has a mirror`);
+  const isShared = link.engine === 'rbd';
+  tx.put({ ...mirror, revision: tx.index, ...(isShared ? { members: [{ hostId: host.id, epoch: 0 }] } : {}) });
+  const message = `${host.name} takes ${volume.name} over from ${place.host}, without a copy`;
+  tx.event({ kind: 'volume', name: volume.uid }, 'TakenOver', message);
+  const peer = { hostId: place.hostId, host: place.host, inSync: true };
+  const next: VolumeMirror = isShared ? link : { ...link, peer };
+  return { ...volume, place: { hostId: host.id, host: host.name, since: tx.index }, mirror: next };
+}
+
+/** Whether all data of a VM survives the loss of its host. */
+export function isMirroredElsewhere(vm: Vm): boolean {
+  const volumes = vmVolumes(vm).filter(({ created }) => created);
+  return volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined && mirror.peer?.inSync !== false);
+}
+
+/** `volumeMove` of a mirrored volume without a VM. It is done at once, also when the former place is lost. */
+export function moveMirrored(tx: Transaction, volume: StoredVolume, link: VolumeMirror, hostName: string): Verdict {
+  const { uid, pool } = volume;
+  const host = tx.state.hostByName(hostName);
+  if (host === undefined) return notFound('host', hostName, '`n3xctl host list` shows those that do');
+  if (volume.place?.hostId === host.id) return unchanged({ hostId: host.id });
+  const refuse = (why: string): Verdict =>
+    no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${host.name}: ${why}`, { uid, host: host.name });
+  if (!canTakeOver(volume, host))
+    return refuse(`its pool ${pool} is mirrored and makes no copies (${mirrorText(link)})`);
+  if (!host.reachable) return refuse('that host is not heard from');
+  tx.put(takeOver(tx, volume, host));
+  return done({ hostId: host.id });
+}

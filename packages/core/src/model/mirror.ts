@@ -1,0 +1,104 @@
+/**
+ * Mirrors: volumes that more than one host can use without a copy. DRBD keeps two equal images on two hosts. Ceph keeps
+ * one image that every host can map. See docs/decisions/mirrors.md.
+ */
+import { z } from 'zod';
+import { nameSchema } from './names.ts';
+
+/** The program that keeps a mirror. */
+export const mirrorEngineSchema = z.enum(['drbd', 'rbd']);
+/** The program that keeps a mirror. */
+export type MirrorEngine = z.infer<typeof mirrorEngineSchema>;
+
+/** Name of a DRBD resource or RBD image: the start of the cluster's id, and the Raft index that created it. */
+export const mirrorNameSchema = z.string().regex(/^n3x-[0-9a-f]{8}-\d{1,16}$/, 'a mirror is like n3x-0123abcd-1042');
+
+/** An IP address, as it is written into the configuration of DRBD. */
+export const mirrorAddressSchema = z.union([z.ipv4(), z.ipv6()]);
+
+/** A client of Ceph, as the kernel prints it: `192.0.2.1:0/3710147553`. Without the last part it would name a whole host. */
+export const cephClientSchema = z.string().regex(/^(?:[0-9.]{7,15}|\[[0-9a-f:.]{2,45}\]):\d{1,5}\/[1-9]\d{0,9}$/);
+
+/** The TCP ports of DRBD. Each mirror has one. */
+export const MIRROR_PORTS = { first: 7800, count: 1000 } as const;
+/** The first minor number of DRBD devices. Lower ones are left to the host's owner. */
+export const FIRST_MINOR = 2000;
+
+/** The part of a mirror that belongs to its volume. Placement needs nothing else. */
+export const volumeMirrorSchema = z.strictObject({
+  name: mirrorNameSchema,
+  engine: mirrorEngineSchema,
+  /** DRBD: the host with the second image. `inSync` promises that it has every acknowledged write. */
+  peer: z.strictObject({ hostId: z.int().min(1), host: nameSchema, inSync: z.boolean() }).optional(),
+});
+/** The part of a mirror that belongs to its volume. */
+export type VolumeMirror = z.infer<typeof volumeMirrorSchema>;
+
+/** A host that keeps something of a mirror. */
+export const mirrorMemberSchema = z.strictObject({
+  hostId: z.int().min(1),
+  /** DRBD: where it listens. */
+  address: mirrorAddressSchema.optional(),
+  /** The last epoch for which it opened the mirror, or 0. An image with an older stamp is from an old disk. */
+  epoch: z.int().min(0),
+  /** What does not work there. */
+  problem: z.string().max(256).optional(),
+  /** Set when it has deleted its part. */
+  removed: z.literal(true).optional(),
+});
+/** A host that keeps something of a mirror. */
+export type MirrorMember = z.infer<typeof mirrorMemberSchema>;
+
+/** A mirror. It outlives its volume until its members have deleted their parts, and keeps its port and minor so long. */
+export const mirrorSchema = z.strictObject({
+  kind: z.literal('mirror'),
+  name: mirrorNameSchema,
+  engine: mirrorEngineSchema,
+  /** Uid of its volume. */
+  volume: z.string().max(32),
+  pool: nameSchema,
+  sizeMib: z.int().min(1),
+  /** DRBD: two hosts, whose positions are their node ids. Ceph: the last host that used it. */
+  members: z.array(mirrorMemberSchema).min(1).max(2),
+  /** `pairedAt` is the Raft index that chose the two hosts. */
+  drbd: z.strictObject({ minor: z.int().min(0), port: z.int().min(1), pairedAt: z.int().min(1) }).optional(),
+  /** Raft index of the last change that outdates what a host has seen. Reports that rest on a look must name it. */
+  revision: z.int().min(1),
+  /** The last request of DRBD to go on without the peer that was granted. */
+  granted: z.string().max(64).optional(),
+  /** The epoch that may write, and its client of Ceph. A VM starts only after this is recorded. */
+  opened: z.strictObject({ epoch: z.int().min(1), client: cephClientSchema.optional() }).optional(),
+  modifiedIndex: z.int(),
+});
+/** A mirror. */
+export type Mirror = z.infer<typeof mirrorSchema>;
+
+/** The parts of a host record that say which pools are mirrored. */
+interface MirrorHost {
+  readonly id: number;
+  readonly settings: {
+    readonly pools?: readonly { readonly name: string; readonly mirror?: MirrorEngine | undefined }[] | undefined;
+  };
+}
+
+/** The engine of a host's pool; undefined for a pool that only this host can use. */
+export function poolEngine(host: MirrorHost | undefined, pool: string): MirrorEngine | undefined {
+  return host?.settings.pools?.find(({ name }) => name === pool)?.mirror;
+}
+
+/** Whether a host finds all acknowledged writes of a volume that is placed on another host. */
+export function canTakeOver(
+  { mirror, pool }: { readonly mirror?: VolumeMirror | undefined; readonly pool: string },
+  host: MirrorHost,
+): boolean {
+  if (mirror === undefined || poolEngine(host, pool) !== mirror.engine) return false;
+  return mirror.engine === 'rbd' || (mirror.peer?.hostId === host.id && mirror.peer.inSync);
+}
+
+/** How a mirror stands, for users. */
+export function mirrorText({ engine, peer }: VolumeMirror): string {
+  if (engine === 'rbd' || peer === undefined) return 'in Ceph: every host with its pool can take over';
+  return peer.inSync
+    ? `DRBD, in sync: ${peer.host} can take over`
+    : `DRBD, degraded: ${peer.host} is behind and cannot take over`;
+}

@@ -1,0 +1,100 @@
+/**
+ * The mirrors of one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop
+ * as a `mirrorDone` input, after a `mirrorsObserved` input that shows the effect. Every action is idempotent. A mirror
+ * has at most one action in progress, and one `answer` beside it: `open` may wait for that answer.
+ */
+import type { MirrorEngine } from '../model/mirror.ts';
+import type { FileSystem } from '../model/volume.ts';
+
+/** The mirror of an action. */
+export interface MirrorRef {
+  readonly name: string;
+  readonly engine: MirrorEngine;
+  readonly pool: string;
+  readonly sizeMib: number;
+  /** See {@link ObservedMirror.seenAt}. */
+  readonly revision: number;
+}
+
+/** The configuration of a DRBD resource. */
+export interface DrbdSetup {
+  readonly minor: number;
+  readonly port: number;
+  readonly pairedAt: number;
+  /** The node id of this host: 0 or 1. The peer has the other one. */
+  readonly node: number;
+  readonly address: string;
+  readonly peerAddress: string;
+}
+
+/** What an action does. */
+export type MirrorWork =
+  /** DRBD: create a blank image unless there is one, configure the resource, and attach the image. */
+  | { readonly type: 'setUp'; readonly setup: DrbdSetup }
+  /** DRBD: declare two blank, connected images equal. */
+  | { readonly type: 'begin' }
+  /** DRBD: look for the peer. With `discards`, this host loses a split brain. */
+  | { readonly type: 'connect'; readonly discards: boolean }
+  /** DRBD: answer the request to go on without the peer. */
+  | { readonly type: 'answer'; readonly ask: string; readonly isGranted: boolean }
+  /**
+   * Become primary, or map the image, and stamp the epoch. Never by force. Ceph: first shut out `formerClient`, and create
+   * the image if it `isNew`.
+   */
+  | { readonly type: 'open'; readonly epoch: number; readonly isNew: boolean; readonly formerClient?: string }
+  /** Create the first file system on the open device. */
+  | { readonly type: 'format'; readonly fsType: FileSystem; readonly label: string }
+  /** Become secondary, or unmap. With `isTakenOver`, writes that still wait are let go: their guest has been killed. */
+  | { readonly type: 'close'; readonly isTakenOver: boolean }
+  /** Only look again. */
+  | { readonly type: 'look' }
+  /** Delete this host's image, or the image in Ceph. */
+  | { readonly type: 'remove' };
+
+/** One action on one mirror. */
+export type MirrorAction = MirrorWork & { readonly mirror: MirrorRef };
+
+/** A DRBD resource that is up. */
+export interface ObservedDrbd {
+  /** Its configuration. */
+  readonly setup: DrbdSetup;
+  /** `good`: whole, and not known to be outdated. `partial`: blank, or the target of a resynchronisation. */
+  readonly disk: 'good' | 'partial' | 'outdated' | 'failed';
+  /**
+   * `alone`: it does not look for the peer. `blank`: connected, and neither image is whole. `unequal`: connected, and one
+   * image is behind. `equal`: connected, and both are up to date.
+   */
+  readonly link: 'alone' | 'searching' | 'blank' | 'unequal' | 'equal';
+  /** Identifies a waiting request to go on without the peer. DRBD acknowledges no write until it is granted. */
+  readonly ask?: string;
+}
+
+/** What this host has of a mirror. */
+export interface ObservedMirror {
+  readonly name: string;
+  /** The last epoch for which this host opened it, or 0. */
+  readonly epoch: number;
+  /** Whether this host is primary, or has the image mapped. */
+  readonly isOpen: boolean;
+  /** Whether this host has created the first file system. */
+  readonly isFormatted: boolean;
+  /** The `revision` of the last action that began before this look; 0 before the first one. */
+  readonly seenAt: number;
+  /** Absent while the resource is down. */
+  readonly drbd?: ObservedDrbd;
+  /** The client of Ceph that has the image mapped. */
+  readonly client?: string;
+}
+
+/** All mirrors of a host. */
+export interface FoundMirrors {
+  readonly mirrors: readonly ObservedMirror[];
+  /** The host's address on the storage network. Absent without such a network, null while it has no address there. */
+  readonly storageAddress?: string | null;
+}
+
+/** What the host must implement to keep mirrors. */
+export interface MirrorPort {
+  /** The `mirrorDone` input repeats `token`. */
+  perform(token: number, action: MirrorAction): void;
+}
