@@ -1,7 +1,8 @@
 /**
  * The mirrors of one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop
  * as a `mirrorDone` input, after a `mirrorsObserved` input that shows the effect. Every action is idempotent. A mirror
- * has at most one action in progress, and one `answer` beside it: `open` may wait for that answer.
+ * has at most one action in progress, and one `answer` beside it: `open` may wait for that answer. Observations
+ * arrive in the order in which they were made.
  */
 import type { MirrorEngine } from '../model/mirror.ts';
 import type { FileSystem } from '../model/volume.ts';
@@ -12,8 +13,6 @@ export interface MirrorRef {
   readonly engine: MirrorEngine;
   readonly pool: string;
   readonly sizeMib: number;
-  /** See {@link ObservedMirror.seenAt}. */
-  readonly revision: number;
 }
 
 /** The configuration of a DRBD resource. */
@@ -46,8 +45,6 @@ export type MirrorWork =
   | { readonly type: 'format'; readonly fsType: FileSystem; readonly label: string }
   /** Become secondary, or unmap. With `isTakenOver`, writes that still wait are let go: their guest has been killed. */
   | { readonly type: 'close'; readonly isTakenOver: boolean }
-  /** Only look again. */
-  | { readonly type: 'look' }
   /** Delete this host's image, or the image in Ceph. */
   | { readonly type: 'remove' };
 
@@ -78,8 +75,6 @@ export interface ObservedMirror {
   readonly isOpen: boolean;
   /** Whether this host has created the first file system. */
   readonly isFormatted: boolean;
-  /** The `revision` of the last action that began before this look; 0 before the first one. */
-  readonly seenAt: number;
   /** Absent while the resource is down. */
   readonly drbd?: ObservedDrbd;
   /** The client of Ceph that has the image mapped. */

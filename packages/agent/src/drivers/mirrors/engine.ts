@@ -10,14 +10,14 @@ import { DriverFailure } from '../microvm/failure.ts';
 import { isMissing } from '../microvm/layout.ts';
 
 /** What an engine finds of a mirror. `device` is set while it is open. */
-export type FoundMirror = Omit<ObservedMirror, 'seenAt'> & { readonly device?: string };
+export type FoundMirror = ObservedMirror & { readonly device?: string };
 
 /** Keeps the mirrors of one pool. */
 export interface Engine {
   /** Reads the state of all its mirrors from the kernel and the disk. */
   look(): Promise<FoundMirror[]>;
   /** Rejects with a `DriverFailure`. Actions for another engine do nothing. */
-  act(action: Exclude<MirrorAction, { type: 'format' | 'look' }>): Promise<void>;
+  act(action: Exclude<MirrorAction, { type: 'format' }>): Promise<void>;
 }
 
 const stampSchema = z.strictObject({ format: z.literal(1), epoch: z.int().min(0), isFormatted: z.boolean() });

@@ -35,8 +35,6 @@ export interface MirrorDriverOptions {
 export class MirrorDriver implements MirrorPort {
   readonly #options: MirrorDriverOptions;
   readonly #pools = new Map<string, { readonly engine: Engine; readonly type: string; readonly path: string }>();
-  /** The revision of the last action, by name of the mirror. */
-  readonly #revisions = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
   /** Looks run one after the other, so that an older one never overwrites a newer one. */
   #looks: Promise<void> = Promise.resolve();
@@ -63,7 +61,6 @@ export class MirrorDriver implements MirrorPort {
   watch(): void {
     if (this.#pools.size === 0 || this.#closed) return;
     this.#reported = '';
-    this.#revisions.clear();
     this.#timer ??= setInterval(() => void this.#observe(), LOOK_MS);
     void this.#observe();
   }
@@ -100,14 +97,11 @@ export class MirrorDriver implements MirrorPort {
   }
 
   async #act(action: MirrorAction): Promise<void> {
-    const { name, pool: poolName, engine: type, revision } = action.mirror;
+    const { name, pool: poolName, engine: type } = action.mirror;
     const pool = this.#pools.get(poolName);
     if (pool?.type !== type) {
       throw new DriverFailure('PoolMissing', `the configuration of this host has no ${type} pool ${poolName}`, true);
     }
-    if (action.type === 'remove') this.#revisions.delete(name);
-    else this.#revisions.set(name, revision);
-    if (action.type === 'look') return;
     if (action.type !== 'format') return await pool.engine.act(action);
     const found = (await pool.engine.look()).find((one) => one.name === name);
     if (found?.isFormatted === true) return;
@@ -136,12 +130,10 @@ export class MirrorDriver implements MirrorPort {
   }
 
   async #look(): Promise<void> {
-    // Read these first: the state that follows must be newer than they are.
-    const revisions = new Map(this.#revisions);
     const mirrors: ObservedMirror[] = [];
     for (const { engine } of this.#pools.values()) {
       for (const { device: _, ...found } of await engine.look()) {
-        mirrors.push({ ...found, seenAt: revisions.get(found.name) ?? 0 });
+        mirrors.push(found);
       }
     }
     const { storage } = this.#options;

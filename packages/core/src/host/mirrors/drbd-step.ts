@@ -65,13 +65,11 @@ function stepOfPeer(state: ClusterState, { link, found, drbd }: Resource): Mirro
 
 /** The step that records whether the peer is in sync. */
 function stepToKnown(resource: Resource, isUsed: boolean): MirrorStep | undefined {
-  const { mirror, link, hostId, found, drbd } = resource;
+  const { mirror, link, hostId, drbd } = resource;
   const { name, revision } = mirror;
   const isEqual = drbd.link === 'equal';
   if (isEqual === link.peer?.inSync) return undefined;
   if (!isEqual) return isUsed && isTrusted(resource) ? { command: { type: 'mirrorBehind', hostId, name } } : undefined;
-  // An older look may be from before the peer was lost.
-  if (found.seenAt !== revision) return { work: { type: 'look' } };
   return { command: { type: 'mirrorInSync', hostId, name, revision } };
 }
 

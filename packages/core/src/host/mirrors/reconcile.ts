@@ -93,13 +93,13 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
     }
   }
   for (const mirror of state.table('mirror').all()) {
-    const { name, engine, pool, sizeMib, revision } = mirror;
+    const { name, engine, pool, sizeMib } = mirror;
     const known = mirrored(state, name);
     const steps = known === undefined ? [stepToRemoved(input, mirror)] : stepsInUse(input, known);
     for (const step of [...steps, reportOf(input, mirror, steps)]) {
       propose(name, step);
       if (step.work !== undefined)
-        result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib, revision } });
+        result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib } });
     }
   }
   return result;

@@ -21,7 +21,7 @@ export const MIRROR_COMMANDS = [
   }),
   /** The volume's host goes on without its peer, or the peer has lost its image. `ask` is the request of DRBD. */
   z.strictObject({ type: z.literal('mirrorBehind'), hostId, name, ask: z.string().max(64).optional() }),
-  /** The volume's host saw both images up to date, in a look that began after it knew `revision`. */
+  /** The volume's host sees both images up to date. Void when the mirror has changed since `revision`. */
   z.strictObject({ type: z.literal('mirrorInSync'), hostId, name, revision }),
   /** The host of the volume's VM has opened the mirror for this epoch. It may start the VM only after this. */
   z.strictObject({

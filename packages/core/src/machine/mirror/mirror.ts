@@ -36,7 +36,7 @@ export function applyMirrorReport(tx: Transaction, command: MirrorCommand<'mirro
   return done();
 }
 
-/** `mirrorBehind`. It always raises the revision, so that no earlier look can declare the peer in sync afterwards. */
+/** `mirrorBehind`. It always raises the revision, so that no earlier `mirrorInSync` can take effect afterwards. */
 export function applyMirrorBehind(tx: Transaction, command: MirrorCommand<'mirrorBehind'>): Verdict {
   const { hostId, ask } = command;
   const found = mirrored(tx.state, command.name);

@@ -1,0 +1,72 @@
+/** One host in a trial of mirrors: the real agent and gate, over a copy of the state that may lag. */
+import { mirrorHold } from '@n3x/core/host/mirrors/gate';
+import { MirrorAgent } from '@n3x/core/loop/mirror-agent';
+import type { Command } from '@n3x/core/machine/command';
+import type { SampleCluster } from '@n3x/core/machine/sample';
+import type { MirrorPort } from '@n3x/core/ports/mirrors';
+import { applyNext, VM } from './cluster.ts';
+
+const JOURNAL = {
+  log: () => undefined,
+  fatal: (event: string) => {
+    throw new Error(event);
+  },
+};
+
+/** The mirror that a guest uses, and its epoch. */
+export interface Start {
+  readonly name: string;
+  readonly epoch: number;
+}
+
+/** One host. */
+export class MirrorHost {
+  readonly id: number;
+  /** Commands on their way to the log, by the key of their decision. */
+  readonly proposals = new Map<string, Command>();
+  agent: MirrorAgent;
+  readonly #sample: SampleCluster;
+  readonly #port: MirrorPort;
+  #applied = 0;
+
+  /** `sample` is the state before the first entry. */
+  constructor(id: number, sample: SampleCluster, port: MirrorPort) {
+    this.id = id;
+    this.#sample = sample;
+    this.#port = port;
+    this.agent = this.restart();
+  }
+
+  /** Replaces the agent with one that remembers nothing. */
+  restart(): MirrorAgent {
+    const offer = (key: string, command: Command): void => {
+      if (!this.proposals.has(key)) this.proposals.set(key, command);
+    };
+    this.agent = new MirrorAgent(this.id, { mirrors: this.#port, journal: JOURNAL }, { offer });
+    return this.agent;
+  }
+
+  /** Applies up to `count` more entries. Returns whether it has them all. */
+  follow(entries: readonly Command[], count = entries.length): boolean {
+    const next = entries.slice(this.#applied, this.#applied + count);
+    for (const command of next) applyNext(this.#sample.state, command);
+    this.#applied += next.length;
+    return this.#applied === entries.length;
+  }
+
+  /** Lets the agent act. */
+  run(nowMs: number): void {
+    this.agent.tick();
+    this.agent.run(this.#sample.state, { nowMs, current: true });
+  }
+
+  /** What the host would start its guest with; undefined while it must not start it. */
+  get start(): Start | undefined {
+    const { state } = this.#sample;
+    const vm = state.vm(VM);
+    const name = vm?.volumes?.[0]?.mirror?.name;
+    if (vm?.assignment?.hostId !== this.id || name === undefined) return undefined;
+    const isHeld = mirrorHold(state, vm, this.id, this.agent.observed) !== undefined;
+    return isHeld ? undefined : { name, epoch: vm.assignment.epoch };
+  }
+}

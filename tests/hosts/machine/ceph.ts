@@ -1,0 +1,67 @@
+/** A Ceph cluster in the network of a lab: one monitor, one manager, and one OSD that keeps its data in memory. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { LAB_ADDRESS, type Lab } from '../lab.ts';
+import { must } from '../run-command.ts';
+
+const TIMEOUT = { timeoutMs: 600_000 };
+
+/** A running cluster. It has the pool `vms`, and asks for no keys. */
+export interface Ceph {
+  /** The text of a client's ceph.conf. */
+  readonly clientConfig: string;
+  /** Path of the ceph.conf on this machine. */
+  readonly config: string;
+  /** Runs `ceph` or `rbd`. */
+  ask(program: 'ceph' | 'rbd', line: string): Promise<string>;
+  stop(): Promise<void>;
+}
+
+/** Starts the cluster. It needs the Debian packages ceph-mon, ceph-mgr and ceph-osd. */
+export async function startCeph(lab: Lab): Promise<Ceph> {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-ceph-'));
+  const [fsid, osdId] = [randomUUID(), randomUUID()];
+  const auth = ['cluster', 'service', 'client'].map((who) => `auth_${who}_required = none\n`).join('');
+  const clientConfig = `[global]\nfsid = ${fsid}\nmon_host = [v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]\n${auth}`;
+  const settings = {
+    ...{ public_addr: LAB_ADDRESS, run_dir: directory, crash_dir: directory, log_file: `${directory}/$name.log` },
+    ...{ mon_cluster_log_file: `${directory}/cluster.log`, mon_data: `${directory}/mon`, mgr_data: `${directory}/mgr` },
+    ...{ osd_data: `${directory}/osd`, osd_objectstore: 'memstore', osd_crush_chooseleaf_type: 0 },
+    ...{ osd_pool_default_size: 1, osd_pool_default_pg_autoscale_mode: 'off', mgr_initial_modules: '""' },
+  };
+  const config = join(directory, 'ceph.conf');
+  const lines = Object.entries(settings).map(([key, value]) => `${key} = ${value}\n`);
+  await writeFile(config, clientConfig + lines.join(''));
+  for (const name of ['mon', 'mgr', 'osd']) await mkdir(join(directory, name));
+  const command = (program: string, line: string): [string, ...string[]] => [...lab.enter(), program, '--conf', config, ...line.split(' ')];
+  const ask = (program: string, line: string) => must(command(program, line), TIMEOUT);
+  const daemons: ChildProcess[] = [];
+  const serve = (program: string, id: string): void => {
+    const [first, ...words] = command(program, `--id ${id} -f`);
+    daemons.push(spawn(first, words, { stdio: 'ignore' }));
+  };
+  const stop = async (): Promise<void> => {
+    await Promise.all(daemons.filter((daemon) => daemon.kill('SIGKILL')).map((daemon) => once(daemon, 'exit')));
+    await rm(directory, { recursive: true, force: true });
+  };
+  try {
+    const addresses = `[v2:${LAB_ADDRESS}:3300,v1:${LAB_ADDRESS}:6789]`;
+    await ask('monmaptool', `--create --fsid ${fsid} --addv a ${addresses} ${directory}/monmap`);
+    await ask('ceph-mon', `--id a --mkfs --monmap ${directory}/monmap`);
+    serve('ceph-mon', 'a');
+    await ask('ceph', `osd new ${osdId}`);
+    await ask('ceph-osd', `--id 0 --mkfs --osd-uuid ${osdId}`);
+    serve('ceph-osd', '0');
+    serve('ceph-mgr', 'a');
+    await ask('ceph', 'osd pool create vms 8');
+    await ask('rbd', 'pool init vms');
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { clientConfig, config, ask, stop };
+}

@@ -1,0 +1,26 @@
+/**
+ * The mirror driver of one machine, for the trials of mirrors: `mirror-node.ts POOL-AS-JSON`. It reads actions and prints
+ * what the driver reports, one line of JSON each.
+ */
+import { createInterface } from 'node:readline';
+import { exec } from '@n3x/agent/drivers/exec';
+import { MirrorDriver } from '@n3x/agent/drivers/mirrors/mirror-driver';
+import { PoolMarks } from '@n3x/agent/drivers/volumes/pool-marks';
+
+const say = (message: object): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
+const log = (_level: string, event: string, fields?: object): void => say({ type: 'log', event, fields });
+
+const driver = new MirrorDriver({
+  pools: [JSON.parse(process.argv[2] ?? '')],
+  ...{ exec, marks: new PoolMarks('/var/lib/n3x-marks'), storage: null, own: () => Promise.resolve() },
+  journal: { log, fatal: () => process.exit(1) },
+  onDone: (token, outcome) => say({ type: 'done', token, outcome }),
+  onObserved: (found) => say({ type: 'observed', found }),
+});
+driver.watch();
+for await (const line of createInterface({ input: process.stdin })) {
+  const { token, action, device } = JSON.parse(line);
+  if (device === undefined) driver.perform(token, action);
+  else say({ type: 'device', path: await driver.device(device.pool, device.name, device.epoch) });
+}
+driver.close();
