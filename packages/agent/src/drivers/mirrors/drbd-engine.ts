@@ -153,7 +153,8 @@ export class DrbdEngine implements Engine {
 
   /** Loads the module, and returns its major version. Rejects when the kernel would not run the handler. */
   async #version(): Promise<8 | 9> {
-    if (!(await exists('/proc/drbd'))) await tool(this.#options.exec, ['modprobe', 'drbd']);
+    const isLoaded = (await exists('/proc/drbd')) && (await exists('/dev/loop-control'));
+    if (!isLoaded) await tool(this.#options.exec, ['modprobe', '--all', 'drbd', 'loop']);
     const helper = (await readIfThere(HELPER))?.trim() ?? '';
     if (basename(helper) !== 'drbdadm' || !(await exists(helper))) {
       const message = `the kernel must call drbdadm when it loses a peer, but would call "${helper}": write the path of drbdadm into ${HELPER}`;

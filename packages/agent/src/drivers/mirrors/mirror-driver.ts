@@ -12,8 +12,9 @@ import { DrbdEngine } from './drbd-engine.ts';
 import { type Engine, stampMirror, tool } from './engine.ts';
 import { RbdEngine } from './rbd-engine.ts';
 
-/** Time in ms between two looks. A guest whose mirror has lost its peer waits for the next one. */
+/** Time in ms between two looks, and its limit. A guest whose mirror has lost its peer waits for the next one. */
 const LOOK_MS = 1_000;
+const LOOK_MAX_MS = 10_000;
 
 /** Options of the driver. */
 export interface MirrorDriverOptions {
@@ -61,14 +62,13 @@ export class MirrorDriver implements MirrorPort {
   watch(): void {
     if (this.#pools.size === 0 || this.#closed) return;
     this.#reported = '';
-    this.#timer ??= setInterval(() => void this.#observe(), LOOK_MS);
     void this.#observe();
   }
 
   /** Stops reporting. Mirrors stay as they are, and running guests keep them. */
   close(): void {
     this.#closed = true;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
   }
 
   perform(token: number, action: MirrorAction): void {
@@ -117,6 +117,7 @@ export class MirrorDriver implements MirrorPort {
     this.#isLookWaiting = true;
     this.#looks = this.#looks.then(async () => {
       this.#isLookWaiting = false;
+      const beganMs = performance.now();
       try {
         await this.#look();
         this.#failure = '';
@@ -125,6 +126,10 @@ export class MirrorDriver implements MirrorPort {
         if (text !== this.#failure) this.#options.journal.log('error', 'mirror.lookFailed', { error: text });
         this.#failure = text;
       }
+      // On a host where a look takes long, looks leave time for the rest.
+      clearTimeout(this.#timer);
+      const pauseMs = Math.max(LOOK_MS, 2 * (performance.now() - beganMs));
+      if (!this.#closed) this.#timer = setTimeout(() => void this.#observe(), Math.min(pauseMs, LOOK_MAX_MS));
     });
     return this.#looks;
   }

@@ -1,0 +1,70 @@
+# What a host needs for pools with DRBD or in Ceph: a part of the NixOS module. See docs/operations/mirrors.md.
+{
+  config,
+  lib,
+  pkgs,
+  ...
+}:
+let
+  cfg = config.services.n3x;
+  has = type: lib.any (pool: (pool.type or null) == type) (cfg.settings.pools or [ ]);
+  drbd9 = config.boot.kernelPackages.drbd;
+
+  # The labels and volume groups of a guest must not become the host's.
+  hidden = ''ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{SYSTEMD_READY}="0", OPTIONS:="nowatch"'';
+  rules = ''
+    KERNEL=="loop*", ATTR{loop/backing_file}=="*/n3x-*/backing.img*", ${hidden}
+    KERNEL=="rbd*", ATTRS{name}=="n3x-*", ${hidden}
+  '';
+in
+{
+  options.services.n3x.drbd.version = lib.mkOption {
+    type = lib.types.enum [
+      8
+      9
+    ];
+    default = 8;
+    description = ''
+      The kernel module for pools of the type `drbd`: 8 is part of Linux, and 9 comes from LINBIT. All hosts need the same
+      one. Choose it before the first volume is created.
+    '';
+  };
+
+  config = lib.mkIf cfg.enable (
+    lib.mkMerge [
+      (lib.mkIf (has "drbd" || has "rbd") {
+        services.udev.packages = [ (pkgs.writeTextDir "lib/udev/rules.d/12-n3x-mirrors.rules" rules) ];
+      })
+
+      (lib.mkIf (has "drbd") {
+        # Loads the module, and tells it where drbdadm is.
+        services.drbd = {
+          enable = true;
+          config = ''include "/run/n3x-drbd/*.res";'';
+        };
+        # This unit would take all resources down when it stops.
+        systemd.services.drbd.enable = lib.mkDefault false;
+        boot.kernelModules = [ "loop" ];
+        services.n3x.extraPackages = [
+          pkgs.drbd
+          pkgs.util-linux
+        ];
+      })
+
+      (lib.mkIf (has "drbd" && cfg.drbd.version == 9) {
+        assertions = [
+          {
+            assertion = !(drbd9.meta.broken or false);
+            message = "DRBD 9 does not build for this kernel: choose an older one in boot.kernelPackages.";
+          }
+        ];
+        boot.extraModulePackages = [ drbd9 ];
+      })
+
+      (lib.mkIf (has "rbd") {
+        boot.kernelModules = [ "rbd" ];
+        services.n3x.extraPackages = [ pkgs.ceph-client ];
+      })
+    ]
+  );
+}
