@@ -78,6 +78,7 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have qemu-ga || need 'qemu-ga' qemu-guest-agent
   have mkfs.xfs || need 'xfsprogs' xfsprogs
   have mkfs.btrfs || need 'btrfs-progs' btrfs-progs
+  have drbdadm || need 'drbd-utils' drbd-utils
   have conntrack || need 'conntrack' conntrack
   have arping || need 'arping' iputils-arping
   have ping || need 'ping' iputils-ping

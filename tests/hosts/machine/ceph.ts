@@ -37,7 +37,13 @@ export async function startCeph(lab: Lab): Promise<Ceph> {
   const lines = Object.entries(settings).map(([key, value]) => `${key} = ${value}\n`);
   await writeFile(config, clientConfig + lines.join(''));
   for (const name of ['mon', 'mgr', 'osd']) await mkdir(join(directory, name));
-  const command = (program: string, line: string): [string, ...string[]] => [...lab.enter(), program, '--conf', config, ...line.split(' ')];
+  const command = (program: string, line: string): [string, ...string[]] => [
+    ...lab.enter(),
+    program,
+    '--conf',
+    config,
+    ...line.split(' '),
+  ];
   const ask = (program: string, line: string) => must(command(program, line), TIMEOUT);
   const daemons: ChildProcess[] = [];
   const serve = (program: string, id: string): void => {

@@ -36,23 +36,27 @@ await t.test('a primary without its peer acknowledges nothing until the log know
   await trial.inSync();
 });
 
-await t.test('the peer takes over from a primary that is cut off, which then loses the split brain', options, async (t) => {
-  n1.isHeard = false;
-  await n1.machine.cable(false);
-  const hanging = n1.write(2, 'unacknowledged');
-  await until('the handler asks', PATIENCE_MS, async () => n1.found?.drbd?.ask);
-  trial.failOver(n1);
-  await n2.startGuest();
-  t.same(await n2.read(), ['both', 'alone']);
-  t.ok(await n2.write(3, 'second'));
-  await n1.machine.cable(true);
-  trial.hear(n1);
-  await Promise.all([hanging, trial.inSync()]);
-  t.ok(cluster.migrate(1).ok, 'the VM moves back');
-  await n1.startGuest();
-  t.same(await n1.read(), ['both', 'alone', 'second']);
-  await trial.inSync();
-});
+await t.test(
+  'the peer takes over from a primary that is cut off, which then loses the split brain',
+  options,
+  async (t) => {
+    n1.isHeard = false;
+    await n1.machine.cable(false);
+    const hanging = n1.write(2, 'unacknowledged');
+    await until('the handler asks', PATIENCE_MS, async () => n1.found?.drbd?.ask);
+    trial.failOver(n1);
+    await n2.startGuest();
+    t.same(await n2.read(), ['both', 'alone']);
+    t.ok(await n2.write(3, 'second'));
+    await n1.machine.cable(true);
+    trial.hear(n1);
+    await Promise.all([hanging, trial.inSync()]);
+    t.ok(cluster.migrate(1).ok, 'the VM moves back');
+    await n1.startGuest();
+    t.same(await n1.read(), ['both', 'alone', 'second']);
+    await trial.inSync();
+  },
+);
 
 await t.test('the peer takes over after a power cut, and the first machine catches up', options, async (t) => {
   t.ok(await n1.write(4, 'last'));

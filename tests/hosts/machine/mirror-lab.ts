@@ -66,9 +66,20 @@ export class MirrorMachine {
   /** Starts its driver, and a new agent. */
   async start(): Promise<void> {
     const entryPoints = [fileURLToPath(new URL('mirror-node.ts', import.meta.url))];
-    const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, write: false, platform: 'node', format: 'esm', target: 'node24' });
+    const { outputFiles } = await build({
+      entryPoints,
+      bundle: true,
+      minify: true,
+      write: false,
+      platform: 'node',
+      format: 'esm',
+      target: 'node24',
+    });
     const handler = fileURLToPath(new URL('fence-peer.sh', import.meta.resolve('@n3x/agent/drivers/mirrors/engine')));
-    await this.machine.write({ 'root/node.mjs': outputFiles[0]?.text ?? '', 'root/fence-peer.sh': await readFile(handler, 'utf8') });
+    await this.machine.write({
+      'root/node.mjs': outputFiles[0]?.text ?? '',
+      'root/fence-peer.sh': await readFile(handler, 'utf8'),
+    });
     const pool = JSON.stringify({ name: POOL, path: `/srv/${this.#keys.type}`, keys: this.#keys });
     const [program, ...words] = await this.machine.enter([`${PACKAGE}/lib/node`, '/root/node.mjs', pool]);
     const agent = this.host.restart();
@@ -111,7 +122,9 @@ export class MirrorMachine {
   /** The words in the first blocks. */
   async read(): Promise<string[]> {
     const dd = `dd if=${this.device} bs=4096 skip=${FIRST_BLOCK} count=8 iflag=direct status=none`;
-    return (await this.machine.must(['sh', '-c', `${dd} | tr -d '\\0'`], { timeoutMs: PATIENCE_MS })).trim().split('\n');
+    return (await this.machine.must(['sh', '-c', `${dd} | tr -d '\\0'`], { timeoutMs: PATIENCE_MS }))
+      .trim()
+      .split('\n');
   }
 }
 
@@ -167,7 +180,13 @@ export class MirrorTrial {
     const { cluster } = this;
     const { uid, assignment } = cluster.vm;
     cluster.commit({ type: 'vmDelete', name: VM });
-    cluster.commit({ type: 'vmRemoved', name: VM, uid, hostId: assignment?.hostId ?? 1, epoch: assignment?.epoch ?? 1 });
+    cluster.commit({
+      type: 'vmRemoved',
+      name: VM,
+      uid,
+      hostId: assignment?.hostId ?? 1,
+      epoch: assignment?.epoch ?? 1,
+    });
     for (const volume of [...cluster.state.table('volume').all()]) {
       cluster.commit({ type: 'volumeRemoved', hostId: volume.place?.hostId ?? 1, uid: volume.uid });
     }

@@ -25,8 +25,11 @@ await t.test('a new volume becomes an image with a file system', options, async 
   await n1.startGuest();
   t.match(await n1.machine.must(['blkid', '--probe', `${n1.device}`]), /LABEL="data".*TYPE="ext4"/);
   t.ok(await n1.write(0, 'first'));
-  const inLab: typeof exec = ([program, ...words], how) => exec([...lab.enter(), program, ...words], { ...how, timeoutMs: PATIENCE_MS });
-  const room = await until('Ceph knows its size', PATIENCE_MS, () => cephRoom(inLab, { ...keys, ceph_config: ceph.config }));
+  const inLab: typeof exec = ([program, ...words], how) =>
+    exec([...lab.enter(), program, ...words], { ...how, timeoutMs: PATIENCE_MS });
+  const room = await until('Ceph knows its size', PATIENCE_MS, () =>
+    cephRoom(inLab, { ...keys, ceph_config: ceph.config }),
+  );
   t.ok(room.sizeBytes >= room.freeBytes && room.freeBytes > 0, `${room.freeBytes} bytes are free`);
 });
 

@@ -26,6 +26,7 @@ const STRENGTH: readonly string[] = ['open', 'self', ...ACTION_GROUPS];
 /** The action that shows all objects of a kind, if it is not `KIND.list`. */
 const SHOWN_BY: { readonly [K in SubjectKind]?: string } = {
   cluster: 'cluster.get',
+  mirror: 'host.list',
   rollouthost: 'rollout.list',
   key: 'user.get',
 };

@@ -1,6 +1,8 @@
 /** Volumes as text for people. */
+
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { formatMemory } from './memory.ts';
+import { mirrorCell, mirrorFields } from './mirror-text.ts';
 import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
@@ -45,6 +47,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
     { head: 'SNAPSHOTS', wide: lacks('snapshots'), cell: ({ snapshots }) => String(snapshots ?? '-') },
     { head: 'REPLICA', wide: lacks('replicas'), cell: ({ replicas }) => replicaCell(replicas, paint, nowMs) },
+    ...(lacks('mirror') ? [] : [{ head: 'MIRROR', cell: ({ mirror }: VolumeView) => mirrorCell(mirror, paint) }]),
     { head: 'FS', wide: true, cell: (volume) => volume.fsType },
     { head: 'WRITER', wide: true, cell: (volume) => String(volume.writer) },
     { head: 'SINCE', wide: true, cell: (volume) => (volume.since === null ? '-' : String(volume.since)) },
@@ -110,6 +113,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl volume snapshot list ${uid}`],
     ['Schedule', scheduleText(volume)],
     ['  problem', schedule?.problem ? paint('bad', printable(schedule.problem)) : undefined],
+    ...mirrorFields(volume.mirror, paint),
     ...replicaFields(volume.replicas, paint, nowMs),
   ]);
 }

@@ -1,5 +1,7 @@
 /** Routes of volumes; `routes.ts` joins them with all others. */
+
 import { z } from 'zod';
+import { mirrorEngineSchema } from '../model/mirror.ts';
 import { nameSchema } from '../model/names.ts';
 import { protectionChangesSchema, protectionSchema } from '../model/protection.ts';
 import { volumeSchema } from '../model/vm.ts';
@@ -82,6 +84,17 @@ export const volumeViewSchema = z.object({
   schedule: z.object({ everySeconds: z.int(), keep: z.string(), problem: z.string().nullable() }).optional(),
   /** The replicas of its VM. Absent when that is not replicated. */
   replicas: replicasViewSchema.optional(),
+  /** Set for a volume in a mirrored pool. `peer` has the second image of DRBD, and can take over while it is `inSync`. */
+  mirror: z
+    .object({
+      name: z.string(),
+      engine: mirrorEngineSchema,
+      peer: z.object({ host: z.string(), inSync: z.boolean(), reachable: z.boolean() }).nullable(),
+      /** The TCP port of DRBD. */
+      port: z.int().nullable(),
+      problems: z.array(z.object({ host: z.string(), problem: z.string() })),
+    })
+    .optional(),
   /** Number of its snapshots, without replicas. Absent when it has none. */
   snapshots: z.int().optional(),
 });

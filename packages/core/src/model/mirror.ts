@@ -94,11 +94,3 @@ export function canTakeOver(
   if (mirror === undefined || poolEngine(host, pool) !== mirror.engine) return false;
   return mirror.engine === 'rbd' || (mirror.peer?.hostId === host.id && mirror.peer.inSync);
 }
-
-/** How a mirror stands, for users. */
-export function mirrorText({ engine, peer }: VolumeMirror): string {
-  if (engine === 'rbd' || peer === undefined) return 'in Ceph: every host with its pool can take over';
-  return peer.inSync
-    ? `DRBD, in sync: ${peer.host} can take over`
-    : `DRBD, degraded: ${peer.host} is behind and cannot take over`;
-}

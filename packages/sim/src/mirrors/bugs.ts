@@ -23,5 +23,11 @@ export const MIRROR_BUGS: readonly MirrorBug[] = [
   bug('a lost image is filled from a peer that is behind', STEP, '!volume.created || inSync', 'true'),
   bug('a host that was taken over stays frozen', STEP, "'close', isTakenOver: true", "'close', isTakenOver: false"),
   bug('the former client is not shut out', 'host/mirrors/rbd-step', ', ...former }', ' }', 'rbd'),
-  bug('a guest starts before its client is recorded', 'host/mirrors/gate', 'isRecorded(known, found)', 'volume.created', 'rbd'),
+  bug(
+    'a guest starts before its client is recorded',
+    'host/mirrors/gate',
+    'isRecorded(known, found)',
+    'volume.created',
+    'rbd',
+  ),
 ];

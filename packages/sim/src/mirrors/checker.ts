@@ -37,7 +37,8 @@ export class MirrorChecker {
     if (mirror === undefined || place === undefined) return;
     for (const { hostId, host } of mirror.peer?.inSync === true ? [place, mirror.peer] : [place]) {
       const data = this.#engine.data(hostId, mirror.name);
-      if (data !== undefined && this.#lacks(data)) throw new Error(`the log relies on ${host}, which lacks acknowledged writes`);
+      if (data !== undefined && this.#lacks(data))
+        throw new Error(`the log relies on ${host}, which lacks acknowledged writes`);
     }
   }
 }

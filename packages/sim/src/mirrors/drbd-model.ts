@@ -109,7 +109,8 @@ export class DrbdModel implements EngineModel {
     const peer = this.#peerOf(image);
     if (action.type === 'format') image.isFormatted = true;
     if (action.type === 'begin' && peer !== undefined) [image.isWhole, peer.isWhole] = [true, true];
-    if (action.type === 'connect' && kernel.link === 'alone') [kernel.link, kernel.discards] = ['searching', action.discards];
+    if (action.type === 'connect' && kernel.link === 'alone')
+      [kernel.link, kernel.discards] = ['searching', action.discards];
     if (action.type === 'answer' && kernel.ask === action.ask) {
       kernel.ask = undefined;
       if (!action.isGranted || kernel.link === 'connected') return;
@@ -177,7 +178,10 @@ export class DrbdModel implements EngineModel {
     const source = sourceOf(a, b);
     const target = source === a ? b : source === b ? a : undefined;
     const isRefused = source === 'split' || target?.kernel.isPrimary || (a.kernel.isPrimary && b.kernel.isPrimary);
-    for (const [one, other] of [[a, b], [b, a]] as const) {
+    for (const [one, other] of [
+      [a, b],
+      [b, a],
+    ] as const) {
       one.kernel.discards = false;
       one.kernel.link = isRefused ? 'alone' : 'connected';
       if (!isRefused) [one.kernel.peer, one.kernel.isFrozen, one.isPeerOutdated] = [other, false, false];

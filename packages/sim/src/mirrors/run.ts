@@ -81,7 +81,8 @@ class Run {
     // A lost disk may have had the only data. Then the VM must wait for ever.
     for (let step = 0; step < (this.#hasLostDisk ? FAULTY_STEPS / 4 : CALM_STEPS); step++) {
       this.#step();
-      const isWell = this.#checker.acknowledged.length > before + 2 && this.#cluster.volume.mirror?.peer?.inSync !== false;
+      const isWell =
+        this.#checker.acknowledged.length > before + 2 && this.#cluster.volume.mirror?.peer?.inSync !== false;
       if (isWell) return { acknowledged: this.#checker.acknowledged.length, takeovers: this.#takeovers };
     }
     if (this.#hasLostDisk) return { acknowledged: before, takeovers: this.#takeovers };

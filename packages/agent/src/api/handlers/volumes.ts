@@ -14,6 +14,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
 import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../call.ts';
+import { mirrorView } from '../mirror-view.ts';
 import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
@@ -88,6 +89,7 @@ function volumeView(state: ClusterState, owned: Owned): VolumeView {
     ...moveView(state, volume),
     keep: vm === undefined || ('keep' in volume && volume.keep === true),
     ...protectionView(state, owned),
+    ...mirrorView(state, volume.mirror),
   };
 }
 

@@ -98,8 +98,7 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
     const steps = known === undefined ? [stepToRemoved(input, mirror)] : stepsInUse(input, known);
     for (const step of [...steps, reportOf(input, mirror, steps)]) {
       propose(name, step);
-      if (step.work !== undefined)
-        result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib } });
+      if (step.work !== undefined) result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib } });
     }
   }
   return result;

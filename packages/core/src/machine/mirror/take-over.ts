@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
-import { canTakeOver, mirrorText, type VolumeMirror } from '../../model/mirror.ts';
+import { canTakeOver, type VolumeMirror } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -40,8 +40,11 @@ export function moveMirrored(tx: Transaction, volume: StoredVolume, link: Volume
   if (volume.place?.hostId === host.id) return unchanged({ hostId: host.id });
   const refuse = (why: string): Verdict =>
     no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${host.name}: ${why}`, { uid, host: host.name });
-  if (!canTakeOver(volume, host))
-    return refuse(`its pool ${pool} is mirrored and makes no copies (${mirrorText(link)})`);
+  if (!canTakeOver(volume, host)) {
+    const only =
+      link.peer === undefined ? `a host with the Ceph pool ${pool}` : `${link.peer.host}, while it is in sync,`;
+    return refuse(`it is mirrored, so only ${only} can take it over`);
+  }
   if (!host.reachable) return refuse('that host is not heard from');
   tx.put(takeOver(tx, volume, host));
   return done({ hostId: host.id });

@@ -1,0 +1,219 @@
+/** The rules of mirrors that the simulation does not reach: pairing, removed hosts, room, and refusals. */
+import t from 'tap';
+import { mirrorHold } from '../../host/mirrors/gate.ts';
+import { reconcileMirrors } from '../../host/mirrors/reconcile.ts';
+import type { MirrorEngine } from '../../model/mirror.ts';
+import type { VmSpecInput } from '../../model/vm.ts';
+import type { ObservedMirror } from '../../ports/mirrors.ts';
+import { applyConfState } from '../apply.ts';
+import type { Command } from '../command.ts';
+import type { CommandResult } from '../command-result.ts';
+import { checkInvariants, checkStep } from '../invariants.ts';
+import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
+
+function there<T>(value: T | undefined | null): T {
+  if (value === undefined || value === null) throw new Error('it is missing');
+  return value;
+}
+
+const said = (result: CommandResult): string => (result.ok ? 'ok' : result.error.message);
+
+/** Three hosts. Each has a mirrored pool of the given MiB, or none for 0. */
+class Lab extends SampleCluster {
+  constructor(sizes = [1000, 1000, 900], mirror: MirrorEngine = 'drbd') {
+    super();
+    for (const name of ['n2', 'n3']) this.join(name);
+    this.voters([1, 2, 3]);
+    for (const [at, capacityMib] of sizes.entries()) {
+      const pools = capacityMib === 0 ? [] : [{ name: 'default', path: '/srv', reserveMib: 0, capacityMib, mirror }];
+      const addresses = ['/ip4/127.0.0.1/tcp/1', `/ip4/192.0.2.${at + 1}/tcp/1`];
+      this.apply({
+        type: 'hostReport',
+        hostId: at + 1,
+        addresses,
+        settings: sampleSettings({ pools }),
+        facts: sampleFacts(),
+      });
+    }
+  }
+
+  voters(voters: number[]): void {
+    applyConfState(this.state, this.state.index + 1, {
+      voters,
+      votersOutgoing: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
+    });
+  }
+
+  override apply(command: Command): CommandResult {
+    const result = super.apply(command);
+    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
+    if (wrong.length > 0) throw new Error(wrong.join('; '));
+    return result;
+  }
+
+  volumes(vm = 'db') {
+    return there(this.state.vm(vm)?.volumes);
+  }
+
+  mirror(vm = 'db') {
+    return there(this.state.table('mirror').get(there(this.volumes(vm)[0]?.mirror).name));
+  }
+
+  which(name = 'db') {
+    const { uid, assignment } = there(this.state.vm(name));
+    return { name, uid, ...there(assignment) };
+  }
+
+  /** A VM on n1 that asks for mirrors of its volumes. */
+  paired(name = 'db', names = ['data'], spec: Partial<VmSpecInput> = {}): void {
+    this.create(name, {
+      source: { kind: 'inline', volumes: names.map((one) => ({ name: one, sizeMib: 300 })) },
+      ...spec,
+    });
+    this.assign(name, 1);
+    for (const { uid } of this.volumes(name)) this.apply({ type: 'mirrorPair', hostId: 1, volume: uid });
+  }
+
+  /** The same with one volume that exists and is in sync. Returns its uid. */
+  running(spec: Partial<VmSpecInput> = {}): string {
+    this.paired('db', ['data'], spec);
+    const { uid } = there(this.volumes()[0]);
+    this.apply({ type: 'volumesCreated', ...this.which(), volumes: [uid] });
+    const { name, revision } = this.mirror();
+    this.apply({ type: 'mirrorInSync', hostId: 1, name, revision });
+    return uid;
+  }
+
+  remove(hostId: number): void {
+    this.apply({ type: 'hostRemove', name: `n${hostId}`, force: true });
+    this.voters([1, 2, 3].filter((id) => id !== hostId));
+    this.apply({ type: 'hostRemoved', hostId });
+  }
+
+  steps(hostId: number, found: ObservedMirror[] = [], storageAddress?: string | null) {
+    const { state } = this;
+    const observed = new Map(found.map((one) => [one.name, one]));
+    const memory = { isRemoved: () => false, failure: () => undefined };
+    const { actions, proposals } = reconcileMirrors({
+      state,
+      host: there(state.host(hostId)),
+      observed,
+      storageAddress,
+      ...memory,
+    });
+    return { actions, commands: proposals.map(({ command }) => command) };
+  }
+}
+
+await t.test('volumes of a VM share a peer, and peers have room', async (t) => {
+  const lab = new Lab();
+  lab.paired('db', ['data', 'logs']);
+  lab.paired('web');
+  const peers = [...lab.volumes(), ...lab.volumes('web')].map(({ mirror }) => mirror?.peer?.host);
+  t.same(peers, ['n2', 'n2', 'n3']);
+  t.same(
+    lab.mirror().members.map(({ address }) => address),
+    ['192.0.2.1', '192.0.2.2'],
+  );
+});
+
+await t.test('a VM without a peer says so, and does not start', async (t) => {
+  const lab = new Lab([1000, 200, 0]);
+  lab.paired();
+  t.match(mirrorHold(lab.state, there(lab.state.vm('db')), 1, new Map()), {
+    reason: 'NoMirrorPeer',
+    message: 'a second host must be up and have 300M free in a DRBD pool default',
+  });
+  t.same(lab.steps(1), { actions: [], commands: [] });
+});
+
+await t.test('a host reports its storage address before it listens', async (t) => {
+  const lab = new Lab();
+  lab.paired();
+  t.same(lab.steps(2, [], null).actions, []);
+  const { actions, commands } = lab.steps(2, [], '10.9.0.2');
+  t.same(actions, []);
+  for (const command of commands) lab.apply(command);
+  t.match(lab.steps(2, [], '10.9.0.2').actions, [{ type: 'setUp', setup: { address: '10.9.0.2', node: 1 } }]);
+});
+
+await t.test('a VM moves to its peer without a copy, and to no other host', async (t) => {
+  const lab = new Lab();
+  const uid = lab.running();
+  const { hostId: _, ...which } = lab.which();
+  const move = (targetId: number) => lab.apply({ type: 'vmMove', ...which, targetId, cause: 'migrate' });
+  t.match(said(move(3)), /cannot go to n3: .*volume data.*n1/);
+  t.match(said(lab.apply({ type: 'volumeGrow', uid, sizeMib: 400 })), /is mirrored, and such volumes cannot grow/);
+  const { index } = move(2);
+  lab.apply({ type: 'vmMoveBuilt', hostId: 2, name: which.name, uid: which.uid, index });
+  lab.apply({ type: 'vmRemoved', hostId: 1, ...which, moveIndex: index });
+  t.match(lab.volumes(), [{ uid, place: { host: 'n2' }, mirror: { peer: { host: 'n1', inSync: true } } }]);
+  const { name, revision } = lab.mirror();
+  t.match(said(lab.apply({ type: 'mirrorBehind', hostId: 1, name, ask: 'late' })), /has changed/);
+  t.match(said(lab.apply({ type: 'mirrorOpened', hostId: 1, name, epoch: which.epoch, revision })), /has changed/);
+});
+
+await t.test('after its host was removed, a VM continues on the peer and gets a new one', async (t) => {
+  const lab = new Lab();
+  lab.running();
+  const before = there(lab.mirror().drbd);
+  lab.remove(1);
+  t.match(lab.state.vm('db')?.status.message, /vm start db. continues with its mirrored data/);
+  lab.apply({ type: 'vmSetPower', name: 'db', power: 'running' });
+  t.equal(said(lab.assign('db', 2)), 'ok');
+  for (const command of lab.steps(2).commands) lab.apply(command);
+  t.same(lab.volumes()[0]?.mirror?.peer, { hostId: 3, host: 'n3', inSync: false });
+  t.match(lab.mirror(), { members: [{ hostId: 3 }, { hostId: 2 }], drbd: { minor: before.minor } });
+  t.not(lab.mirror().drbd?.pairedAt, before.pairedAt);
+});
+
+await t.test('an image from an old disk is not opened without the peer', async (t) => {
+  const lab = new Lab();
+  lab.running();
+  const { epoch } = lab.which();
+  const { name, revision } = lab.mirror();
+  lab.apply({ type: 'mirrorOpened', hostId: 1, name, epoch, revision });
+  const [setUp] = lab.steps(1).actions;
+  const drbd = {
+    setup: there(setUp?.type === 'setUp' ? setUp.setup : undefined),
+    disk: 'good',
+    link: 'searching',
+  } as const;
+  const { actions, commands } = lab.steps(1, [{ name, epoch: epoch - 1, isOpen: false, isFormatted: true, drbd }]);
+  t.same(actions, []);
+  t.match(commands, [{ type: 'mirrorReport', problem: 'not up to date' }]);
+});
+
+await t.test('a kept volume moves at once, and its mirror goes when both hosts have deleted it', async (t) => {
+  const lab = new Lab();
+  const uid = lab.running();
+  const { name } = lab.mirror();
+  const which = lab.which();
+  t.match(said(lab.apply({ type: 'mirrorRemoved', hostId: 1, name })), /has changed/);
+  lab.apply({ type: 'vmDelete', name: 'db', keepVolumes: true });
+  lab.apply({ type: 'vmRemoved', ...which });
+  t.match(said(lab.apply({ type: 'volumeMove', uid, host: 'n3' })), /only n2, while it is in sync, can take it over/);
+  t.equal(said(lab.apply({ type: 'volumeMove', uid, host: 'n2' })), 'ok');
+  lab.apply({ type: 'volumeDelete', uid });
+  lab.apply({ type: 'volumeRemoved', hostId: 2, uid });
+  for (const hostId of [1, 2]) {
+    t.match(lab.steps(hostId).actions, [{ type: 'remove' }]);
+    lab.apply({ type: 'mirrorRemoved', hostId, name });
+  }
+  t.equal(lab.state.table('mirror').size, 0);
+});
+
+await t.test('a VM that fails over before its volume exists gets a new mirror', async (t) => {
+  const lab = new Lab([1000, 1000, 0], 'rbd');
+  lab.paired('db', ['data'], { failover: 'restart' });
+  const first = lab.mirror().name;
+  lab.apply({ type: 'vmFailover', ...lab.which(), term: 1 });
+  t.match(said(lab.assign('db', 3)), /pool/);
+  lab.assign('db', 2);
+  for (const command of lab.steps(2).commands) lab.apply(command);
+  t.not(lab.mirror().name, first);
+  t.match(lab.steps(1).actions, [{ type: 'remove', mirror: { name: first } }]);
+});
