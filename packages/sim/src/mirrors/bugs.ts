@@ -6,28 +6,44 @@ import type { Rewrite } from '../mutations/rewrite.ts';
 export interface MirrorBug extends Rewrite {
   readonly summary: string;
   readonly engine: MirrorEngine;
+  /** The search begins at this seed, which found the bug when it was planted. */
+  readonly seed: number;
 }
 
-function bug(summary: string, file: string, find: string, replace: string, engine: MirrorEngine = 'drbd'): MirrorBug {
-  return { summary, file, find, replace, engine };
-}
-
-const [STEP, RULES] = ['host/mirrors/drbd-step', 'machine/mirror/mirror'];
+const DRBD_STEP = { engine: 'drbd', file: 'host/mirrors/drbd-step' } as const;
 
 /** The planted bugs of mirrors. */
 export const MIRROR_BUGS: readonly MirrorBug[] = [
-  bug('a peer that is behind takes over', 'model/mirror', ' && mirror.peer.inSync)', ')'),
-  bug('a primary goes on alone before the log knows', STEP, 'if (known.mirror.granted === ask) return', 'return'),
-  bug('a late report declares the peer in sync', RULES, ' || found.mirror.revision !== command.revision', ''),
-  bug('the owner loses a split brain', STEP, "type: 'connect', discards: false", "type: 'connect', discards: true"),
-  bug('a lost image is filled from a peer that is behind', STEP, '!volume.created || inSync', 'true'),
-  bug('a host that was taken over stays frozen', STEP, "'close', isTakenOver: true", "'close', isTakenOver: false"),
-  bug('the former client is not shut out', 'host/mirrors/rbd-step', ', ...former }', ' }', 'rbd'),
-  bug(
-    'a guest starts before its client is recorded',
-    'host/mirrors/gate',
-    'isRecorded(known, found)',
-    'volume.created',
-    'rbd',
-  ),
+  {
+    ...{ summary: 'a peer that is behind takes over', seed: 2, engine: 'drbd', file: 'model/mirror' },
+    ...{ find: ' && mirror.peer.inSync)', replace: ')' },
+  },
+  {
+    ...{ summary: 'a primary goes on alone before the log knows', seed: 2, ...DRBD_STEP },
+    ...{ find: 'if (known.mirror.granted === ask) return', replace: 'return' },
+  },
+  {
+    ...{ summary: 'a late report declares the peer in sync', seed: 12, engine: 'drbd', file: 'machine/mirror/mirror' },
+    ...{ find: ' || found.mirror.revision !== command.revision', replace: '' },
+  },
+  {
+    ...{ summary: 'the owner offers to lose a split brain', seed: 22, ...DRBD_STEP },
+    ...{ find: "type: 'connect', discards: false", replace: "type: 'connect', discards: true" },
+  },
+  {
+    ...{ summary: 'a lost image is filled from a peer that is behind', seed: 100, ...DRBD_STEP },
+    ...{ find: '!volume.created || inSync', replace: 'true' },
+  },
+  {
+    ...{ summary: 'a host that was taken over stays frozen', seed: 134, ...DRBD_STEP },
+    ...{ find: "'close', isTakenOver: true", replace: "'close', isTakenOver: false" },
+  },
+  {
+    ...{ summary: 'the former client is not shut out', seed: 1, engine: 'rbd', file: 'host/mirrors/rbd-step' },
+    ...{ find: ', ...former }', replace: ' }' },
+  },
+  {
+    ...{ summary: 'a guest starts before its client is recorded', seed: 6, engine: 'rbd', file: 'host/mirrors/gate' },
+    ...{ find: 'isRecorded(known, found)', replace: 'volume.created' },
+  },
 ];

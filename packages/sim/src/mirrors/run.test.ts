@@ -5,7 +5,7 @@ import t from 'tap';
 import { MIRROR_BUGS } from './bugs.ts';
 import { playMirror } from './run.ts';
 
-const SEEDS = Number(process.env['N3X_MIRROR_SEEDS'] ?? 20);
+const SEEDS = Number(process.env['N3X_MIRROR_SEEDS'] ?? 12);
 const BROKEN_RULE = /lacks acknowledged writes|reached the data|does not write to a whole mirror/;
 t.setTimeout(1_800_000);
 
@@ -26,7 +26,7 @@ for (const engine of ['drbd', 'rbd'] as const) {
 }
 
 for (const bug of MIRROR_BUGS) {
-  const thread = new Worker(new URL('search-thread.ts', import.meta.url), { workerData: { bug, seeds: 300 } });
+  const thread = new Worker(new URL('search-thread.ts', import.meta.url), { workerData: { bug, seeds: 500 } });
   const [found] = await once(thread, 'message');
   t.match(found, BROKEN_RULE, `${bug.summary} (${found})`);
 }

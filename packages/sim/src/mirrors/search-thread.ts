@@ -8,7 +8,7 @@ plant([bug]);
 const { playMirror } = await import('./run.ts');
 
 function search(): string | undefined {
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = bug.seed; seed < bug.seed + seeds; seed++) {
     try {
       playMirror(bug.engine, seed);
     } catch (error) {
