@@ -31,7 +31,8 @@ for (const [version, release] of [
       '--after-sb-0pri=disconnect',
       `v0${version} /dev/null`,
     ];
-    for (const words of [...wanted, 'ipv4:192.0.2.1:7800 ipv6:[2001:db8::2]:7800']) t.ok(stdout.replaceAll('\\', '').includes(words), words);
+    for (const words of [...wanted, 'ipv4:192.0.2.1:7800 ipv6:[2001:db8::2]:7800'])
+      t.ok(stdout.replaceAll('\\', '').includes(words), words);
     t.equal(stdout.includes('new-resource n3x-0123abcd-12 1 --auto-promote=no'), version === 9);
   });
 }

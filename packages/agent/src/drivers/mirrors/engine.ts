@@ -77,10 +77,10 @@ export async function tool(
     const message = `cannot run ${argv[0]} (${spawnError}): install it on this host, in the PATH of n3xd`;
     throw new DriverFailure('MirrorFailed', message, true);
   }
-  // The last line of drbdadm only repeats the command.
-  const lines = `${stdout}\n${stderr}`
-    .split('\n')
-    .filter((line) => line.trim() !== '' && !line.startsWith("Command '"));
+  const all = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');
+  // After the reason, drbdadm repeats the command that failed.
+  const reasons = all.filter((line) => !line.startsWith("Command '"));
+  const lines = reasons.length > 0 ? reasons : all;
   const said = timedOut ? `no answer within ${timeoutMs / 1000} s` : lines.slice(-2).join(' | ');
   const reason = stderr.includes('No space left on device') ? 'DiskFull' : 'MirrorFailed';
   throw new DriverFailure(reason, `${argv[0]} failed: ${said}`, true);
