@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LAB_ADDRESS, type Lab } from '../lab.ts';
-import { must } from '../run-command.ts';
+import { run } from '../run-command.ts';
 
 const TIMEOUT = { timeoutMs: 600_000 };
 
@@ -44,7 +44,11 @@ export async function startCeph(lab: Lab): Promise<Ceph> {
     config,
     ...line.split(' '),
   ];
-  const ask = (program: string, line: string) => must(command(program, line), TIMEOUT);
+  const ask = async (program: string, line: string): Promise<string> => {
+    const { code, stdout, stderr } = await run(command(program, line), TIMEOUT);
+    if (code !== 0) throw new Error(`${program} ${line}: ${stderr.trim()}`);
+    return stdout;
+  };
   const daemons: ChildProcess[] = [];
   const serve = (program: string, id: string): void => {
     const [first, ...words] = command(program, `--id ${id} -f`);
