@@ -127,6 +127,7 @@ in
   imports = [
     ./block-pools.nix
     ./host-network.nix
+    ./mirrors.nix
   ];
 
   options.services.n3x = {
@@ -339,6 +340,13 @@ in
     })
     (openOn "storage" {
       allowedTCPPorts = optional (cfg.settings ? network.storage) (cfg.settings.network.storage_port or 7422);
+    })
+    # DRBD has a port for each volume.
+    (openOn (if cfg.settings ? network.storage then "storage" else "cluster") {
+      allowedTCPPortRanges = optional (lib.any (pool: (pool.type or null) == "drbd") (cfg.settings.pools or [ ])) {
+        from = 7800;
+        to = 8799;
+      };
     })
 
     # n3xd's own links, of which each host's network manager must keep off.

@@ -38,10 +38,9 @@ const QUICK = /^packages\/(?!agent\/src\/(drivers|recovery|store|transport)\/)/;
 /** Folder of the tests that need root and more. */
 const HOSTS_FOLDER = /^tests\/hosts\//;
 /** Tests that emulate machines. That can take minutes, so they run only when they are named. */
-const MACHINE_TESTS = /^tests\/hosts\/machine\/(grub|trunk|vlan-hosts)\.test\.ts$/;
+const MACHINE_TESTS = /^tests\/hosts\/machine\/(drbd|grub|rbd|trunk|vlan-hosts)\.test\.ts$/;
 /** Trials of backups with real servers. They run only when they are named, too. */
 const BACKUP_TRIALS = 'tests/e2e/backup-trials.test.ts';
-const MACHINE_TESTS = /^tests\/hosts\/machine\/(drbd|grub|rbd|trunk|vlan-hosts)\.test\.ts$/;
 /** The test that boots GRUB. */
 const GRUB_TEST = /^tests\/hosts\/machine\/grub\.test\.ts$/;
 

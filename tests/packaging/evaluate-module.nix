@@ -25,11 +25,13 @@ let
     };
   };
   pkgs = lib.genAttrs [
+    "ceph-client"
     "conntrack-tools"
     "restic"
     "coreutils"
     "dnsmasq"
     "dosfstools"
+    "drbd"
     "e2fsprogs"
     "findutils"
     "git"
@@ -77,6 +79,7 @@ let
       "virtualisation"
     ] (_: tree) // {
       assertions = list;
+      services.drbd = tree;
       services.lvm = tree;
       services.udev.packages = list;
       # The module reads one of these, and sets others.
@@ -84,6 +87,7 @@ let
         dhcpcd = tree;
         firewall = {
           allowedTCPPorts = list;
+          allowedTCPPortRanges = list;
           allowedUDPPorts = list;
           interfaces = tree;
           extraInputRules = lib.mkOption { default = ""; };
@@ -127,6 +131,8 @@ in
   inherit (config.services.n3x) settings;
   unit = config.systemd.services.n3xd or null;
   rolloutUnit = config.systemd.services.n3x-rollout-boot or null;
+  inherit (config.services) drbd;
+  extraModules = config.boot.extraModulePackages or [ ];
   udev = config.services.udev.packages;
   zfsPools = config.boot.zfs.extraPools or [ ];
   kernelParams = config.boot.kernelParams or [ ];

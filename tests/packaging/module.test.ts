@@ -2,12 +2,15 @@
  * n3xd as a service: its unit, which Nix alone evaluates, and the NixOS module, for which the module system of nixpkgs has to be there:
  * as `<nixpkgs>`, or as the folder that NIXPKGS_LIB names. `nix flake check` runs the module on virtual machines.
  */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { RELOADABLE_KEYS } from '@n3x/agent/config/schema';
+import { DRBD_DIRECTORY } from '@n3x/agent/drivers/mirrors/drbd-engine';
+import { MIRROR_PORTS } from '@n3x/core/model/mirror';
 import t from 'tap';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
@@ -162,6 +165,20 @@ else
       );
     t.match(withZfs(true), { zfsPools: ['tank'], udev: [{ text: '"/nix/store/zfs/lib/udev/zvol_id $devnode"' }] });
     t.match(withZfs(false), { failed: [/this system has no ZFS/] });
+
+    const withDrbd = (version: number) =>
+      module(
+        `{ enable = true; openFirewall = true; drbd.version = ${version}; pools.p = { type = "drbd"; path = "/p"; }; }`,
+        'boot.kernelPackages.drbd = { name = "drbd9"; meta.broken = true; };',
+      );
+    t.match(withDrbd(8), {
+      drbd: { enable: true, config: `include "${DRBD_DIRECTORY}/*.res";` },
+      firewall: {
+        allowedTCPPortRanges: [{ from: MIRROR_PORTS.first, to: MIRROR_PORTS.first + MIRROR_PORTS.count - 1 }],
+      },
+    });
+    t.match(withDrbd(9), { failed: [/DRBD 9 does not build/], extraModules: [{ name: 'drbd9' }] });
+    t.match(JSON.stringify(withPool('type = "rbd"; ceph_pool = "vms";')['unit']), /ceph-client/);
 
     t.hasStrict(plain, { useNetworkd: false, networkd: null }, 'without hostNetwork it leaves the links alone');
     const withVlan = (vlan: number) =>

@@ -11,6 +11,7 @@ const dataset = z
   .string()
   .max(160)
   .regex(/^[A-Za-z][\w.:-]*(?:\/[\w:-][\w.:-]*)*$/, 'write the name of a file system of ZFS, for example "tank/vms"');
+
 const cephName = z
   .string()
   .regex(/^\w[\w.-]{0,63}$/, 'this is no name in Ceph: write letters, digits, ".", "_" or "-", for example "vms"');
