@@ -57,7 +57,7 @@ export class Conversation {
   /** Runs a command of QEMU or its guest agent (qemu-qmp-ref(7)), and returns its result. Rejects with its error. */
   async execute(command: string, timeoutMs: number, given?: object): Promise<unknown> {
     const deadline = performance.now() + timeoutMs;
-    // Answers to earlier commands may still come, even those of an earlier connection.
+    // Answers to earlier commands may still come, even from an earlier connection.
     const id = crypto.randomUUID();
     this.send(commandText(command, id, given));
     while (performance.now() < deadline + timeoutMs) {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { execPiped } from '../exec.ts';
-import { eventually } from '../microvm/test-host.ts';
+import { eventually, inlineVm, TestHost } from '../microvm/test-host.ts';
 import { Conversation } from './conversation.ts';
 import { whileFrozen } from './guest-agent.ts';
 import { whilePaused } from './guest-pause.ts';
@@ -92,4 +92,19 @@ t.test('other hypervisors are refused', async (t) => {
     whilePaused(guest, async () => void t.fail()),
     { reason: 'Unsupported', retriable: false, message: /cannot pause kvmtool.*stop it first/ },
   );
+});
+
+t.test('a start waits for a snapshot of its VM', async (t) => {
+  await using host = await TestHost.create();
+  const vm = await inlineVm('db');
+  const order: string[] = [];
+  let started: Promise<unknown> = Promise.resolve();
+  await host.driver.guests.hold('db', async (guest) => {
+    t.equal(guest, undefined);
+    started = host.act({ type: 'start', vm, restarts: 0 }).then(() => order.push('start'));
+    await host.act({ type: 'start', vm: { ...vm, name: 'other' }, restarts: 0 });
+    order.push('snapshot');
+  });
+  await started;
+  t.same(order, ['snapshot', 'start']);
 });

@@ -355,9 +355,11 @@ export class MicrovmDriver implements DriverPort {
       let outcome: DriverOutcome = { ok: true };
       try {
         const act = () => this.#actions.perform(action, AbortSignal.any([this.#abort.signal, cancelled.signal]));
-        const work = action.type === 'build' ? act() : this.guests.turns.run(name, act);
-        // A guest may take minutes to shut down. The next daemon waits for it.
-        await (action.type === 'stop' ? Promise.race([work, this.#closing]) : work);
+        const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
+        const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());
+        const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
+        // A shutdown or a snapshot may take minutes. The next daemon goes on from there.
+        await (action.type === 'stop' || isHeld ? Promise.race([work, this.#closing]) : work);
       } catch (error) {
         outcome = cancelled.signal.aborted ? BUILD_CANCELLED : failedOutcome(error);
         if (!(error instanceof DriverFailure) && !cancelled.signal.aborted && !this.#abort.signal.aborted) {

@@ -1,5 +1,5 @@
 /**
- * What stores the images of one pool. Every image has a directory of its own under the pool's path, and is `volume.img`
+ * What stores the images of one pool. Every image has its own directory under the pool's path, and is `volume.img`
  * in it: a file, or a link to a block device. Callers create that directory, put stamps and marks into it, and may rename
  * it at any time. So a driver keeps what it must know about an image in the directory, and never in the directory's name.
  *
@@ -48,7 +48,7 @@ export interface PoolDriver {
   size(directory: string): Promise<{ readonly bytes: number; readonly usedBytes: number } | undefined>;
   /** Enlarges a writable image. Never shrinks it. */
   grow(directory: string, bytes: number): Promise<void>;
-  /** Frees an image or a snapshot, also one that is half made. Call it before the directory is deleted. */
+  /** Frees an image or a snapshot, even if it is half made. Call it before the directory is deleted. */
   remove(directory: string): Promise<void>;
   /** The ranges that may hold data. Everything else reads as zeros. Nobody may be writing to the image. */
   data(directory: string): Promise<readonly ByteRange[]>;

@@ -1,4 +1,5 @@
 /** The snapshot driver of a host. It performs the loop's actions on snapshots and reports what it finds. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { ObservedSnapshot, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
@@ -8,6 +9,8 @@ import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
 const LOOK_MS = 10_000;
+/** Time in ms that actions get when n3xd ends. */
+const CLOSE_MS = 2_000;
 
 /** Options of the driver. */
 export interface SnapshotDriverOptions extends TakeContext {
@@ -93,11 +96,14 @@ export class SnapshotDriver implements SnapshotPort {
     await this.#queue.idle();
   }
 
-  /** Stops reporting and aborts running fetches. Resolves once no action is left. */
+  /**
+   * Stops reporting and aborts running fetches. It does not wait long for a `take`, which may copy for minutes while the
+   * host's lease runs out. The next daemon repeats that.
+   */
   async close(): Promise<void> {
     this.#closed = true;
     if (this.#timer !== null) clearInterval(this.#timer);
-    await this.abortFetches();
+    await Promise.race([this.abortFetches(), sleep(CLOSE_MS, undefined, { ref: false })]);
   }
 
   async #act(action: SnapshotAction, signal: AbortSignal): Promise<void> {

@@ -118,7 +118,7 @@ async function ofRunning(
   estimateMs: number,
   clone: () => Promise<void>,
 ): Promise<Moment> {
-  // The snapshot of a single image is one moment by itself.
+  // The snapshot of a single image is always one moment.
   const mustPause = volumes.length > 1;
   if (mustPause) refuseWithoutPause(guest);
   if (mustPause && estimateMs > ESTIMATE_MAX_MS) {

@@ -102,6 +102,8 @@ export class VolumeDriver implements VolumePort {
 
   perform(token: number, action: VolumeAction): void {
     const work = this.#perform(token, action);
+    // These may copy or wait for minutes, which must not delay the end of n3xd. The next daemon repeats them.
+    if (action.type === 'restore' || action.type === 'grow') return;
     this.#working.add(work);
     void work.finally(() => this.#working.delete(work));
   }
