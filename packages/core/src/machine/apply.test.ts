@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { applyConfState, applyEmpty, applyProposal } from './apply.ts';
+import { arbitraryBackupHistory } from './backup/test-histories.ts';
 import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './command.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
@@ -86,6 +87,9 @@ t.test('the random commands have every kind of effect', (t) => {
   // Commands about data need a cluster that has some.
   for (const play of fc.sample(arbitraryDataHistory, { numRuns: 30, seed: 1 })) {
     for (const type of play().effects) effects.add(type);
+  }
+  for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 12, seed: 1 })) {
+    for (const type of play()) effects.add(type);
   }
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

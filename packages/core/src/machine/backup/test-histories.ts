@@ -1,0 +1,60 @@
+/** Random histories of backups, for tests. Every entry is checked against the invariants. */
+import * as fc from 'fast-check';
+import { vmSpecSchema } from '../../model/vm.ts';
+import type { Command } from '../command.ts';
+import { DataCluster } from '../snapshot/test-cluster.ts';
+import { needlessSnapshots } from './due.ts';
+import { activeJobs } from './queue.ts';
+
+const target = 'vault';
+const of = { target, backup: 'a'.repeat(64), vm: 'db' };
+const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 10 }] } });
+const ADD: Command = { type: 'backupTargetAdd', name: target, settings: { repository: '/srv/r', keyFile: '/key' } };
+
+/** Commands that may fit the state. `pick` varies them. */
+function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
+  const jobs = activeJobs(state);
+  const { name: job = 'j1', hostId = 1, type } = jobs[pick % jobs.length] ?? {};
+  const [on, name] = [1 + (pick % 3), `copy${pick % 2}`];
+  const restore = { type: 'backupRestore' as const, name, uid: `u${state.index}`, spec, on, labels: [] };
+  const made = type === 'backup' ? { made: { id: of.backup, atMs: wallMs, isBase: true } } : {};
+  const settings = { target, select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
+  return [
+    ADD,
+    { type: 'backupTargetRemove', name: target },
+    { type: 'backupTargetVerify', name: target, on },
+    { type: 'backupScheduleAdd', name: 'nightly', settings },
+    { type: 'backupScheduleRemove', name: 'nightly' },
+    { type: 'backupNow', name: 'db', target },
+    { type: 'backupExport', name: 'db' },
+    { type: pick % 2 === 0 ? 'backupVerify' : 'backupDelete', on, of },
+    { ...restore, of, after: 'test' },
+    { ...restore, after: 'start' },
+    { type: 'backupCancel', job },
+    { type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs: wallMs },
+    { type: 'backupStart', hostId, job },
+    { type: 'backupProgress', hostId, job, bytes: pick },
+    { type: 'backupBoot', hostId, job },
+    { type: 'backupEnd', hostId, job, ok: pick % 4 > 0, message: '', bytes: 0, ...made },
+    { type: 'backupSweep' },
+    { type: 'backupOverdue', name: 'db', schedule: 'nightly' },
+    { type: 'hostReachable', hostId: 2, reachable: pick % 3 === 0 },
+  ];
+}
+
+/** A history. Playing it returns the types of the commands that had an effect, and throws when a rule is broken. */
+export const arbitraryBackupHistory: fc.Arbitrary<() => Set<string>> = fc
+  .array(fc.tuple(fc.noBias(fc.nat()), fc.nat(59)), { minLength: 60, maxLength: 80 })
+  .map((steps) => () => {
+    const lab = new DataCluster();
+    const effects = new Set<string>();
+    for (const [which, pick] of [[0, 0] as const, ...steps]) {
+      const commands = choices(lab, pick);
+      const command = commands[which % commands.length] ?? ADD;
+      const result = lab.apply(command);
+      if (result.ok && result.changed) effects.add(command.type);
+      lab.settle(pick * 600);
+      if (needlessSnapshots(lab.state).length > 0) throw new Error(`${command.type} has left a snapshot`);
+    }
+    return effects;
+  });
