@@ -77,11 +77,11 @@ export class MirrorMachine {
     });
     const handler = fileURLToPath(new URL('fence-peer.sh', import.meta.resolve('@n3x/agent/drivers/mirrors/engine')));
     await this.machine.write({
-      'root/node.mjs': outputFiles[0]?.text ?? '',
-      'root/fence-peer.sh': await readFile(handler, 'utf8'),
+      'srv/node.mjs': outputFiles[0]?.text ?? '',
+      'srv/fence-peer.sh': await readFile(handler, 'utf8'),
     });
     const pool = JSON.stringify({ name: POOL, path: `/srv/${this.#keys.type}`, keys: this.#keys });
-    const [program, ...words] = await this.machine.enter([`${PACKAGE}/lib/node`, '/root/node.mjs', pool]);
+    const [program, ...words] = await this.machine.enter([`${PACKAGE}/lib/node`, '/srv/node.mjs', pool]);
     const agent = this.host.restart();
     const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     child.stdin.on('error', () => child.stdin.destroy());

@@ -4,6 +4,7 @@ import { applyConfState, applyEmpty, applyProposal } from './apply.ts';
 import { arbitraryBackupHistory } from './backup/test-histories.ts';
 import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './command.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
+import { arbitraryMirrorHistory } from './mirror/test-arbitrary.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
 import { arbitraryDataHistory } from './snapshot/test-arbitrary.ts';
@@ -90,6 +91,9 @@ t.test('the random commands have every kind of effect', (t) => {
   }
   for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 12, seed: 1 })) {
     for (const type of play()) effects.add(type);
+  }
+  for (const play of fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })) {
+    for (const type of play().effects) effects.add(type);
   }
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

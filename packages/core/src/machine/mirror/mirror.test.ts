@@ -1,115 +1,17 @@
 /** The rules of mirrors that the simulation does not reach: pairing, removed hosts, room, and refusals. */
+import fc from 'fast-check';
 import t from 'tap';
 import { mirrorHold } from '../../host/mirrors/gate.ts';
-import { reconcileMirrors } from '../../host/mirrors/reconcile.ts';
-import type { MirrorEngine } from '../../model/mirror.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
-import type { ObservedMirror } from '../../ports/mirrors.ts';
-import { applyConfState } from '../apply.ts';
-import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
-import { checkInvariants, checkStep } from '../invariants.ts';
-import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
-
-function there<T>(value: T | undefined | null): T {
-  if (value === undefined || value === null) throw new Error('it is missing');
-  return value;
-}
+import { firstDifference } from '../invariants.ts';
+import { ClusterState } from '../state/state.ts';
+import { arbitraryMirrorHistory } from './test-arbitrary.ts';
+import { MirrorLab, there } from './test-cluster.ts';
 
 const said = (result: CommandResult): string => (result.ok ? 'ok' : result.error.message);
 
-/** Three hosts. Each has a mirrored pool of the given MiB, or none for 0. */
-class Lab extends SampleCluster {
-  constructor(sizes = [1000, 1000, 900], mirror: MirrorEngine = 'drbd') {
-    super();
-    for (const name of ['n2', 'n3']) this.join(name);
-    this.voters([1, 2, 3]);
-    for (const [at, capacityMib] of sizes.entries()) {
-      const pools = capacityMib === 0 ? [] : [{ name: 'default', path: '/srv', reserveMib: 0, capacityMib, mirror }];
-      const addresses = ['/ip4/127.0.0.1/tcp/1', `/ip4/192.0.2.${at + 1}/tcp/1`];
-      this.apply({
-        type: 'hostReport',
-        hostId: at + 1,
-        addresses,
-        settings: sampleSettings({ pools }),
-        facts: sampleFacts(),
-      });
-    }
-  }
-
-  voters(voters: number[]): void {
-    applyConfState(this.state, this.state.index + 1, {
-      voters,
-      votersOutgoing: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    });
-  }
-
-  override apply(command: Command): CommandResult {
-    const result = super.apply(command);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-    return result;
-  }
-
-  volumes(vm = 'db') {
-    return there(this.state.vm(vm)?.volumes);
-  }
-
-  mirror(vm = 'db') {
-    return there(this.state.table('mirror').get(there(this.volumes(vm)[0]?.mirror).name));
-  }
-
-  which(name = 'db') {
-    const { uid, assignment } = there(this.state.vm(name));
-    return { name, uid, ...there(assignment) };
-  }
-
-  /** A VM on n1 that asks for mirrors of its volumes. */
-  paired(name = 'db', names = ['data'], spec: Partial<VmSpecInput> = {}): void {
-    this.create(name, {
-      source: { kind: 'inline', volumes: names.map((one) => ({ name: one, sizeMib: 300 })) },
-      ...spec,
-    });
-    this.assign(name, 1);
-    for (const { uid } of this.volumes(name)) this.apply({ type: 'mirrorPair', hostId: 1, volume: uid });
-  }
-
-  /** The same with one volume that exists and is in sync. Returns its uid. */
-  running(spec: Partial<VmSpecInput> = {}): string {
-    this.paired('db', ['data'], spec);
-    const { uid } = there(this.volumes()[0]);
-    this.apply({ type: 'volumesCreated', ...this.which(), volumes: [uid] });
-    const { name, revision } = this.mirror();
-    this.apply({ type: 'mirrorInSync', hostId: 1, name, revision });
-    return uid;
-  }
-
-  remove(hostId: number): void {
-    this.apply({ type: 'hostRemove', name: `n${hostId}`, force: true });
-    this.voters([1, 2, 3].filter((id) => id !== hostId));
-    this.apply({ type: 'hostRemoved', hostId });
-  }
-
-  steps(hostId: number, found: ObservedMirror[] = [], storageAddress?: string | null) {
-    const { state } = this;
-    const observed = new Map(found.map((one) => [one.name, one]));
-    const memory = { isRemoved: () => false, failure: () => undefined };
-    const { actions, proposals } = reconcileMirrors({
-      state,
-      host: there(state.host(hostId)),
-      observed,
-      storageAddress,
-      ...memory,
-    });
-    return { actions, commands: proposals.map(({ command }) => command) };
-  }
-}
-
 await t.test('volumes of a VM share a peer, and peers have room', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   lab.paired('db', ['data', 'logs']);
   lab.paired('web');
   const peers = [...lab.volumes(), ...lab.volumes('web')].map(({ mirror }) => mirror?.peer?.host);
@@ -121,7 +23,7 @@ await t.test('volumes of a VM share a peer, and peers have room', async (t) => {
 });
 
 await t.test('a VM without a peer says so, and does not start', async (t) => {
-  const lab = new Lab([1000, 200, 0]);
+  const lab = new MirrorLab([1000, 200, 0]);
   lab.paired();
   t.match(mirrorHold(lab.state, there(lab.state.vm('db')), 1, new Map()), {
     reason: 'NoMirrorPeer',
@@ -131,7 +33,7 @@ await t.test('a VM without a peer says so, and does not start', async (t) => {
 });
 
 await t.test('a host reports its storage address before it listens', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   lab.paired();
   t.same(lab.steps(2, [], null).actions, []);
   const { actions, commands } = lab.steps(2, [], '10.9.0.2');
@@ -141,7 +43,7 @@ await t.test('a host reports its storage address before it listens', async (t) =
 });
 
 await t.test('a VM moves to its peer without a copy, and to no other host', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   const uid = lab.running();
   const { hostId: _, ...which } = lab.which();
   const move = (targetId: number) => lab.apply({ type: 'vmMove', ...which, targetId, cause: 'migrate' });
@@ -157,7 +59,7 @@ await t.test('a VM moves to its peer without a copy, and to no other host', asyn
 });
 
 await t.test('after its host was removed, a VM continues on the peer and gets a new one', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   lab.running();
   const before = there(lab.mirror().drbd);
   lab.remove(1);
@@ -171,7 +73,7 @@ await t.test('after its host was removed, a VM continues on the peer and gets a 
 });
 
 await t.test('an image from an old disk is not opened without the peer', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   lab.running();
   const { epoch } = lab.which();
   const { name, revision } = lab.mirror();
@@ -188,7 +90,7 @@ await t.test('an image from an old disk is not opened without the peer', async (
 });
 
 await t.test('a kept volume moves at once, and its mirror goes when both hosts have deleted it', async (t) => {
-  const lab = new Lab();
+  const lab = new MirrorLab();
   const uid = lab.running();
   const { name } = lab.mirror();
   const which = lab.which();
@@ -207,7 +109,7 @@ await t.test('a kept volume moves at once, and its mirror goes when both hosts h
 });
 
 await t.test('a VM that fails over before its volume exists gets a new mirror', async (t) => {
-  const lab = new Lab([1000, 1000, 0], 'rbd');
+  const lab = new MirrorLab([1000, 1000, 0], 'rbd');
   lab.paired('db', ['data'], { failover: 'restart' });
   const first = lab.mirror().name;
   lab.apply({ type: 'vmFailover', ...lab.which(), term: 1 });
@@ -217,3 +119,14 @@ await t.test('a VM that fails over before its volume exists gets a new mirror', 
   t.not(lab.mirror().name, first);
   t.match(lab.steps(1).actions, [{ type: 'remove', mirror: { name: first } }]);
 });
+
+await t.test(
+  'whatever hosts and users propose, the invariants hold and a restarted host has the same state',
+  async (t) => {
+    const isRestored = (play: () => MirrorLab): boolean => {
+      const { state } = play();
+      return firstDifference(state, ClusterState.fromRecords(state.index, state.records())) === undefined;
+    };
+    t.doesNotThrow(() => fc.assert(fc.property(arbitraryMirrorHistory, isRestored), { numRuns: 20 }));
+  },
+);

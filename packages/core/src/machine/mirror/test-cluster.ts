@@ -1,0 +1,110 @@
+/** A cluster for tests of mirrors. Invariants are checked after every entry. */
+import { reconcileMirrors } from '../../host/mirrors/reconcile.ts';
+import type { MirrorEngine } from '../../model/mirror.ts';
+import type { VmSpecInput } from '../../model/vm.ts';
+import type { ObservedMirror } from '../../ports/mirrors.ts';
+import { applyConfState } from '../apply.ts';
+import type { Command } from '../command.ts';
+import type { CommandResult } from '../command-result.ts';
+import { checkInvariants, checkStep } from '../invariants.ts';
+import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
+
+/** The value, which must exist. */
+export function there<T>(value: T | undefined | null): T {
+  if (value === undefined || value === null) throw new Error('it is missing');
+  return value;
+}
+
+/** Three hosts. Each has a mirrored pool of the given MiB, or none for 0. */
+export class MirrorLab extends SampleCluster {
+  /** The types of the commands that had an effect. */
+  readonly effects = new Set<string>();
+
+  constructor(sizes = [1000, 1000, 900], mirror: MirrorEngine = 'drbd') {
+    super();
+    for (const name of ['n2', 'n3']) this.join(name);
+    this.voters([1, 2, 3]);
+    for (const [at, capacityMib] of sizes.entries()) {
+      const pools = capacityMib === 0 ? [] : [{ name: 'default', path: '/srv', reserveMib: 0, capacityMib, mirror }];
+      const addresses = ['/ip4/127.0.0.1/tcp/1', `/ip4/192.0.2.${at + 1}/tcp/1`];
+      this.apply({
+        type: 'hostReport',
+        hostId: at + 1,
+        addresses,
+        settings: sampleSettings({ pools }),
+        facts: sampleFacts(),
+      });
+    }
+  }
+
+  voters(voters: number[]): void {
+    applyConfState(this.state, this.state.index + 1, {
+      voters,
+      votersOutgoing: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
+    });
+  }
+
+  override apply(command: Command): CommandResult {
+    const result = super.apply(command);
+    if (result.ok && result.changed) this.effects.add(command.type);
+    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
+    if (wrong.length > 0) throw new Error(wrong.join('; '));
+    return result;
+  }
+
+  volumes(vm = 'db') {
+    return there(this.state.vm(vm)?.volumes);
+  }
+
+  mirror(vm = 'db') {
+    return there(this.state.table('mirror').get(there(this.volumes(vm)[0]?.mirror).name));
+  }
+
+  which(name = 'db') {
+    const { uid, assignment } = there(this.state.vm(name));
+    return { name, uid, ...there(assignment) };
+  }
+
+  /** A VM on n1 that asks for mirrors of its volumes. */
+  paired(name = 'db', names = ['data'], spec: Partial<VmSpecInput> = {}): void {
+    this.create(name, {
+      source: { kind: 'inline', volumes: names.map((one) => ({ name: one, sizeMib: 300 })) },
+      ...spec,
+    });
+    this.assign(name, 1);
+    for (const { uid } of this.volumes(name)) this.apply({ type: 'mirrorPair', hostId: 1, volume: uid });
+  }
+
+  /** The same with one volume that exists and is in sync. Returns its uid. */
+  running(spec: Partial<VmSpecInput> = {}): string {
+    this.paired('db', ['data'], spec);
+    const { uid } = there(this.volumes()[0]);
+    this.apply({ type: 'volumesCreated', ...this.which(), volumes: [uid] });
+    const { name, revision } = this.mirror();
+    this.apply({ type: 'mirrorInSync', hostId: 1, name, revision });
+    return uid;
+  }
+
+  remove(hostId: number): void {
+    this.apply({ type: 'hostRemove', name: `n${hostId}`, force: true });
+    this.voters([1, 2, 3].filter((id) => id !== hostId));
+    this.apply({ type: 'hostRemoved', hostId });
+  }
+
+  steps(hostId: number, found: ObservedMirror[] = [], storageAddress?: string | null) {
+    const { state } = this;
+    const observed = new Map(found.map((one) => [one.name, one]));
+    const memory = { isRemoved: () => false, failure: () => undefined };
+    const { actions, proposals } = reconcileMirrors({
+      state,
+      host: there(state.host(hostId)),
+      observed,
+      storageAddress,
+      ...memory,
+    });
+    return { actions, commands: proposals.map(({ command }) => command) };
+  }
+}
