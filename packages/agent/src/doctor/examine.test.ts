@@ -1,7 +1,9 @@
 import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { DataCluster } from '@n3x/core/machine/snapshot/test-cluster';
 import t, { type Test } from 'tap';
+import { TestCluster, TestHost } from '../api/test-cluster.ts';
 import { salvageConfig } from '../config/salvage.ts';
 import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
 import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
@@ -42,6 +44,19 @@ async function finding(subject: Subject, id: keyof typeof CHECKS, ...others: Par
   const [found] = examinationOf('n1', [[id, await CHECKS[id](survey)]]).findings;
   return `${found?.status}: ${found?.message} $ ${found?.remedy}`;
 }
+
+t.test('a replica is fine, late, or out of reach', async (t) => {
+  const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
+  const local = new TestHost(new TestCluster(), 1).local();
+  const running = { local: { ...local, hostId: 1 }, state: lab.state, hasQuorum: true, isConnected: () => true };
+  const subject = { ...(await hostOf(t)), running };
+  t.match(await finding(subject, 'replicas'), /^warn: VM db has no replica of the last \d+ s \$ n3xctl vm show db/);
+  lab.wallMs = Date.now();
+  lab.settle();
+  t.match(await finding(subject, 'replicas'), /^ok/);
+  lab.reach(2, false);
+  t.match(await finding(subject, 'replicas'), /^warn: VM db has a problem with its replicas/);
+});
 
 t.test('checks of files and units', async (t) => {
   const needsKvm = { 'runner/bin/microvm-run': 'qemu -enable-kvm' };

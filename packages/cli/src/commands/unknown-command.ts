@@ -57,11 +57,21 @@ function suggestion(parent: Command, word: string): string | undefined {
 /** Verbs of n3xd: they work on the data of a host while n3xd is stopped there. */
 const OF_N3XD: readonly string[] = ['restore', 'recover'];
 
+/** Verbs that users expect of volumes and VMs, and that have another place. */
+const ELSEWHERE: ReadonlyMap<string, string> = new Map([
+  ['volume restore', 'volume snapshot restore'],
+  ['volume resize', 'volume grow'],
+  ['volume replicate', 'volume set VOLUME replicate=5m'],
+  ['vm restore', 'vm rollback --with-data'],
+]);
+
 /** The error lists the verbs of a noun that has at most this many. */
-const LISTED_MAX = 4;
+const LISTED_MAX = 5;
 
 /** The error for `word`, which is no command of `parent`. */
 export function unknownCommand(parent: Command, word: string): UsageError {
+  const elsewhere = ELSEWHERE.get(`${parent.name()} ${word}`);
+  if (elsewhere !== undefined) return new UsageError(`unknown command '${word}' (did you mean ${elsewhere}?)`);
   if (OF_N3XD.includes(word)) {
     const hint = `n3xd does this, on a host where it is stopped: n3xd ${word} --help`;
     return new UsageError(`unknown command '${word}'`, hint);

@@ -84,9 +84,10 @@ export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number)
 }
 
 /** The ways to use a replaced volume, or to delete it. */
-export function replacedWays({ uid, host }: Pick<ReplacedView, 'uid' | 'host'>): Field[] {
+export function replacedWays({ uid, vm }: Pick<ReplacedView, 'uid' | 'vm'>): Field[] {
+  const project = vm.slice(0, vm.indexOf('.') + 1);
   return [
-    ['  to read it', `n3xctl vm create rescue --host ${host ?? 'HOST'} --volume name=old,from=${uid},mount=/old,keep`],
+    ['  to read it', `n3xctl vm create ${project}rescue --volume name=old,from=${uid},mount=/old,keep`],
     ['  to delete it', `n3xctl volume delete ${uid}`],
   ];
 }
@@ -105,7 +106,7 @@ function replacedFields(replaced: readonly ReplacedView[] | undefined, nowMs: nu
   if (replaced === undefined || newest === undefined) return [];
   return [
     ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
-    ...replacedWays(replaced.length === 1 ? newest : { uid: 'UID', host: null }),
+    ...replacedWays(replaced.length === 1 ? newest : { uid: 'UID', vm: newest.vm }),
   ];
 }
 

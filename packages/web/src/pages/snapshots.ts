@@ -3,7 +3,7 @@ import type { ReplicasView } from '@n3x/core/api/replica-schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';
-import { age, badge, box, card, code, dim, type View } from '../parts/elements.ts';
+import { age, badge, card, code, dim, type View } from '../parts/elements.ts';
 import { objectLink } from '../parts/objects.ts';
 import { table } from '../parts/table.ts';
 
@@ -11,19 +11,20 @@ const STATES = { pending: 'busy', ready: 'good', failed: 'bad', unreachable: 'ba
 /** Most snapshots in the table. */
 const SHOWN = 50;
 
-/** The age of the newest replica with its hosts, and every problem. */
-export function replicaState(replicas: ReplicasView | undefined): View {
-  if (replicas === undefined) return null;
-  const { newest, hosts } = replicas;
-  const ofHosts = hosts.map(({ host, reachable, problem }) =>
+/** The problems of the replicas of a VM, in one text. It is empty without any. */
+export function replicaProblems(replicas: ReplicasView | undefined): string {
+  const ofHosts = (replicas?.hosts ?? []).map(({ host, reachable, problem }) =>
     reachable ? problem && `${host}: ${problem}` : `${host} is unreachable`,
   );
-  return [
-    newest === null
-      ? badge('warn', 'none yet')
-      : [newest.lossMs === 0 ? 'current' : age(newest.atMs, ' old'), ` on ${newest.hosts.join(', ')}`],
-    [replicas.problem, ...ofHosts].map((problem) => problem && box('reason', problem)),
-  ];
+  return [replicas?.problem, ...ofHosts].filter(Boolean).join('; ');
+}
+
+/** The age of the newest replica, and its hosts. */
+export function replicaState(replicas: ReplicasView | undefined): View {
+  if (replicas === undefined) return null;
+  const { newest } = replicas;
+  if (newest === null) return badge('warn', 'none yet');
+  return [newest.lossMs === 0 ? 'current' : age(newest.atMs, ' old'), ` on ${newest.hosts.join(', ')}`];
 }
 
 function note({ failure, note, hosts }: SnapshotView): View {

@@ -10,7 +10,7 @@ import { useListing } from '../parts/listing.ts';
 import { objectLink } from '../parts/objects.ts';
 import { empty, page } from '../parts/page.ts';
 import { bytes } from '../parts/words.ts';
-import { replicaState, Snapshots } from './snapshots.ts';
+import { replicaProblems, replicaState, Snapshots } from './snapshots.ts';
 
 const STATES = {
   planned: 'quiet',
@@ -26,7 +26,9 @@ export function volumeSize({ sizeMib, usedBytes }: { sizeMib: number; usedBytes?
   return typeof usedBytes === 'number' ? meter(usedBytes, sizeMib * 2 ** 20, bytes) : roughSizeMib(sizeMib);
 }
 
-function note({ move, moveFailure, formerVm, copiedFrom, replaced, restoring }: VolumeView): View {
+function note({ move, moveFailure, formerVm, copiedFrom, replaced, restoring, replicas }: VolumeView): View {
+  const problems = replicaProblems(replicas);
+  if (problems !== '') return `replicas: ${problems}`;
   if (restoring !== undefined) return restoring.problem ?? 'is being restored';
   if (move !== null) return `moves to ${move.to}: ${move.problem ?? `${bytes(move.copiedBytes)} copied`}`;
   if (replaced !== undefined && moveFailure === null) {

@@ -107,7 +107,10 @@ export function findVolume(state: ClusterState, ref: string, caller: Caller): Ow
   const found = volumesCalled(ref, named);
   const [only] = found;
   if (only === undefined) {
-    const message = `volume ${ref} does not exist: \`n3xctl volume list\` shows those that do`;
+    const ofVm = named.filter(({ vm }) => vm === ref).map(({ name }) => `${ref}/${name}`);
+    const hint =
+      ofVm.length === 0 ? '`n3xctl volume list` shows those that do' : `the VM ${ref} has ${ofVm.join(', ')}`;
+    const message = `volume ${ref} does not exist: ${hint}`;
     throw new N3xError('N3X_NOT_FOUND', message, { details: { kind: 'volume', name: ref } });
   }
   if (found.length === 1) return only.owned;

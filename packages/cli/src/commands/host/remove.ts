@@ -51,5 +51,27 @@ async function warning(context: Context, name: string, force: boolean): Promise<
       ? 'It has no VMs.'
       : `Its VMs and their disks are lost with it: ${vms.slice(0, SHOWN_VMS).join(', ')}${more}.`;
   const runs = 'Make sure that the machine is off: otherwise its VMs keep running there, unmanaged.';
-  return `This removes host ${name} permanently. ${seen}. ${fate}${vms.length === 0 ? '' : ` ${runs}`}`;
+  const first = `This removes host ${name} permanently. ${seen}. ${fate}${vms.length === 0 ? '' : ` ${runs}`}`;
+  const replicated = items.filter((vm) => vm.hostName === name && vm.replication !== undefined);
+  return [
+    first,
+    ...listed(
+      'These VMs are replicated, and "n3xctl vm failover" continues them',
+      replicated.map((vm) => vm.name),
+    ),
+    ...listed(
+      'These VMs lose the replica on it',
+      host.replicas?.map(({ vm }) => vm),
+    ),
+    ...listed(
+      'These replaced volumes are lost',
+      host.replaced?.map(({ uid, vm }) => `${uid} of ${vm}`),
+    ),
+  ].join(' ');
+}
+
+/** A sentence with the first few names; none without names. */
+function listed(start: string, names: readonly string[] = []): string[] {
+  const more = names.length > SHOWN_VMS ? ` and ${names.length - SHOWN_VMS} more` : '';
+  return names.length === 0 ? [] : [`${start}: ${names.slice(0, SHOWN_VMS).join(', ')}${more}.`];
 }

@@ -34,6 +34,9 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
   for (const [line, expected] of [
     ['volume snapshot create data', /data is ambiguous \(v\d+-0 of VM db, v\d+-0 of VM web\)/],
     ['volume snapshot create web-dta', /volume web-dta does not exist/],
+    ['volume snapshot create web', /the VM web has web\/data, web\/logs/],
+    ['volume snapshot web-data', /use one of create, list, show, restore, delete/],
+    ['volume restore web-data', /did you mean volume snapshot restore/],
     ['volume snapshot create web-data Old!', /a name is 1 to 63 characters/],
     ['volume snapshot delete old', /snapshot old is ambiguous \(s\d+ of web\/data,logs; s\d+ of db\/data\)/],
     ['volume snapshot restore web-data', /name the snapshot after the volume web-data/],
@@ -166,6 +169,8 @@ t.test('a failover says what it would lose, and waits for consent', async (t) =>
   t.match((await ctl('volume list')).stdout, /\d+s old on n2 \(problem\)/);
   t.match((await ctl('vm failover web --accept-loss')).stderr, /its host n1 is up/);
   lab.must({ type: 'hostReachable', hostId: 1, reachable: false });
+  t.match((await ctl('host remove n1')).stderr, /"n3xctl vm failover" continues them: web/);
+  t.match((await ctl('host remove n2 --force')).stderr, /lose the replica on it: web/);
   lab.must({ type: 'vmFailover', ...data.placed('web'), term: 1 });
   const asked = await ctl('vm failover web');
   t.match(

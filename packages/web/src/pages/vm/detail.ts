@@ -16,7 +16,7 @@ import { table } from '../../parts/table.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
-import { replicaState, Snapshots } from '../snapshots.ts';
+import { replicaProblems, replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
@@ -29,7 +29,8 @@ const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', '
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
 
 /** The reason for the state, and the way to its details. */
-function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced }: VmView): View {
+function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, replicas }: VmView): View {
+  const problems = replicaProblems(replicas);
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
   return [
@@ -43,6 +44,7 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replac
     movingTo && notice('busy', `It moves to ${movingTo}`),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
+    problems && notice('warn', 'Its replicas have a problem', problems),
     replaced &&
       notice(
         'quiet',
