@@ -1,4 +1,4 @@
-/** Finds backups in the repositories, and shows a caller only those of its projects. */
+/** Finds backups in the repositories, and shows a caller only its projects' backups. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup-target';
@@ -14,7 +14,7 @@ type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'time
 const RUNS_MAX = 4;
 let runs = 0;
 
-/** The named target, or all targets. Throws when there is none. */
+/** The named target, or all targets. Throws when it finds no target. */
 function targetsFor(state: ClusterState, name: string | undefined): [BackupTarget, ...BackupTarget[]] {
   const [first, ...others] = [...state.table('backuptarget').all()].filter((one) => (name ?? one.name) === one.name);
   if (first !== undefined) return [first, ...others];

@@ -44,7 +44,7 @@ function damaged(what: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
 }
 
-/** The plain files of a tar stream. It never ends by itself, because a saved VM ends with a known file. */
+/** The plain files of a tar stream. Its end is an error, because the reader stops at the last file. */
 async function* filesIn(stream: AsyncIterable<Uint8Array>, what: string): AsyncGenerator<[string, Buffer], never> {
   const chunks = stream[Symbol.asyncIterator]();
   let rest: Uint8Array = new Uint8Array(0);

@@ -7,7 +7,7 @@ import { vmNameSchema } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
 import type { Restic } from './restic.ts';
 
-/** The tag of a backup, and that of a step on the way to one. */
+/** The tags of a backup, and of a step on the way to one. */
 export const [WHOLE_TAG, STEP_TAG] = ['n3x', 'n3x-step'];
 
 const snapshotsSchema = z
@@ -35,7 +35,7 @@ export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, s
   return Object.entries(facts).map(([key, value]) => `n3x-${key}=${value}`);
 }
 
-/** Whether this cluster, or one that it was recovered from, has made a backup. */
+/** Whether this cluster, or its predecessor before a recovery, has made a backup. */
 export function isOwn({ id, recoveries = [] }: Cluster, { clusterId }: Stored): boolean {
   return clusterId === id || recoveries.some(({ fromClusterId }) => fromClusterId === clusterId);
 }

@@ -5,7 +5,7 @@ import { retained } from '@n3x/core/model/retention';
 import { isOwn, type Stored } from './catalog.ts';
 
 /**
- * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts by itself, so
+ * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts separately, so
  * a new VM never pushes out the backups of a deleted one with the same name. `stored` has the newest first. `good` has
  * the ids of the last good backups, which always stay.
  */

@@ -31,7 +31,7 @@ async function carrying<T>(context: Context, job: JobView, transfer: () => Promi
     return await transfer();
   } catch (error) {
     const cancel = { deadline: new Deadline(CANCEL_MS), params: { name: job.name } };
-    await context.client.call('cancelBackupJob', cancel).catch(() => context.tell(`job ${job.name} ends by itself`));
+    await context.client.call('cancelBackupJob', cancel).catch(() => context.tell(`job ${job.name} ends within a minute`));
     if (context.terminal.interrupted.aborted) throw new Interrupted(`stopped the ${job.type}`, 'nothing of it remains');
     throw error;
   }

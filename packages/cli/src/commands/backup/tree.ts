@@ -4,7 +4,7 @@ import type { Terminal } from '../../output/terminal.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
 
 const TARGET = ['--target <name>', 'the backup target, if there are several'] as const;
-const ALL = ['-A, --all-projects', 'those of all projects'] as const;
+const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
 const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
 const NO_WAIT = ['--no-wait', 'return once the job is accepted'] as const;
@@ -25,7 +25,7 @@ function created(command: Command): Command {
 function addTargets(add: AddVerb): void {
   add({
     name: 'add',
-    description: 'add a restic repository, and create it if there is none',
+    description: 'add a restic repository, and create it if it is missing',
     examples: [
       'n3xctl backup target add offsite sftp:backup@vault.example.org:/srv/n3x --key-file /run/keys/backup',
       'n3xctl backup target add cloud s3:s3.example.org/n3x --key-file /run/keys/backup --credentials-file /run/keys/s3',
@@ -141,7 +141,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     examples: ['n3xctl backup list web', 'n3xctl backup list -A -o wide'],
     load: async () => (await import('./verbs.ts')).list,
   })
-    .argument('[vm]', 'only those of this VM')
+    .argument('[vm]', 'list only the backups of this VM')
     .option(...TARGET)
     .option(...ALL);
   addReading(add);
