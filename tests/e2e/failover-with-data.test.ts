@@ -42,7 +42,7 @@ async function replicated(atMs: number): Promise<VmView> {
     const { items } = await n2.json<{ items: SnapshotView[] }>(['volume', 'snapshot', 'list', 'db-data', '--all']);
     return items.every(({ hosts }) => hosts.every(({ state }) => state === 'whole'));
   });
-  return await n2.json<VmView>(['vm', 'show', 'db']);
+  return await vmWhen('db is shown', () => true);
 }
 
 /** Lets the guest append a line to a file on its volume. Returns all lines once they are durable. */
@@ -114,6 +114,9 @@ pools = [{ name = "default", path = "${disk.path}", reserve = "1M" }]`);
   );
 
   await replicated(killedMs);
+  const sender = cluster.hosts.find(({ name }) => name === after.hostName) ?? n2;
+  const sentBefore = await sentMib(sender);
+  t.ok(sentBefore > DATA_MIB, `the first replica from the new host took ${sentBefore} MiB`);
   await n1.start();
   await until('n1 is back', PATIENCE_MS, async () => /State: +up/.test(await ctl('host show n1', n1)));
   t.match(
@@ -121,9 +124,6 @@ pools = [{ name = "default", path = "${disk.path}", reserve = "1M" }]`);
     new RegExp(`Replaced ${old}: +data of db, written after .*, is kept on n1\n +to read it:`),
   );
 
-  const sender = cluster.hosts.find(({ name }) => name === after.hostName) ?? n2;
-  const sentBefore = await sentMib(sender);
-  t.ok(sentBefore > DATA_MIB, `the first replica from the new host took ${sentBefore} MiB`);
   // n1 takes the VM only after it has tried its dead-man's switch again.
   await until('db may move to n1', PATIENCE_MS, () => ctl('vm migrate db --to n1'));
   await vmWhen('db runs on n1', ({ hostName, phase }) => hostName === 'n1' && phase === 'running');

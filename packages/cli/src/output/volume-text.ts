@@ -34,7 +34,8 @@ function stateText(volume: VolumeView, paint: Paint): string {
 
 /** Columns that only some clusters need appear when a volume has something to show there. */
 function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): Column<VolumeView>[] {
-  const lacks = (field: keyof VolumeView): boolean => volumes.every((volume) => volume[field] === undefined);
+  const ifAny = (field: keyof VolumeView, head: string, cell: Column<VolumeView>['cell']): Column<VolumeView>[] =>
+    volumes.some((volume) => volume[field] !== undefined) ? [{ head, cell }] : [];
   return [
     { head: 'UID', cell: (volume) => volume.uid },
     { head: 'NAME', cell: (volume) => volume.name },
@@ -45,20 +46,12 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'SIZE', cell: (volume) => formatMemory(volume.sizeMib) },
     { head: 'USED', cell: usedText },
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
-    { head: 'SNAPSHOTS', wide: lacks('snapshots'), cell: ({ snapshots }) => String(snapshots ?? '-') },
-    { head: 'REPLICA', wide: lacks('replicas'), cell: ({ replicas }) => replicaCell(replicas, paint, nowMs) },
-    ...(lacks('mirror') ? [] : [{ head: 'MIRROR', cell: ({ mirror }: VolumeView) => mirrorCell(mirror, paint) }]),
+    ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
+    ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
     { head: 'FS', wide: true, cell: (volume) => volume.fsType },
     { head: 'WRITER', wide: true, cell: (volume) => String(volume.writer) },
     { head: 'SINCE', wide: true, cell: (volume) => (volume.since === null ? '-' : String(volume.since)) },
-    ...(lacks('replaced')
-      ? []
-      : [
-          {
-            head: 'REPLACED',
-            cell: ({ replaced }: VolumeView) => (replaced === undefined ? '' : replacedText(replaced, nowMs)),
-          },
-        ]),
+    ...ifAny('replaced', 'REPLACED', ({ replaced }) => (replaced ? replacedText(replaced, nowMs) : '')),
   ];
 }
 

@@ -158,6 +158,21 @@ t.test('settings, growth and pools', async (t) => {
   t.equal(data.state.vm('web')?.spec.maxLossSeconds, undefined);
 });
 
+t.test('a failover starts a VM that the removal of its host has stopped', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  lab.cluster.addHost('n3', 'peer-3');
+  data.vm('web');
+  await ctl('volume set web-data replicate=1m');
+  data.replica('web');
+  lab.must({ type: 'hostReachable', hostId: 1, reachable: false });
+  t.match((await ctl('vm failover web --accept-loss')).stderr, /Make sure that this host is off.*host remove n1/);
+  lab.must({ type: 'hostRemove', name: 'n1', force: false });
+  lab.must({ type: 'hostRemoved', hostId: 1 });
+  t.match(data.state.vm('web'), { power: 'stopped' });
+  t.match(await ctl('vm failover web --accept-loss'), { code: 0 });
+  t.match(data.state.vm('web'), { power: 'running', assignment: { hostId: 2 } });
+});
+
 t.test('a failover says what it would lose, and waits for consent', async (t) => {
   const { lab, data, ctl } = await setUp(t);
   const old = data.vm('web', ['data'], { failover: 'restart' });
