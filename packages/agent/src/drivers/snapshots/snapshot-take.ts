@@ -71,7 +71,8 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
 /** Rejects unless every pool has snapshots and room. Returns a pool whose snapshots are copies, if there is one. */
 async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[]): Promise<string | undefined> {
   let copying: string | undefined;
-  for (const [pool, volumes] of Map.groupBy(found, (volume) => volume.pool)) {
+  for (const pool of new Set(found.map((volume) => volume.pool))) {
+    const volumes = found.filter((volume) => volume.pool === pool);
     const can = await volumes[0]?.driver.abilities();
     if (can === undefined || can.snapshots === 'none') {
       const why = can?.note === undefined ? '' : `: ${can.note}`;
