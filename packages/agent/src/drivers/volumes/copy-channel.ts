@@ -8,6 +8,7 @@ import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { passed } from './chunk-memory.ts';
 import { framed } from './copy-frames.ts';
+import { pagedBuffer } from './image-file.ts';
 
 /** Idle time limit in ms for either side. */
 export const IDLE_MS = 30_000;
@@ -148,8 +149,9 @@ export class CopyChannel {
       this.#finish(new WireError('oversizedFrame', `the frame has ${length} bytes; the limit is ${this.#maxBytes}`));
     } else {
       const spare = this.#spare.pop();
+      // The data of an image follows the kind of its frame.
       this.#filling = {
-        buffer: spare !== undefined && spare.length >= length ? spare : Buffer.allocUnsafe(length),
+        buffer: spare !== undefined && spare.length >= length ? spare : pagedBuffer(length, 1),
         length,
       };
     }
