@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, open, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type Exec, exec } from '@n3x/agent/drivers/exec';
 import { DevicePool } from '@n3x/agent/drivers/pools/blocks/device-pool';
+import { RECORD_FILE } from '@n3x/agent/drivers/pools/blocks/device-record';
 import { ThinStore } from '@n3x/agent/drivers/pools/blocks/thin-store';
 import { ZfsStore } from '@n3x/agent/drivers/pools/blocks/zfs-store';
 import { tool } from '../../compliance/pools/loop-disk.ts';
@@ -44,10 +45,10 @@ async function filled(bytes: Buffer, image?: string): Promise<string> {
 }
 
 async function clear(): Promise<void> {
-  for (const name of await readdir(path)) {
-    await pool.remove(join(path, name));
-    await rm(join(path, name), { recursive: true });
+  for (const file of await readdir(path, { recursive: true })) {
+    if (basename(file) === RECORD_FILE) await pool.remove(join(path, dirname(file)));
   }
+  for (const name of await readdir(path)) await rm(join(path, name), { recursive: true });
   assert.deepEqual(await devices(), [], 'no device is left');
 }
 

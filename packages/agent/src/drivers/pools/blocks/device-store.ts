@@ -27,7 +27,7 @@ export interface StoreState {
   readonly refusal?: DriverFailure;
 }
 
-/** What makes and removes block devices. The methods mean the same as those of `PoolDriver`. */
+/** What makes and removes block devices. `PoolDriver` describes the methods. */
 export interface DeviceStore {
   /** Its type, for display. */
   readonly backend: string;

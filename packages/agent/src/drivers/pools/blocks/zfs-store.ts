@@ -75,7 +75,7 @@ export class ZfsStore implements DeviceStore {
     return this.#changing(async (all) => {
       const paths = [];
       for (const { from, to } of pairs) paths.push(`${await this.#volume(all, from)}@${to}`);
-      // One call gives them all the same moment.
+      // One call takes them at one moment.
       if (paths.length > 0) await this.#zfs('snapshot', ...paths);
     });
   }
@@ -149,7 +149,7 @@ export class ZfsStore implements DeviceStore {
   }
 
   /**
-   * Destroys removed volumes and passing snapshots, also those that a crash has left. Rejects only when it fails at the
+   * Destroys removed volumes and passing snapshots, including what a crash has left. Rejects only when it fails at the
    * device `own`. Any other stays marked, and its own removal has failed and will be repeated.
    */
   async #collect(own?: string): Promise<void> {
