@@ -48,6 +48,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
     ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
     ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
+    ...ifAny('mirror', 'MIRROR', ({ mirror }) => mirrorCell(mirror, paint)),
     { head: 'FS', wide: true, cell: (volume) => volume.fsType },
     { head: 'WRITER', wide: true, cell: (volume) => String(volume.writer) },
     { head: 'SINCE', wide: true, cell: (volume) => (volume.since === null ? '-' : String(volume.since)) },

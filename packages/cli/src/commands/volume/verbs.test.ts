@@ -126,7 +126,7 @@ t.test('volume attach, detach and create say what came of it', async (t) => {
     params: { ref: 'old.data' },
     body: { vm: 'web', name: 'old', mountPoint: '/old' },
   });
-  await ctl('attach', 'v3', 'web', '--project', 'shop');
+  await ctl('attach', 'v3-0', 'web', '--project', 'shop');
   t.same(api.seen('attachVolume')[1]?.body, { vm: 'shop.web' });
   t.match(JSON.parse((await ctl('attach', 'v3', 'web', '-o', 'json')).stdout), {
     volume: { uid: 'v3' },
