@@ -53,22 +53,6 @@ if [ -n "$bytes" ] && [ -n "$first" ] && [ ! -e "$first/bytes" ]; then
   sync
 fi
 
-# Writes a growing number to the file `count` of each volume in turn, and waits for the disk each time.
-if has tiny.write; then
-  while :; do
-    written=$((${written:-0} + 1))
-    for entry in $mounts; do
-      path=${entry#*:}
-      path=${path%%:*}
-      seq $written $((written + 2000)) >"$path/other.$((written % 50))"
-      printf '%12d\n' $written | dd of="$path/count" conv=notrunc,fsync 2>/dev/null
-    done
-    sizes=$(cat /sys/block/vd?/size)
-    [ "$sizes" = "${said:-}" ] || say "writes to its volumes, and has the sizes" $sizes
-    said=$sizes
-  done &
-fi
-
 if [ -x /bin/qemu-ga ]; then
   mkdir -p /run/n3x-agent
   (
@@ -192,6 +176,22 @@ if [ -n "$count_to" ]; then
     while usleep 200000; do number=$((number + 1)) && echo "$name $boot $number"; done |
       nc "${count_to%:*}" "${count_to#*:}" >/dev/null 2>&1
     sleep 1
+  done &
+fi
+
+# Writes a growing number to the file `count` of each volume in turn, and waits for the disk each time.
+if has tiny.write; then
+  while :; do
+    written=$((${written:-0} + 1))
+    for entry in $mounts; do
+      path=${entry#*:}
+      path=${path%%:*}
+      seq $written $((written + 2000)) >"$path/other.$((written % 50))"
+      printf '%12d\n' $written | dd of="$path/count" conv=notrunc,fsync 2>/dev/null
+    done
+    sizes=$(cat /sys/block/vd?/size)
+    [ "$sizes" = "${said:-}" ] || say "writes to its volumes, and has the sizes" $sizes
+    said=$sizes
   done &
 fi
 

@@ -23,8 +23,6 @@ t.teardown(async () => {
   await disk.remove();
 });
 const host = cluster.host(0);
-await host.configure(`[[pools]]\nname = "default"\npath = "${disk.path}"\nreserve = "64M"`);
-await cluster.form();
 
 const call = (...args: string[]) => host.call([...args, '--timeout', '150s'], { timeoutMs: WAIT_MS });
 
@@ -76,18 +74,24 @@ async function momentOf(t: Test, { id }: SnapshotView, volumes: readonly string[
   return two;
 }
 
-const module = join(cluster.directory, 'writer.nix');
-await writeFile(
-  module,
-  `{ microvm.kernelParams = [ "tiny.write" "tiny.agent" ];
+let first: readonly string[] = [];
+
+t.test('a guest writes to two volumes', async (t) => {
+  await host.configure(`[[pools]]\nname = "default"\npath = "${disk.path}"\nreserve = "64M"`);
+  await cluster.form();
+  const module = join(cluster.directory, 'writer.nix');
+  await writeFile(
+    module,
+    `{ microvm.kernelParams = [ "tiny.write" "tiny.agent" ];
      microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }`,
-);
-await ok(
-  ...['vm', 'create', 'db', '--memory', '192M', '--net', 'user', '--ready-timeout', '150s', '--module', module],
-  ...['--volume', 'one:16M:/one', '--volume', 'two:16M:/two', '--wait'],
-);
-await prints(/writes to its volumes/);
-const first = await uids();
+  );
+  await ok(
+    ...['vm', 'create', 'db', '--memory', '192M', '--net', 'user', '--ready-timeout', '150s', '--module', module],
+    ...['--volume', 'one:16M:/one', '--volume', 'two:16M:/two', '--wait'],
+  );
+  await t.resolves(prints(/writes to its volumes/));
+  first = await uids();
+});
 
 t.test('every snapshot of two volumes is one moment', async (t) => {
   t.match(await ok('volume', 'pools'), new RegExp(TYPE));

@@ -91,7 +91,7 @@ t.test('a refusal leaves nothing', async (t) => {
   t.same(seen.snapshots, []);
   const full = await hostOf(t, 2 ** 40);
   t.match(await full.act(TAKE), { reason: 'DiskFull', message: /in reserve/ });
-  await t.rejects(full.store.receive('s9', [ONE]), { reason: 'DiskFull' });
+  await t.rejects(full.store.receive('s9', [ONE]), { message: /in reserve/ });
 });
 
 t.test('a snapshot in two pools is whole in both or not at all', async (t) => {
