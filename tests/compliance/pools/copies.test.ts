@@ -99,6 +99,7 @@ t.test('holes are neither read nor sent, and only changes follow', async (t) => 
   for (const offset of [0, far]) await source.write(offset, randomBytes(4 * MIB));
   await source.take('s1');
   t.match(await hosts.fetch('s1', { base: 's0' }), { way: 'full', sentBytes: 8 * MIB, imageBytes: bytes });
+  t.equal(target.progressed.at(-1), bytes);
   t.equal(await hosts.fetch('s1'), undefined, 'what is whole is not fetched again');
   await source.write(8 * KIB, randomBytes(4 * KIB));
   await punch(source, far, 2 * MIB);
@@ -130,6 +131,25 @@ t.test('a pool that cannot tell changes compares, and a base that the source lac
   t.match(await hosts.fetch('s2', { base: 's1' }), { way: 'compared', sentBytes: 64 * KIB });
   await rm(join(hosts.source.path, 's2'), { recursive: true });
   t.match(await hosts.copy({ base: 's2' }), { way: 'full', sentBytes: 2 * MIB });
+});
+
+t.test('images may be block devices', async (t) => {
+  const hosts = await CopyHosts.start(t, XFS, XFS);
+  const devices: string[] = [];
+  t.teardown(async () => void (await tool('losetup', '--detach', ...devices)));
+  for (const { driver } of [hosts.source, hosts.target]) {
+    driver.open = async (directory) => {
+      devices.unshift((await tool('losetup', '--find', '--show', join(directory, 'volume.img'))).trim());
+      return devices[0] ?? '';
+    };
+  }
+  await replicated(hosts, 4);
+  t.ok(await hosts.isSame('s1'));
+  await hosts.source.write(5, randomBytes(MIB));
+  await punch(hosts.source, 2 * MIB, MIB);
+  await punch(hosts.source, 4 * MIB - 8 * KIB, 4 * KIB);
+  t.match(await hosts.copy({ base: 's1' }), { way: 'changes' });
+  t.ok(await hosts.isSame(VOLUME.uid, COPY));
 });
 
 t.test('an interrupted copy continues, and mends what it had', async (t) => {
@@ -182,6 +202,7 @@ t.test('a full pool is named, before the copy or during it', async (t) => {
     /^pool default of this host has \d MiB free, but needs up to 12 MiB for volume v5-0 of snapshot s1: free/;
   await t.rejects(hosts.fetch('s1'), { reason: 'DiskFull', retriable: true, message: before });
   hosts.target.driver.room = async () => ({ sizeBytes: 99 * MIB, freeBytes: 99 * MIB });
+  await t.rejects(hosts.fetch('s1', { reserveMib: 90 }), { message: before }, 'the reserve is not free');
   await t.rejects(hosts.fetch('s1'), { reason: 'DiskFull', message: /^pool default of this host became full during/ });
   await t.rejects(stat(hosts.target.image('s1')), { code: 'ENOENT' });
 });

@@ -25,6 +25,7 @@ export class CopyPool implements SnapshotImages {
   readonly path: string;
   readonly store: VolumeStore;
   readonly driver: PoolDriver;
+  /** The progress that fetches have noted. */
   readonly progressed: number[] = [];
 
   constructor(path: string) {
@@ -91,6 +92,7 @@ export interface Attempt {
   /** Cuts the stream once so many bytes have come. */
   readonly cutAfter?: number;
   readonly isForMove?: boolean;
+  readonly reserveMib?: number;
   readonly signal?: AbortSignal;
   readonly idleMs?: number;
 }
@@ -152,6 +154,7 @@ export class CopyHosts {
     this.lines.length = 0;
     await fetchSnapshot({
       ...{ ...this.#link(attempt), images: this.target, journal: this.#journal },
+      pools: [{ name: 'default', path: this.target.path, reserveMib: attempt.reserveMib ?? 0 }],
       ...{ action: { id, volumes: [{ ...VOLUME, ...base }] }, isForMove: attempt.isForMove === true },
     });
     return this.lines.find(({ event }) => event === 'copy.received')?.fields;

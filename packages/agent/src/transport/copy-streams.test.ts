@@ -6,6 +6,7 @@ import { CopyStreams } from './copy-streams.ts';
 import { dialDirect, TICKET_BYTES } from './direct-links.ts';
 import { MemberStreams, VOLUME_PROTOCOL } from './member-streams.ts';
 import { introduce, type LoopbackMember, loopbackMember, stopAll, until } from './test-loopback.ts';
+import { testPort } from './test-port.ts';
 
 const echo = (duplex: Duplex): void => void duplex.on('error', () => undefined).pipe(duplex);
 
@@ -17,9 +18,11 @@ async function pair(t: { teardown(end: () => Promise<void>): unknown }): Promise
   return [one, two];
 }
 
-async function streamsOf({ node, transport, lines }: LoopbackMember, directMs = 60_000): Promise<CopyStreams> {
+async function streamsOf({ node, transport, lines }: LoopbackMember, storageIp?: string): Promise<CopyStreams> {
+  const port = await testPort();
   const streams = new CopyStreams({
-    ...{ node, transport, directMs, place: null, onStream: echo },
+    ...{ node, transport, directMs: 60_000, onStream: echo },
+    place: storageIp === undefined ? null : () => ({ ip: storageIp, port }),
     log: (level, event, fields) => lines.push({ level, event, fields }),
   });
   await streams.start();
@@ -50,6 +53,15 @@ t.test('a copy has a connection of its own, which ends with the membership', asy
   }
   one.transport.setPeers([]);
   await until('both are cut', () => opened.every(({ duplex }) => duplex.destroyed));
+});
+
+t.test('that connection uses the storage network', async (t) => {
+  const [one, two] = await pair(t);
+  const streams = [await streamsOf(one, '127.0.0.2'), await streamsOf(two, '127.0.0.3')] as const;
+  const { duplex } = await streams[1].open(1);
+  t.same(duplex instanceof TLSSocket && [duplex.localAddress, duplex.remoteAddress], ['127.0.0.3', '127.0.0.2']);
+  t.ok(await echoes(duplex));
+  for (const one of streams) await one.stop();
 });
 
 t.test('without a direct link, the copy stays on the usual connection', async (t) => {

@@ -3,6 +3,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef, SnapshotAction } from '@n3x/core/ports/snapshots';
 import { CopyLink, type LinkOptions } from '../volumes/copy-link.ts';
 import { readReceipt, TRUST_MS } from '../volumes/copy-receipt.ts';
+import type { Pool } from '../volumes/pool.ts';
 import { logReceived, type Receiving, receiveRanges } from '../volumes/range-receiver.ts';
 import type { SnapshotImages } from './snapshot-images.ts';
 
@@ -12,6 +13,8 @@ export interface FetchOptions extends LinkOptions {
   readonly action: Pick<Extract<SnapshotAction, { type: 'fetch' }>, 'id' | 'volumes'>;
   /** Whether a VM is about to move with this data. */
   readonly isForMove: boolean;
+  /** The pools. Snapshots leave their reserve to the guests. */
+  readonly pools?: readonly Pool[];
   readonly journal: JournalPort;
 }
 
@@ -48,6 +51,7 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
       if (!link.hasRanges) throw link.refused('its n3xd is too old for snapshots: upgrade it', true);
       return await receiveRanges({
         ...{ link, image, pool, onDurable, wanted: { snapshot: id, uid }, base: await baseIn(images, base) },
+        reserveBytes: (options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576,
         trustMs: options.isForMove ? TRUST_MS.beforeMove : TRUST_MS.replica,
       });
     });

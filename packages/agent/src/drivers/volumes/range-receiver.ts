@@ -44,6 +44,8 @@ export interface Receiving {
   readonly image: PooledImage;
   /** Name of the image's pool, for messages. */
   readonly pool: string;
+  /** Bytes that the copy must leave free in the pool. Default: none. */
+  readonly reserveBytes?: number;
   /** An older state of the image on this host. */
   readonly base?: (PooledImage & { readonly ref: PartRef }) | undefined;
   /** One of `TRUST_MS`. A few samples of the unchanged data are compared in any case. */
@@ -111,20 +113,21 @@ async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt
   const { link, pool, image, base } = receiving;
   const { driver, directory } = image;
   const { imageBytes, usedBytes } = facts;
+  const freeBytes = async () => Math.max(0, (await driver.room()).freeBytes - (receiving.reserveBytes ?? 0));
   await receiving.begin?.(facts);
   const earlier = await readReceipt(directory);
   const size = earlier && (await driver.size(directory));
   if (earlier?.imageBytes === imageBytes && size !== undefined && size.bytes >= imageBytes) {
     // A clone does not show how much of it is new.
     const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
-    needRoom(link.what, pool, (await driver.room()).freeBytes, needed);
+    needRoom(link.what, pool, await freeBytes(), needed);
     return earlier;
   }
   await removeReceipt(directory);
   await driver.remove(directory);
   const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
   const needed = from === undefined ? usedBytes : (facts.base?.changedBytes ?? 0);
-  needRoom(link.what, pool, (await driver.room()).freeBytes, needed);
+  needRoom(link.what, pool, await freeBytes(), needed);
   if (from === undefined) await driver.create(directory, imageBytes);
   else {
     await driver.clone({ from: from.directory, to: directory });

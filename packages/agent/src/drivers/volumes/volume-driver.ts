@@ -145,9 +145,9 @@ export class VolumeDriver implements VolumePort {
 
   /** Performs the snapshot driver's `fetch`. See {@link fetchSnapshot}. */
   fetch(action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal): Promise<void> {
-    const { source, journal, member } = this.#options;
+    const { source, journal, member, pools } = this.#options;
     const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
-    const options = { action, signal, journal, isForMove, images: this.snapshots };
+    const options = { action, signal, journal, pools, isForMove, images: this.snapshots };
     return this.#fetchSlots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
