@@ -41,6 +41,8 @@ const HOSTS_FOLDER = /^tests\/hosts\//;
 const MACHINE_TESTS = /^tests\/hosts\/machine\/(drbd|grub|rbd|trunk|vlan-hosts)\.test\.ts$/;
 /** Trials of backups with real servers. They run only when they are named, too. */
 const BACKUP_TRIALS = 'tests/e2e/backup-trials.test.ts';
+/** Moves of a guest with data between two builds. The same holds for them. */
+const MOVE_TRIALS = 'tests/e2e/copying-changes.test.ts';
 /** The test that boots GRUB. */
 const GRUB_TEST = /^tests\/hosts\/machine\/grub\.test\.ts$/;
 
@@ -180,7 +182,7 @@ const files =
     ? named
     : globSync('{packages,tests,scripts}/**/*.test.ts', { cwd: ROOT, exclude: ['**/node_modules/**'] })
         .sort()
-        .filter((file) => file !== BACKUP_TRIALS)
+        .filter((file) => file !== BACKUP_TRIALS && file !== MOVE_TRIALS)
         .filter((file) => !MACHINE_TESTS.test(file) && (!isQuick || QUICK.test(file)));
 if (named.length === 0) {
   await Promise.all([
