@@ -20,6 +20,7 @@ import { OTHERS_MUTATIONS } from './others.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTOCOL_MUTATIONS } from './protocol.ts';
 import { READ_MUTATIONS } from './reads.ts';
+import { REPLICA_MUTATIONS } from './replicas.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RESTART_LEASE_MUTATIONS } from './restart-leases.ts';
 import { RESTART_MUTATIONS } from './restarts.ts';
@@ -29,6 +30,7 @@ import { SET_MUTATIONS } from './sets.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
+import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
 import { VOLUME_MUTATIONS } from './volumes.ts';
 
 /** All planted bugs. */
@@ -63,4 +65,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ACCESS_MUTATIONS,
   ...SECRET_MUTATIONS,
   ...COLLECTION_MUTATIONS,
+  ...VOLUME_SNAPSHOT_MUTATIONS,
+  ...REPLICA_MUTATIONS,
 ];

@@ -1,0 +1,70 @@
+/** Planted bugs of replicas and of failover with data. */
+import type { Mutation } from './mutation.ts';
+
+/** Settings in which VMs with replicas lose their hosts. */
+const REPLICAS = { workload: 'replicas', profile: 'calm', hosts: 5, durationMs: 40_000 } as const;
+
+/** The planted bugs of replicas. */
+export const REPLICA_MUTATIONS: readonly Mutation[] = [
+  {
+    ...{ name: 'oldest-replica-used', summary: 'the oldest replica in the log counts as the newest' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [{ find: 'of replicaRounds(state, vm)) {', replace: 'of replicaRounds(state, vm).reverse()) {' }],
+  },
+  {
+    ...{
+      name: 'restored-from-first-volume',
+      summary: 'all volumes of a VM are restored from the first one in the snapshot',
+    },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'snapshot: snapshot.id, uid: part.uid },\n    };',
+        replace: 'snapshot: snapshot.id, uid: snapshot.parts[0].uid },\n    };',
+      },
+    ],
+  },
+  {
+    ...{ name: 'newer-data-deleted', summary: 'the old host deletes its volumes after a failover' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: '    if (origin === undefined) {\n      const why',
+        replace: "    if (origin === undefined && by.by === 'restore') {\n      const why",
+      },
+    ],
+  },
+  {
+    ...{ name: 'last-replica-expires', summary: 'a replica is deleted as soon as the next one is requested' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];',
+        replace: 'return [rounds[0]];',
+      },
+    ],
+  },
+  {
+    ...{ name: 'replica-of-one-volume', summary: 'a replica has only the first volume of its VM' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'unchanged() : requestSnapshot(tx, { vm, purpose });',
+        replace: 'unchanged() : requestSnapshot(tx, { vm, volumes: [volume], purpose });',
+      },
+    ],
+  },
+  {
+    ...{ name: 'never-fails-over-by-itself', summary: 'the leader leaves every failover with data to a user' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [{ find: 'const failover = ownFailover(state, vm, wallMs);', replace: 'const failover = undefined;' }],
+  },
+  {
+    ...{ name: 'no-limit-means-any-loss', summary: 'a VM without a limit of loss fails over by itself' },
+    ...{ budget: 150, ...REPLICAS },
+    rewrites: [
+      { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },
+      { find: '!isFenced(spec) || spec.maxLossSeconds === undefined)', replace: '!isFenced(spec))' },
+    ],
+  },
+];
