@@ -1,5 +1,5 @@
 /**
- * The long trials of backups. They run only when they are named, as root, with mkfs.xfs and an rclone that can serve S3.
+ * The long trials of backups. They run only when they are named, as root, with mkfs.xfs, sshd and an rclone that can serve S3.
  * Every server listens on loopback. The `restic` in PATH is the one on trial.
  */
 import { spawn } from 'node:child_process';
@@ -180,15 +180,31 @@ t.test('SFTP, REST and S3', async (t) => {
     `${login}`,
     `RESTIC_REST_USERNAME=me\nRESTIC_REST_PASSWORD=${secret}\nAWS_ACCESS_KEY_ID=someone\nAWS_SECRET_ACCESS_KEY=${secret}\n`,
   );
+  const sshd = [`AuthorizedKeysFile=${ssh}.pub`, 'AuthenticationMethods=publickey', 'StrictModes=no', 'PidFile=none'];
+  sshd.push('Subsystem=sftp internal-sftp', 'ForceCommand=internal-sftp', 'ListenAddress=ADDRESS');
+  await mkdir('/run/sshd', { recursive: true });
+  const rclone = (kind: string) => [
+    'rclone',
+    'serve',
+    kind,
+    join(directory, `served-${kind}`),
+    '--addr',
+    'ADDRESS',
+    '--config',
+    '/dev/null',
+  ];
   const kinds = {
     sftp: [
-      ['--key', `${hostKey}`, '--authorized-keys', `${ssh}.pub`],
-      `sftp://me@ADDRESS//r --ssh-key-file ${ssh} --known-hosts-file ${known}`,
+      ['/usr/sbin/sshd', '-D', '-f', '/dev/null', '-h', `${hostKey}`, ...sshd.map((option) => `-o${option}`)],
+      `sftp://root@ADDRESS/${directory}/served-sftp --ssh-key-file ${ssh} --known-hosts-file ${known}`,
     ],
-    restic: [['--user', 'me', '--pass', secret], `rest:http://ADDRESS/ --credentials-file ${login}`],
-    s3: [['--auth-key', `someone,${secret}`], `s3:http://ADDRESS/bucket --credentials-file ${login}`],
+    restic: [
+      [...rclone('restic'), '--user', 'me', '--pass', secret],
+      `rest:http://ADDRESS/ --credentials-file ${login}`,
+    ],
+    s3: [[...rclone('s3'), '--auth-key', `someone,${secret}`], `s3:http://ADDRESS/bucket --credentials-file ${login}`],
   } as const;
-  for (const [kind, [flags, where]] of Object.entries(kinds)) {
+  for (const [kind, [words, where]] of Object.entries(kinds)) {
     const port = await testPort();
     const address = `127.0.0.1:${port}`;
     await writeFile(`${known}`, `[127.0.0.1]:${port} ${await readFile(`${hostKey}.pub`, 'utf8')}`);
