@@ -60,19 +60,20 @@ t.before(async () => {
   await must('mkfs.xfs', ['-q', `${pool}.img`]);
   await must('mount', ['-o', 'loop', `${pool}.img`, pool]);
   await cluster.form();
-});
-
-t.test('a running VM is backed up, and the second backup reads only the changes', async (t) => {
-  const volumes = '--volume name=data,size=64M,mount=/data,pool=fast --volume name=raw,size=1G,pool=fast';
+  const volumes = '--volume name=data,size=64M,mount=/data,pool=fast --volume name=raw,size=96M,pool=fast';
   await ok(first, `vm create db ${GUEST_FLAGS} --label tier=prod ${volumes}`);
   await ok(first, `backup target add vault ${repository} --key-file ${key}`);
   await consoleOf(first, 'db');
-  await scribble(200 * 1_048_576, 100 * 1_048_576);
-  t.match(await ok(first, 'backup now db'), /read 1\d\d\.\d MiB/);
-  await scribble(250 * 1_048_576, 4096);
+  await scribble(32 * 1_048_576, 20 * 1_048_576);
+  await ok(first, 'backup now db');
+});
+
+t.test('a running VM is backed up, and the second backup reads only the changes', async (t) => {
+  t.match((await jobs())[0]?.message, /read 2\d\.\d MiB/);
+  await scribble(50 * 1_048_576, 4096);
   const again = await ok(first, 'backup now db');
   t.comment(again);
-  t.match(again, /read [12]\d\.\d MiB, stored (?:\d+ KiB|\d\.\d MiB)/);
+  t.match(again, /read \d\.\d MiB, stored (?:\d+ KiB|\d\.\d MiB)/);
   await ok(third, 'backup restore db --as copy --no-start');
   await must('cmp', [await imageOf('db.raw'), await imageOf('copy.raw')]);
   t.match(await ok(first, 'vm list -o wide'), /BACKUP/);
@@ -90,7 +91,7 @@ t.test('export and import pass through other hosts', async (t) => {
   const manual = /```\n(truncate[^`]+)```/.exec(
     await readFile(new URL('../../docs/operations/backups.md', import.meta.url), 'utf8'),
   );
-  const script = manual?.[1]?.replace('20G', '1G').replace('volumes/00', 'volumes/01');
+  const script = manual?.[1]?.replace('20G', '96M').replace('volumes/00', 'volumes/01');
   await must('sh', ['-ec', `cd "$0"; tar -xf db.tar; ${script}`, directory]);
   await must('cmp', [await imageOf('db.raw'), join(directory, 'data.img')]);
   await flipByte(file);
@@ -217,17 +218,8 @@ t.test('SFTP, REST and S3', async (t) => {
       `${kind}: a closed port`,
     );
     await mkdir(join(directory, `served-${kind}`));
-    const args = [
-      'serve',
-      kind,
-      join(directory, `served-${kind}`),
-      '--addr',
-      address,
-      '--config',
-      '/dev/null',
-      ...flags,
-    ];
-    const server = spawn('rclone', args, { stdio: 'ignore' });
+    const [program = '', ...args] = words.map((word) => word.replace('ADDRESS', address));
+    const server = spawn(program, args, { stdio: 'ignore' });
     servers.push(server);
     await until(
       `${kind} listens`,

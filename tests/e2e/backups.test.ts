@@ -53,6 +53,12 @@ t.test('damaged data is refused, and leaves nothing behind', async (t) => {
     code: 1,
     stderr: /the file is damaged: it ends too early/,
   });
+  await writeFile(broken, Buffer.concat([(await readFile(file)).subarray(0, 4096), Buffer.alloc(8 * 1_048_576, 1)]));
+  t.match(
+    await ctl(second, `vm import ${broken} --as long`),
+    { code: 1, stderr: /the file is damaged/ },
+    'before its end',
+  );
   await writeFile(broken, 'hello');
   t.match(await ctl(second, `vm import ${broken}`), { code: 2, stderr: /is not a file of `n3xctl vm export`/ });
   for (const pack of await packsOf(repository)) {

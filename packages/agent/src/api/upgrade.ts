@@ -158,7 +158,7 @@ async function connect(
 function join(socket: Duplex, output: Readable, input: Writable | null, halfOpen: boolean): void {
   const endAll = (): void => {
     // Output from before the end still reaches the client, but further input is ignored.
-    socket.end();
+    socket.unpipe().resume().end();
     if (!output.destroyed) output.destroy();
     if (input !== null && !input.destroyed) input.destroy();
   };

@@ -31,7 +31,9 @@ async function carrying<T>(context: Context, job: JobView, transfer: () => Promi
     return await transfer();
   } catch (error) {
     const cancel = { deadline: new Deadline(CANCEL_MS), params: { name: job.name } };
-    await context.client.call('cancelBackupJob', cancel).catch(() => context.tell(`job ${job.name} ends within a minute`));
+    await context.client
+      .call('cancelBackupJob', cancel)
+      .catch(() => context.tell(`job ${job.name} ends within a minute`));
     if (context.terminal.interrupted.aborted) throw new Interrupted(`stopped the ${job.type}`, 'nothing of it remains');
     throw error;
   }
@@ -188,6 +190,7 @@ export async function importVm(context: Context, [file = '']: readonly string[],
       }
     }
     // The host closes the connection when it refuses the file, and the job says why.
+    opened.once('end', () => opened.destroy());
     await pipeline(whole(), opened.resume(), { signal }).catch((error: unknown) => {
       if (error instanceof N3xError || signal.aborted) throw error;
     });
