@@ -3,12 +3,15 @@
  * what the driver reports, one line of JSON each.
  */
 import { createInterface } from 'node:readline';
-import { exec } from '@n3x/agent/drivers/exec';
+import { type Exec, exec as run } from '@n3x/agent/drivers/exec';
 import { MirrorDriver } from '@n3x/agent/drivers/mirrors/mirror-driver';
 import { PoolMarks } from '@n3x/agent/drivers/volumes/pool-marks';
 
 const say = (message: object): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
 const log = (_level: string, event: string, fields?: object): void => say({ type: 'log', event, fields });
+
+/** An emulated machine on a busy host needs minutes for `ceph` alone. */
+const exec: Exec = (argv, options) => run(argv, { ...options, timeoutMs: 6 * options.timeoutMs });
 
 const driver = new MirrorDriver({
   pools: [JSON.parse(process.argv[2] ?? '')],

@@ -59,7 +59,7 @@ function runFile(name: string, ending: 'res' | 'json' | 'asks'): string {
   return join(DRBD_DIRECTORY, `${name}.${ending}`);
 }
 
-/** Each resource has a loop device of its own, and `losetup --find` does not like company. */
+/** Two calls of `losetup --find` at the same time may choose the same device. */
 const loops = new KeyedQueue();
 
 /** The DRBD mirrors of one pool. */

@@ -132,7 +132,7 @@ export class RbdEngine implements Engine {
     }
     await mkdir(join(path, name), { recursive: true, mode: 0o700 });
     await stampMirror(join(path, name), { epoch });
-    // Each image gets a client of its own, so that shutting it out affects no other VM.
+    // Each image gets a separate client, so that shutting it out affects no other VM.
     await this.#rbd('device', 'map', '--options', 'noshare', this.#spec(name));
   }
 }
