@@ -87,7 +87,7 @@ class RealHost implements PoolHost {
 
   async write(volume: HostVolume, epoch: number): Promise<void> {
     const { volumes } = this.#daemon;
-    await volumes.store.stamp(volume, epoch);
+    await volumes.store.stamp({ ...volume, writer: 0 }, epoch);
     {
       await using image = await open((await volumes.store.find(volume))?.image ?? '', 'r+');
       // Some blocks are written again, and some for the first time.
