@@ -60,7 +60,7 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'const failover = ownFailover(state, vm, wallMs);', replace: 'const failover = undefined;' }],
   },
   {
-    ...{ name: 'no-limit-means-any-loss', summary: 'a VM without a limit of loss fails over by itself' },
+    ...{ name: 'no-limit-means-any-loss', summary: 'a VM without a limit of loss fails over automatically' },
     ...{ budget: 150, ...REPLICAS },
     rewrites: [
       { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },

@@ -44,7 +44,7 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
   {
     ...{
       name: 'restore-ends-the-line',
-      summary: 'a restored volume does not have the snapshots of the one that it replaces',
+      summary: 'a restored volume does not have the snapshots of the old volume',
     },
     ...{ budget: 40, ...SNAPSHOTS },
     rewrites: [{ find: 'line: part.line, writer: 0 }', replace: 'line: volumeUid(index, position), writer: 0 }' }],
