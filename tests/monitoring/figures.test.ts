@@ -43,6 +43,18 @@ t.test('each host tells of itself, and only the leader of the cluster', async (t
   t.hasStrict(follower, { raft_is_leader: 0, raft_has_leader: 1, 'placements_total{result=placed}': 0 });
   t.notMatch(Object.keys(follower).join(), /vm=a/);
 
+  const source = { kind: 'inline', volumes: [{ name: 'data', sizeMib: 16 }] };
+  for (const host of ['n1', 'n2']) cluster.create(`db-${host}`, { source, placement: { host } });
+  cluster.run(10);
+  for (const { uid } of [...(n1.loop?.state.vms() ?? [])].flatMap(({ volumes }) => volumes ?? [])) {
+    cluster.send({ type: 'volumeSet', uid, changes: { replicateSeconds: 60, snapshotSeconds: 60 } });
+  }
+  cluster.run(30);
+  const ofData = await figures('n1');
+  const of = (metric: string): number | undefined => ofData[`vm_${metric}{project=default,vm=db-n1}`];
+  t.same([of('replica_interval_seconds'), of('snapshots_failing')], [60, 0]);
+  t.equal(Math.round((of('replica_age_seconds') ?? 0) / 10), 3, 'the replica is from half a minute ago');
+
   const names = async (name: string): Promise<Set<string>> => {
     const exporter = cluster.exporter(cluster.host(name), {
       usage,

@@ -1,4 +1,4 @@
-/** A simulated cluster whose hosts have the real meter and exporter. Its guests use nothing, and it has no pools. */
+/** A simulated cluster whose hosts have the real meter and exporter. Its guests use nothing, and its pools have no files. */
 import { Exporter, type Scraped } from '@n3x/agent/metrics/exporter';
 import { LoopMeter } from '@n3x/agent/metrics/loop-meter';
 import { EVERYTHING } from '@n3x/agent/metrics/scope';
@@ -35,6 +35,7 @@ export class MeteredWorld {
       ...{ observer: {}, onNetworkEvent: nothing, onViolation: fail, onRefused: (_host, error) => fail(error) },
       loop: { compactAfterEntries: 1_000, keepEntries: 500, lagEntries: 2_000 },
       tampering: this.#metering(),
+      snapshots: () => 'instant',
     });
     this.world.found();
     for (let id = 2; id <= hosts; id++) {

@@ -32,7 +32,7 @@ function note({ failure, note, hosts }: SnapshotView): View {
 }
 
 /** The newest snapshots that users or schedules took, of one VM or of all. Nothing while there are none. */
-export function Snapshots({ vm }: { vm?: string }): View {
+export function Snapshots({ vm }: { vm: string | undefined }): View {
   const { data } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, ['snapshot', 'host']);
   const all = data?.items.filter(({ purpose }) => purpose === 'user' || purpose === 'schedule') ?? [];
   if (all.length === 0) return null;

@@ -68,6 +68,6 @@ export function VolumesPage(): View {
         { head: 'Note', look: 'prose', cell: note },
       ],
     }),
-    h(Snapshots, {}),
+    h(Snapshots, { vm: undefined }),
   );
 }
