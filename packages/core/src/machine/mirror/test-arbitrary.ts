@@ -1,5 +1,7 @@
 /** Random histories of a VM on a mirror, for property tests. Most steps fit the current state. */
+
 import fc from 'fast-check';
+import { moveOf } from '../../model/move.ts';
 import type { Command } from '../command.ts';
 import { MirrorLab } from './test-cluster.ts';
 
@@ -26,7 +28,8 @@ function choices({ state }: MirrorLab, hostId: number): Command[] {
     );
   }
   if (vm === undefined) return commands;
-  const { name, uid, modifiedIndex: baseIndex, moving } = vm;
+  const { name, uid, modifiedIndex: baseIndex } = vm;
+  const moving = moveOf(vm);
   const volume = vm.volumes?.[0]?.uid ?? 'v1-0';
   return [
     ...commands,
