@@ -20,6 +20,8 @@ interface Attempt {
   proposedMs?: number;
   /** Set if the command took effect during this attempt. */
   index?: number;
+  /** Whether the entry that took effect came from this host. */
+  isOwn?: boolean;
   code?: string;
 }
 
@@ -68,11 +70,12 @@ export class RequestSpans {
     if (attempt !== undefined) attempt[step] = performance.now();
   }
 
-  /** The command took effect, and began the traces in `links`. */
-  applied(requestId: string, index: number, links: readonly SpanContext[]): void {
+  /** The command took effect, and began the traces in `links`. `isOwn`: this host proposed the entry. */
+  applied(requestId: string, index: number, isOwn: boolean, links: readonly SpanContext[]): void {
     const attempt = this.#byKey.get(keyOf(requestId));
     if (attempt === undefined) return;
     attempt.index = index;
+    attempt.isOwn = isOwn;
     attempt.links.push(...links.slice(0, LINKS_MAX));
   }
 
@@ -92,8 +95,9 @@ export class RequestSpans {
     const { root, route, startMs, askedMs, index, code, links } = attempt;
     if (root === undefined) return;
     const endMs = performance.now();
-    // Only one attempt may have the id that the other hosts name as their parent.
-    const own = index === undefined ? { traceId: root.traceId, spanId: newSpanId() } : root;
+    // Only one attempt may have the id that the other hosts name as their parent. A retry on a host that lags
+    // behind sees the entry take effect too.
+    const own = attempt.isOwn === true ? root : { traceId: root.traceId, spanId: newSpanId() };
     const status = answer.headersSent ? answer.statusCode : undefined;
     // By OpenTelemetry's conventions, a client's mistake is no error of the server's span.
     const failure = answer.statusCode >= 500 ? code : undefined;

@@ -1,3 +1,6 @@
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
+import { ROUTES } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import { SampleCluster, sampleSpec } from '@n3x/core/machine/sample';
 import t from 'tap';
@@ -6,10 +9,14 @@ import { Tracer } from './tracer.ts';
 
 const CREATE: Command = { type: 'vmCreate', name: 'web', uid: 'u', spec: sampleSpec(), power: 'running' };
 
-function host(role: string, sampleChanges = 1) {
+function host(role: string, sampleChanges = 1, name = 'n1') {
   const spans: Span[] = [];
   const lab = new SampleCluster();
-  const tracer = new Tracer({ config: { sampleChanges, sampleReads: 0 }, add: (span) => spans.push(span) }, () => role);
+  const tracer = new Tracer(
+    { config: { sampleChanges, sampleReads: 0 }, add: (span) => spans.push(span) },
+    () => name,
+    () => role,
+  );
   const apply = (command: Command, isWritten = true): void => {
     const index = lab.state.index + 1;
     const entries = [{ type: 'normal', index, term: 1, data: new Uint8Array() }] as const;
@@ -20,7 +27,7 @@ function host(role: string, sampleChanges = 1) {
     tracer.applied({ index, proposal, result: lab.apply(command), changes: lab.last.objectChanges });
     tracer.input({ type: 'stored', token: index, outcome: { ok: true } });
   };
-  return { spans, tracer, apply };
+  return { spans, tracer, apply, nextRequestId: () => `r${lab.state.index + 1}` };
 }
 
 t.test('an entry gets its span for the disk even after it was applied', async (t) => {
@@ -30,6 +37,22 @@ t.test('an entry gets its span for the disk even after it was applied', async (t
     spans.map(({ name }) => name),
     ['commit', 'apply', 'sync'],
   );
+});
+
+t.test('a retry on a host that lags behind gets its own root span', async (t) => {
+  const [first, retry] = ['n1', 'n2'].map((name) => {
+    const { spans, tracer, apply, nextRequestId } = host('follower', 1, name);
+    const answer = new ServerResponse(new IncomingMessage(new Socket()));
+    tracer.requests.begin(answer, ROUTES.createVm, 'socket', 0);
+    tracer.requests.identify(answer, nextRequestId());
+    apply(CREATE);
+    answer.emit('close');
+    return { root: spans.find(({ isServer }) => isServer), parent: spans[0]?.parentSpanId };
+  });
+  t.type(first?.parent, 'string');
+  t.equal(first?.root?.spanId, first?.parent);
+  t.equal(retry?.root?.traceId, first?.root?.traceId);
+  t.not(retry?.root?.spanId, first?.root?.spanId);
 });
 
 t.test('replayed and unsampled entries have no spans', async (t) => {

@@ -15,12 +15,14 @@ export class Tracer implements TracePort {
   readonly #entries: EntrySpans;
   readonly #vms: VmTraces;
   readonly #sink: SpanSink;
+  readonly #name: () => string;
   readonly #role: () => string;
   #applyingMs = 0;
 
-  /** `role` gives this host's current role in Raft. */
-  constructor(sink: SpanSink, role: () => string) {
+  /** `name` gives this host's name, and `role` its current role in Raft. */
+  constructor(sink: SpanSink, name: () => string, role: () => string) {
     this.#sink = sink;
+    this.#name = name;
     this.#role = role;
     this.requests = new RequestSpans(sink);
     this.#entries = new EntrySpans(sink);
@@ -30,7 +32,7 @@ export class Tracer implements TracePort {
 
   /** A tracer for the next loop, whose tokens and indexes begin again. */
   successor(): Tracer {
-    return new Tracer(this.#sink, this.#role);
+    return new Tracer(this.#sink, this.#name, this.#role);
   }
 
   /** Call it before the loop gets the input. */
@@ -67,6 +69,6 @@ export class Tracer implements TracePort {
     const begun = changes.flatMap((change) => this.#vms.changed(change, root) ?? []);
     if (root === undefined) return;
     this.#entries.record(root, write, entry, times, this.#role());
-    this.requests.applied(proposal.requestId, index, begun);
+    this.requests.applied(proposal.requestId, index, proposal.by?.host === this.#name(), begun);
   }
 }

@@ -45,7 +45,11 @@ export class Tracing {
     if (config.trace === null) return;
     this.#exporter?.reconfigure(config.trace);
     this.#exporter ??= new Exporter(config.trace, { journal, counts: this.counts, resource: () => this.#resource() });
-    this.#tracer ??= new Tracer(this.#exporter, () => this.#host.member?.shell.status.role ?? 'none');
+    this.#tracer ??= new Tracer(
+      this.#exporter,
+      () => this.#host.config.name,
+      () => this.#host.member?.shell.status.role ?? 'none',
+    );
   }
 
   /** The ports for a new loop. They pass everything on, and tell the tracer. */
