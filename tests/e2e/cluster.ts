@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { signalProcess } from '@n3x/agent/drivers/exec';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { run as runCli } from '@n3x/cli/program';
+import type { HostView } from '@n3x/core/api/schemas';
 import { processesIn } from './processes.ts';
 import { Session } from './session.ts';
 import { Ended, until } from './until.ts';
@@ -255,7 +256,7 @@ export class Cluster {
     return host;
   }
 
-  /** Creates and starts `count` hosts as one cluster, all voting. */
+  /** Creates and starts `count` hosts as one cluster. All of them vote and take VMs. */
   static async formed(count: number): Promise<Cluster> {
     const cluster = await Cluster.create(count);
     try {
@@ -283,14 +284,25 @@ export class Cluster {
       const { token } = await first.json<{ token: string }>(['token', 'create']);
       await host.json(['cluster', 'join', token]);
     }
-    await until('every host votes', 30_000, async () => {
-      const { items } = await first.json<{ items: { membership: string; reachable: boolean; facts?: unknown }[] }>([
-        'host',
-        'list',
-      ]);
+    await this.#everyHost('votes', 30_000, ({ membership }) => membership === 'voter');
+    await this.takesVms();
+  }
+
+  /**
+   * Waits until the scheduler may choose every host. On a busy machine a host may be unreachable for a moment, or have
+   * to repeat the test of its dead-man's switch.
+   */
+  takesVms(): Promise<void> {
+    return this.#everyHost('takes VMs', 120_000, ({ facts }) => facts?.fence?.works === true);
+  }
+
+  /** Waits until all hosts are reachable, have reported their facts, and pass a test. */
+  async #everyHost(what: string, timeoutMs: number, passes: (host: HostView) => boolean): Promise<void> {
+    await until(`every host ${what}`, timeoutMs, async () => {
+      const { items } = await this.host(0).json<{ items: HostView[] }>(['host', 'list']);
       return (
         items.length === this.hosts.length &&
-        items.every((host) => host.membership === 'voter' && host.reachable && host.facts !== undefined)
+        items.every((host) => host.reachable && host.facts !== undefined && passes(host))
       );
     });
   }

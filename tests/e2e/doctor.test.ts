@@ -91,21 +91,26 @@ await t.test('before a join, doctor says whether a token would work, and leaves 
   await ctl('cluster init');
   const token = plant('join token', (await ctl<{ token: string }>('token create')).token);
   const namesake = await cluster.add(first.name);
-  t.match(await doctor(namesake, ['--token', token], 'host-name'), {
+  t.match(await doctor(namesake, ['--token', token], 'host-name', 'socket'), {
     ...{ code: '1', socket: /^bad: n3xd does not run/, 'host-name': /^bad: the cluster has a host aldebaran already/ },
   });
   await t.rejects(stat(namesake.dataDirectory), 'doctor creates nothing');
   const revoked = await ctl<{ token: string; id: string }>('token create');
   await ctl('token revoke', revoked.id);
   t.match(await doctor(second, ['--token', revoked.token], 'join'), { join: /^bad: .*revoked/, clock: /^unknown/ });
-  t.match(await doctor(second, ['--token', token], 'mtu'), { code: '0', join: /^ok/, 'peer-port': /^ok/, mtu: /^ok/ });
+  t.match(await doctor(second, ['--token', token], 'join', 'peer-port', 'mtu'), {
+    code: '0',
+    join: /^ok/,
+    'peer-port': /^ok/,
+    mtu: /^ok/,
+  });
   await second.json(['cluster', 'join', token]);
   t.match(await second.call(['doctor', '--token', token]), { code: 4, stderr: /in a cluster already/ });
 });
 
 await t.test('any host asks any other', async (t) => {
   await ctl('cluster backup', file('backup'));
-  t.match(await doctor(first, [second.name], 'backup', 'clone'), {
+  t.match(await doctor(first, [second.name], 'backup', 'clone', 'clock'), {
     code: '0',
     clone: /^ok/,
     clock: /^ok/,
@@ -220,7 +225,7 @@ await t.test('without a quorum', async (t) => {
     WAIT_MS,
     async () => (await second.json<{ leader: unknown }>(['cluster', 'status', '--stale'])).leader === null,
   );
-  t.match(await doctor(second, [], 'peer-port'), {
+  t.match(await doctor(second, [], 'quorum', 'peer-port'), {
     code: '1',
     quorum: /^bad/,
     'peer-port': /^bad: aldebaran .* refuses/,

@@ -109,6 +109,8 @@ t.test('a VM is changed in an editor', async (t) => {
 
 t.test('a set is spread, updated one by one, scaled, and goes back', async (t) => {
   // That their guests get ready is what the VM above is for; here it is who is updated when.
+  // Spreading is only a wish, so it needs all three hosts.
+  await cluster.takesVms();
   await ok([
     'vm',
     'create',
@@ -123,7 +125,8 @@ t.test('a set is spread, updated one by one, scaled, and goes back', async (t) =
     '2s',
     ...WAIT,
   ]);
-  t.equal(new Set((await set()).members.map(({ hostName }) => hostName)).size, 3, 'each on a separate host');
+  const hosts = new Set((await set()).members.map(({ hostName }) => hostName));
+  if (!t.equal(hosts.size, 3, 'each on a separate host')) t.comment(await ok(['events']));
   t.match(await ok(['vm', 'list']), /web-0 +running(?:.|\n)*web-2 +running/);
   const before = await show('web-1');
   await ok(['vm', 'delete', 'web-1', '--wait', '--timeout', `${BOOT_MS}ms`]);
