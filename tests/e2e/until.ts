@@ -5,6 +5,8 @@
  * time for the awaited work.
  */
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [25, 500];
+/** The pause is also at least this part of the wait so far. So a long wait needs few checks, and ends only a little late. */
+const PAUSE_PART = 0.1;
 
 /** Thrown by a check when the condition can never become true. This ends the wait. */
 export class Ended extends Error {}
@@ -15,7 +17,8 @@ export async function until<T>(
   timeoutMs: number,
   check: () => Promise<T | false | undefined>,
 ): Promise<T> {
-  const deadline = performance.now() + timeoutMs;
+  const start = performance.now();
+  const deadline = start + timeoutMs;
   let last: unknown;
   for (;;) {
     const began = performance.now();
@@ -29,7 +32,7 @@ export async function until<T>(
     }
     const now = performance.now();
     if (now > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last });
-    const pause = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, now - began));
+    const pause = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, now - began, (now - start) * PAUSE_PART));
     await new Promise((resolve) => setTimeout(resolve, pause));
   }
 }

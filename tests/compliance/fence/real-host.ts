@@ -1,6 +1,7 @@
 /** A host of real processes: a daemon that can be killed and stopped, and VMs that are shells with a child process. */
 import { type ChildProcess, fork } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -71,8 +72,9 @@ export class RealHost implements FenceHost {
     const pid = await this.pid(name).catch(() => undefined);
     if (pid === undefined) return false;
     const group = String(pid);
-    for (const entry of await pids()) {
-      const { state, leader } = await stateOf(entry);
+    // Its leader comes first, which spares most searches of all processes.
+    for (const entry of [group, ...pids()]) {
+      const { state, leader } = stateOf(entry);
       if (leader === group && !'ZX'.includes(state)) return true;
     }
     return false;
@@ -114,7 +116,7 @@ export class RealHost implements FenceHost {
   }
 
   async until(condition: () => Promise<boolean>): Promise<void> {
-    while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 20));
+    while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 50));
   }
 
   async stop(): Promise<void> {
@@ -131,11 +133,11 @@ export class RealHost implements FenceHost {
   /** Pids of this host's watchdogs. */
   async watchdogs(): Promise<number[]> {
     const found: number[] = [];
-    for (const pid of await pids()) {
-      const line = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
+    for (const pid of pids()) {
+      const line = readProc(pid, 'cmdline');
       if (!line.includes('watchdog.sh') || !line.includes(this.base)) continue;
       // Before exec, its child processes look the same, but only the watchdog leads a process group.
-      if ((await stateOf(pid)).leader === pid) found.push(Number(pid));
+      if (stateOf(pid).leader === pid) found.push(Number(pid));
     }
     return found;
   }
@@ -179,13 +181,22 @@ export class RealHost implements FenceHost {
   }
 }
 
-async function pids(): Promise<string[]> {
-  return (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry));
+/** A file of a process, or nothing if the process has ended. Asynchronous reads of all processes cost much more. */
+function readProc(pid: string, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+function pids(): string[] {
+  return readdirSync('/proc').filter((entry) => /^\d+$/.test(entry));
 }
 
 /** State of a process (X when it does not exist), and the leader of its group (proc_pid_stat(5)). */
-async function stateOf(pid: string): Promise<{ state: string; leader: string | undefined }> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
+function stateOf(pid: string): { state: string; leader: string | undefined } {
+  const stat = readProc(pid, 'stat');
   const [state = 'X', , leader] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return { state: state === '' ? 'X' : state, leader };
 }
