@@ -110,12 +110,13 @@ if [ -z "$kvm" ]; then
 fi
 # Emulated, the guest measures its time stamp counter against the timer chip when it boots, and hangs when that fails,
 # as it does on a busy machine. Counting instructions makes both clocks one, but only works with one processor; for
-# several the frequency is told: it is the machine's own.
+# several the frequency is told: it is the machine's own. Each instruction counts as 8 ns, so the guest's time limits do not
+# run out while it waits for the processor.
 clock=
 if [ "$kvm" = yes ]; then
   cpu="-cpu host" accel=kvm
 else
-  cpu="-icount shift=auto" accel=tcg
+  cpu="-icount shift=3" accel=tcg
   khz=$(awk -F: '/^cpu MHz/ { printf "%d", $2 * 1000; exit }' /proc/cpuinfo)
   if [ @vcpu@ -gt 1 ]; then
     cpu=
@@ -135,11 +136,12 @@ qmp=
 socket=@socket@
 [ -z "$socket" ] || qmp="-qmp unix:$socket,server=on,wait=off"
 echo $$ >"$name.pid"
+# The self-tests of the kernel's ciphers are half of the instructions of a boot.
 # shellcheck disable=SC2086
 exec "$qemu" -name "$name" $machine $cpu -m @mem@M -smp @vcpu@ \
   -nodefaults -no-user-config -display none -no-reboot \
   -kernel "$kernel" -initrd initrd.cpio \
-  -append "console=$console reboot=t panic=-1 quiet $quirks"@kernelParams@ \
+  -append "console=$console reboot=t panic=-1 quiet cryptomgr.notests $quirks"@kernelParams@ \
   -chardev stdio,id=stdio,signal=off -serial chardev:stdio \
   -chardev pipe,id=ctl,path="$name.ctl" -mon chardev=ctl,mode=readline $qmp \
   @deviceArgs@
