@@ -3,13 +3,12 @@
 PATH=/usr/sbin:/usr/bin
 export PATH
 here=$(dirname "$0")
-node=/opt/n3x/lib/node
 
 if [ ! -e /nix/var/nix/profiles/system ]; then
   echo "installing NixOS"
   rm -rf /boot/loader/entries /var/lib/efi-variables
   HOME=/root sh "$here/install.sh" || exec sleep infinity
 fi
-init=$("$node" --no-warnings "$here/boot-menu.ts") || exec sleep infinity
+init=$("$here/node.sh" "$here/boot-menu.ts") || exec sleep infinity
 echo "booting $init"
 exec "$init"

@@ -27,7 +27,7 @@ if grep -q '"locked"' "$TOPLEVEL/lab.json" && [ ! -e /run/nixos/was-locked ]; th
 fi
 
 # Node itself holds the lock, so it ends with the process.
-flock --no-fork --nonblock --conflict-exit-code 11 "$lock" "$NODE" --no-warnings "$TOOLS/switch.ts" "$action"
+flock --no-fork --nonblock --conflict-exit-code 11 "$lock" "$TOOLS/node.sh" "$TOOLS/switch.ts" "$action"
 code=$?
 [ $code != 11 ] || echo "Could not acquire lock" >&2
 exit $code
