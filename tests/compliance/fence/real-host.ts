@@ -127,6 +127,10 @@ export class RealHost implements FenceHost {
     }
     // A watchdog whose directory is missing would count to the last deadline that it knows.
     for (const pid of await this.watchdogs()) signalGroup(pid, 'SIGKILL');
+    // The command line of a service has no path, since it reads its script from its input.
+    for (const pid of pids()) {
+      if (this.#isService(pid)) signalGroup(Number(pid), 'SIGKILL');
+    }
     await rm(this.base, { recursive: true, force: true, maxRetries: 5 });
   }
 
@@ -140,6 +144,10 @@ export class RealHost implements FenceHost {
       if (stateOf(pid).leader === pid) found.push(Number(pid));
     }
     return found;
+  }
+
+  #isService(pid: string): boolean {
+    return readProc(pid, 'environ').includes(`PATH=${this.base}/bin:`) && stateOf(pid).leader === pid;
   }
 
   #tell(order: Order): void {
