@@ -2,7 +2,7 @@
 import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { Cluster, GUEST, until } from './cluster.ts';
+import { Cluster, until } from './cluster.ts';
 import { processesIn, processOf } from './processes.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
@@ -19,7 +19,8 @@ const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2] = [cluster.host(0), cluster.host(1)];
 const show = (name: string): Promise<VmView> => n1.json<VmView>(['vm', 'show', name]);
-const flake = `path:${GUEST}#hello`;
+const ref = await cluster.helloFlake();
+const flake = `${ref}#hello`;
 
 async function running(): Promise<number> {
   return until('hello runs', BOOT_MS, async () => {
@@ -64,7 +65,7 @@ await t.test('what is on a host is adopted without a restart', async (t) => {
   t.same(await processOf(pid), before);
   t.match(await show('hello'), {
     hostName: 'n2',
-    spec: { failover: 'stay', vcpu: 1, source: { kind: 'flake', ref: `path:${GUEST}`, attribute: 'hello' } },
+    spec: { failover: 'stay', vcpu: 1, source: { kind: 'flake', ref, attribute: 'hello' } },
   });
   t.match(await n1.ctl(['vm', 'adopt', '--all', '--host', 'n2'], { timeoutMs: 60_000 }), {
     code: 0,

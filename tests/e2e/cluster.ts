@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -305,6 +305,18 @@ export class Cluster {
         items.every((host) => host.reachable && host.facts !== undefined && passes(host))
       );
     });
+  }
+
+  /** The example's flake. Its VM `hello` gets its own host port, because other tests may run it at the same time. */
+  async helloFlake(): Promise<string> {
+    const copy = join(this.directory, 'hello-flake');
+    await cp(GUEST, copy, { recursive: true });
+    const file = join(copy, 'flake.nix');
+    await writeFile(
+      file,
+      (await readFile(file, 'utf8')).replace(/host\.port = \d+/, `host.port = ${await testPort()}`),
+    );
+    return `path:${copy}`;
   }
 
   /** The current leader according to the running hosts. */

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
-import { Cluster, GUEST, type Host, until } from './cluster.ts';
+import { Cluster, type Host, until } from './cluster.ts';
 import { processOf } from './processes.ts';
 
 const WAIT_MS = 120_000;
@@ -86,7 +86,7 @@ await t.test('a fenced VM runs on while all hosts replace their keys; a server r
     'create',
     'hello',
     '--flake',
-    `path:${GUEST}#hello`,
+    `${await cluster.helloFlake()}#hello`,
     '--failover',
     'restart',
     '--ready',

@@ -216,7 +216,10 @@ await t.test('an old survivor joins again with one command, and keeps id, name a
   });
   for (const name of ['one', 'two', 'three']) {
     await until(`${name} runs`, 60_000, async () => (await vm(n4, name)).phase === 'running');
-    t.equal((await vm(n4, name)).status.pid, pids.get(name), `${name} ran through it all`);
+    const { status: now } = await vm(n4, name);
+    if (!t.equal(now.pid, pids.get(name), `${name} ran through it all`)) {
+      t.comment(JSON.stringify(now), (await n4.call(['vm', 'logs', name])).stdout, await n3.log());
+    }
   }
 });
 
