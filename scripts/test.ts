@@ -3,17 +3,20 @@
  * with the line `N passed, N failed`, and exits with 1 after a failure. Arguments select test files. `--unit` leaves
  * out the slow tests. Removes everything that a test started, or wrote outside this clone.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { globSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { endMarked, waitForMarked } from './processes/marked.ts';
-import { type FileResult, TapReader } from './reporting/tap-reader.ts';
+import { runAlone } from './reporting/alone.ts';
+import { longestFirst } from './reporting/long-files.ts';
+import { type Job, runQueue } from './reporting/queue.ts';
+import type { FileResult } from './reporting/tap-reader.ts';
 import { runTogether } from './reporting/together.ts';
 
 const ROOT = resolve(import.meta.dirname, '..');
+const N3XD = 'packages/agent/bin/n3xd.mjs';
 const MARK = 'N3X_TEST_RUN';
 /**
  * Time limit for the whole run, in minutes. It ends hanging tests before a caller's own limit kills us without a
@@ -22,15 +25,11 @@ const MARK = 'N3X_TEST_RUN';
 const LIMIT_MINUTES = 39;
 /** Number of test files that run at a time, and time limit for each in seconds. Many of the light ones mostly wait. */
 const LIGHT = { jobs: 4, timeout: 600 };
-const HEAVY = { jobs: 2, timeout: 600 };
-/** Hosts that return from a bad system mostly wait for their time limits. */
-const HOSTS = { jobs: 3, timeout: 600 };
+const HEAVY = { jobs: 3, timeout: 600 };
 /** Simulations need no real time. They get the processor while the other tests wait, so they may take long. */
 const BACKGROUND = { jobs: 2, timeout: LIMIT_MINUTES * 60, yields: true };
 /** Simulations without sockets, subprocesses and real time limits. */
 const VIRTUAL_TIME = /^tests\/simulation\/(?!(determinism|rollout-verbs|shrink)\.)/;
-/** Linux may share the processor among sessions first, so the session needs a low priority too. */
-const LOWEST_PRIORITY = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"';
 /** Folders with tests that start several daemons or VMs. They run last. */
 const HEAVY_FOLDERS = /^tests\/(e2e|integration|bench|lab|hosts)\//;
 /** Tests for `--unit`. They check decisions, start few processes and hardly use the disk. */
@@ -50,13 +49,18 @@ const total = { passed: 0, failed: 0 };
 const failures: string[] = [];
 const run = randomUUID();
 let finishing: Promise<never> | undefined;
+const ending = new AbortController();
 const scratch = mkdtempSync(join(tmpdir(), 'n3x-t-'));
 const environment: NodeJS.ProcessEnv = {
   ...process.env,
   [MARK]: run,
   TMPDIR: scratch,
   XDG_CACHE_HOME: join(scratch, 'cache'),
+  // Where KVM hangs, every new n3xd would try it for 8 s. Where it is slow, the hosts of one cluster could disagree.
+  N3X_KVM: process.env['N3X_KVM'] ?? 'no',
 };
+/** Every process loads tap or a bundle and much of the core, which Node need not compile each time. */
+const cached = { ...environment, NODE_COMPILE_CACHE: join(scratch, 'cache', 'node') };
 
 function fail(what: string): void {
   total.failed += 1;
@@ -98,28 +102,15 @@ function report(file: FileResult): void {
   console.log(`${file.failed > 0 ? 'FAIL' : 'ok  '} ${line}`);
 }
 
-/** Runs test files with tap, each in its own process. Prints a line per file, and the whole output of failed files. */
-async function tap(
-  files: readonly string[],
-  { jobs, timeout, yields = false }: { jobs: number; timeout: number; yields?: boolean },
-  env: NodeJS.ProcessEnv = environment,
-): Promise<void> {
-  if (files.length === 0 || finishing !== undefined) return;
-  const args = ['--disable-coverage', '--reporter=tap', '--no-color', `--jobs=${jobs}`, `--timeout=${timeout}`];
-  const child = spawn('sh', ['-c', yields ? LOWEST_PRIORITY : 'exec "$@"', 'sh', 'tap', ...args, ...files], {
-    cwd: ROOT,
-    env,
-    detached: yields,
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  const reader = new TapReader(report);
-  let errors = '';
-  child.stderr.on('data', (part: Buffer) => (errors = `${errors}${part}`.slice(-20_000)));
-  const lines = createInterface({ input: child.stdout });
-  lines.on('line', (line) => reader.line(line));
-  const code = await ended(child);
-  if (code !== 0 && errors !== '') console.log(errors.trimEnd());
-  if (code !== 0 && reader.failed === 0) fail(`tap ended with ${code}, though no test failed`);
+/** A job that runs a test file in its own process. It prints a line, and the whole output if the file fails. */
+function job(file: string, { jobs, ...how }: { jobs: number; timeout: number; yields?: boolean }): Job {
+  const { signal } = ending;
+  return {
+    atOnce: jobs,
+    run: async () => {
+      if (!signal.aborted) report(await runAlone(file, { cwd: ROOT, env: cached, signal, ...how }));
+    },
+  };
 }
 
 /** Removes the tests of real hosts, with a message, if they cannot run on this machine. GRUB needs more than the others. */
@@ -155,6 +146,7 @@ function finish(): Promise<never> {
 }
 
 async function cleanUpAndExit(): Promise<never> {
+  ending.abort();
   await endLeftovers();
   const left = readdirSync(scratch).filter((name) => name !== 'cache');
   if (left.length > 0) console.log(`removing ${left.length} temporary entries of tests: ${left.slice(0, 5).join(' ')}`);
@@ -195,23 +187,22 @@ if (named.length === 0) {
     check('tsc: types of the web page', 'tsc', ['--noEmit', '-p', 'packages/web/tsconfig.json']),
   ]);
 }
-// Every process loads tap and much of the core, which Node need not compile each time.
-const cached = { ...environment, NODE_COMPILE_CACHE: join(scratch, 'cache', 'node') };
 const together = named.length > 0 ? [] : files.filter((file) => QUICK.test(file));
-if (finishing === undefined) await runTogether(together, { cwd: ROOT, env: cached, ...LIGHT, onFile: report });
 const virtual = named.length > 0 ? [] : files.filter((file) => VIRTUAL_TIME.test(file));
-const background = tap(virtual, BACKGROUND, cached);
-await tap(
-  files.filter((file) => !HEAVY_FOLDERS.test(file) && !together.includes(file) && !virtual.includes(file)),
-  LIGHT,
-  cached,
+const background = runQueue(longestFirst(virtual).map((file) => job(file, BACKGROUND)));
+if (finishing === undefined) {
+  await runTogether(longestFirst(together), { cwd: ROOT, env: cached, ...LIGHT, onFile: report });
+}
+const others = longestFirst(
+  await possible(files.filter((file) => !together.includes(file) && !virtual.includes(file))),
 );
-await tap(
-  files.filter((file) => HEAVY_FOLDERS.test(file) && !HOSTS_FOLDER.test(file)),
-  HEAVY,
-);
-// The longest ones are the last by name, so they begin first.
-await tap(await possible(files.filter((file) => HOSTS_FOLDER.test(file)).toReversed()), HOSTS);
+const [light, heavy] = [
+  others.filter((file) => !HEAVY_FOLDERS.test(file)),
+  others.filter((file) => HEAVY_FOLDERS.test(file)),
+];
+// Node stores compiled code when a process exits, but tests usually kill n3xd.
+if (heavy.length > 0) spawnSync(process.execPath, [N3XD, '--version'], { cwd: ROOT, env: cached, stdio: 'ignore' });
+await runQueue([...light.map((file) => job(file, LIGHT)), ...heavy.map((file) => job(file, HEAVY))]);
 await background;
 if (files.length === 0) fail('no test file was found');
 await finish();
