@@ -52,6 +52,7 @@ export const EVENT_KINDS = [
   'key',
   'policy',
   'lock',
+  'mirror',
   'network',
   'project',
   'rollout',
