@@ -181,6 +181,8 @@ fi
 
 # Writes a growing number to the file `count` of each volume in turn, and waits for the disk each time.
 if has tiny.write; then
+  # Otherwise an early snapshot would lack the number of boots.
+  sync
   while :; do
     written=$((${written:-0} + 1))
     for entry in $mounts; do
