@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { IMAGE_FILE } from '@n3x/agent/drivers/pools/pool-driver';
 import { testPort } from '@n3x/agent/transport/test-port';
-import type { Snapshot } from '@n3x/core/model/snapshot';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
 import { Cluster } from '../e2e/cluster.ts';
 import { seconds, storeIn } from './copy-pair.ts';
@@ -78,11 +77,11 @@ async function pauses(path: string): Promise<Figure[]> {
       during.push(await longestSilence(port, host.json(['vm', 'snapshot', 'db', `try-${turn}`, '--all-volumes'])));
       without.push(await longestSilence(port, setTimeout(performance.now() - began)));
     }
-    const { items } = await host.json<{ items: Snapshot[] }>(['volume', 'snapshot', 'list']);
+    const { items } = await host.json<{ items: { pausedMs: number | null }[] }>(['volume', 'snapshot', 'list']);
     return [
       {
         name: 'pause of a guest, by n3xd',
-        value: median(items.flatMap(({ moment }) => moment?.pausedMs ?? [])),
+        value: median(items.flatMap(({ pausedMs }) => pausedMs ?? [])),
         unit: 'ms',
       },
       { name: 'slowest answer of the guest during a snapshot', value: round(median(during)), unit: 'ms' },
