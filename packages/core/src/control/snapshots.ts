@@ -7,7 +7,7 @@ import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
 import { chooseFailover } from '../machine/snapshot/failover.ts';
-import { type OwnedVolume, snapshotsOf } from '../machine/snapshot/find.ts';
+import { holdersOf, type OwnedVolume, snapshotsOf } from '../machine/snapshot/find.ts';
 import { isNeeded, spread } from '../machine/snapshot/keeping.ts';
 import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/replicas.ts';
 import { snapshotProblem } from '../machine/snapshot/request.ts';
@@ -42,7 +42,7 @@ function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
 
 /** Whether a host is still fetching the last round. A new round would make it begin again. */
 function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
-  if (!holds(last, last.hostId) || state.host(last.hostId)?.reachable !== true) return false;
+  if (!holdersOf(state, last).some(({ reachable }) => reachable)) return false;
   // A host that cannot fetch gets some time, unless another one has the round and waits for the next.
   const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
   return last.targets.some(
@@ -53,9 +53,9 @@ function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolea
 function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
   if (last === undefined) return true;
   if (isPending(last)) return false;
+  if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
   const uids = (volumes: readonly { uid: string }[]): string => volumes.map(({ uid }) => uid).join();
   if (uids(last.parts) !== uids(vmVolumes(vm))) return true;
-  if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
   if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
   return isOld(last, everySeconds, wallMs);
 }

@@ -85,6 +85,21 @@ t.test('a VM fails over by itself, and what it wrote later stays on the old host
   t.match(lab.actions.at(-1), { type: 'fetch', hostId: 1, volumes: [{ base: { snapshot: replica, uid: old } }] });
 });
 
+t.test('after a failover, the next host gets one full copy and then differences', async (t) => {
+  const lab = new DataCluster(MOVES);
+  lab.lose();
+  lab.idle.add(3);
+  lab.settle();
+  t.equal(lab.all('replica').length, 1, 'no new round interrupts the copy');
+  lab.idle.delete(3);
+  lab.settle();
+  const fetched = lab.actions.flatMap((one) => (one.type === 'fetch' && one.hostId === 3 ? [one.volumes[0]] : []));
+  t.same(
+    fetched.map((volume) => volume?.base !== undefined),
+    [false, true],
+  );
+});
+
 t.test('a round that only the old host has never becomes a replica of the new data', async (t) => {
   const lab = new DataCluster(MOVES);
   const replica = newest(lab);
