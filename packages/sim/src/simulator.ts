@@ -354,6 +354,8 @@ class Run {
     this.#changes = membership.changes;
     this.#aimed.on = false;
     this.#nemesis.relent();
+    // Replicas never stop adding entries. Over slow links, the hosts would never all have the last one at the same time.
+    if (workload.data !== undefined) world.network.setProfile(PROFILES['calm']?.links ?? profile.links);
     for (const host of world.hosts)
       host.driver.setProfile({ ...profile.driver, failPermille: 0, hangPermille: 0, exitPermille: 0, illPermille: 0 });
     const relentedAt = world.timeline.nowMs;
