@@ -1,5 +1,5 @@
 /** The report of a host about itself. */
-import type { Command } from '../machine/command.ts';
+import { COMMAND_FORMATS, type Command } from '../machine/command.ts';
 import { writtenIn } from '../machine/fields-since.ts';
 import { same } from '../machine/state/difference.ts';
 import type { Host, HostFacts, HostSettings } from '../model/host.ts';
@@ -30,4 +30,13 @@ export function selfReport(
   const { addresses, settings, facts } = report;
   if (same(host.addresses, addresses) && same(host.settings, settings) && same(host.facts, facts)) return undefined;
   return report;
+}
+
+/**
+ * Settings and facts for a request to join. The cluster may have an older build, which refuses fields that it does not
+ * know. The host reports them once it is a member.
+ */
+export function forAnyBuild(settings: HostSettings, facts: HostFacts): Pick<HostSelf, 'settings' | 'facts'> {
+  const report = writtenIn(COMMAND_FORMATS[0], { type: 'hostReport', hostId: 1, addresses: [], settings, facts });
+  return { settings: report.settings, facts: report.facts };
 }
