@@ -26,9 +26,11 @@ function isInRollout(state: ClusterState, { id }: Host): boolean {
 }
 
 /** Whether a host that gets replicas should keep getting them, even if there are others. */
-function isSound(state: ClusterState, host: Host, wallMs: number): boolean {
+function isSound(state: ClusterState, { spec }: Vm, host: Host, wallMs: number): boolean {
   if (isDraining(host.drain) && !isInRollout(state, host)) return false;
-  return host.reachable || Math.abs(wallMs - host.reachableSinceMs) < REPLICA_HOST_GRACE_MS;
+  // Waiting longer would let the replica grow too old for a failover.
+  const graceMs = Math.min(REPLICA_HOST_GRACE_MS, (spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
+  return host.reachable || Math.abs(wallMs - host.reachableSinceMs) < graceMs;
 }
 
 /** New hosts, best first: those that could run the VM, are in another zone, have an old replica, and have most room. */
@@ -59,7 +61,7 @@ export function chooseReplicaHosts(
     .flatMap((id) => state.host(id) ?? [])
     .filter((host) => host !== from && isMember(host));
   const sound = current.filter(
-    (host) => isSound(state, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
+    (host) => isSound(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
   );
   const unable = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
   const cannot = unable.find(Boolean);

@@ -62,6 +62,13 @@ t.test('another host gets the replicas after a long absence, not after a reboot'
   t.match(newestReplica(lab.state, lab.db)?.hosts, [{ name: 'n3' }]);
 });
 
+t.test('a short limit for lost data shortens that wait', async (t) => {
+  const lab = new DataCluster({ ...MOVES, maxLossSeconds: 60 });
+  lab.reach(2, false);
+  lab.settle(30);
+  t.same(lab.db.replication?.hostIds, [3]);
+});
+
 t.test('a VM fails over by itself, and what it wrote later stays on the old host', async (t) => {
   const lab = new DataCluster(MOVES);
   const [old, replica] = [lab.uid(), newest(lab)];
