@@ -32,7 +32,8 @@ export class ZfsRanges {
 
   /** The bytes in which two snapshots may differ: all that has changed in either since their last common ancestor. */
   async changes(one: readonly Dataset[], other: readonly Dataset[]): Promise<readonly ByteRange[] | undefined> {
-    const names = new Set(other.map(({ name }) => name));
+    // Only the names of n3x are unique. `zfs snapshot -r` gives one name to a snapshot of every volume.
+    const names = new Set(other.map(({ name }) => name).filter((name) => name.startsWith('n3x_')));
     const at = one.findIndex(({ name }) => names.has(name));
     const ancestor = one[at];
     if (ancestor === undefined) return undefined;

@@ -132,3 +132,19 @@ t.test('a volume that is removed during a read of its snapshot goes after the re
   t.same(await store.data(to), []);
   t.same(zfs.entries.map(({ path }) => path).sort(), [`${ROOT}/${to}`, `${ROOT}/${to}@${to}`]);
 });
+
+t.test('snapshots of another tool that have the same name are not taken for one', async (t) => {
+  const world = new World();
+  for (const verb of ['create', 'create', 'snapshot'] as const) await world.step(verb, 0, 0);
+  await world.step('clone', 2, 0);
+  await world.step('write', 0, 1);
+  await world.step('write', 1, 2);
+  await world.step('write', 3, 3);
+  const volumes = world.zfs.entries.filter(({ path }) => !path.includes('@'));
+  await world.zfs.exec(['zfs', 'snapshot', ...volumes.map(({ path }) => `${path}@hourly`)], { timeoutMs: 1 });
+  await world.step('snapshot', 0, 0);
+  const [, stranger = '', , branch = '', base = ''] = world.devices.map(({ name }) => name);
+  const changes = await world.store.changes(base, branch).catch(() => undefined);
+  t.same(blocksIn(changes ?? []), [1, 3]);
+  t.same(blocksIn((await world.store.data(stranger)) ?? []), [2], 'a third volume keeps its data');
+});
