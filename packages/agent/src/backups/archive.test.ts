@@ -3,6 +3,7 @@ import { readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { INDEX_FILE, MANIFEST_FILE, tarHeader } from '@n3x/core/api/vm-archive';
 import t from 'tap';
 import { intoImages, readArchive, writeArchive } from './archive.ts';
 import { type Piece, piecesOf, WINDOW } from './pieces.ts';
@@ -47,6 +48,16 @@ t.test('every cut, every changed byte of content and every lost piece is found',
   t.same(accepted, []);
   const [last, index] = [archive.indexOf('volumes/00/00000034'), archive.indexOf('whole.json')];
   await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
+});
+
+t.test('a text that is too long for its VM is refused before it is read', async (t) => {
+  const pieces = archive.subarray(0, archive.indexOf(INDEX_FILE));
+  await t.rejects(read(Buffer.concat([pieces, tarHeader(INDEX_FILE, 1_000_000, 0)])), /too large/);
+  await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW, 0))), /too large/);
+});
+
+t.test('a VM without data comes back', async (t) => {
+  await t.resolves(read(await buffer(writeArchive(sampleManifest(40), [{ ...image, data: [] }], () => undefined))));
 });
 
 t.test('holes and unchanged windows are not read', async (t) => {

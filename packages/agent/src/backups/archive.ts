@@ -1,13 +1,26 @@
 /** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup. */
+import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import { INDEX_FILE, MANIFEST_FILE, readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/api/vm-archive';
+import {
+  INDEX_FILE,
+  MANIFEST_BYTES_MAX,
+  MANIFEST_FILE,
+  readTarHeader,
+  TAR_BLOCK,
+  tarHeader,
+  tarPadding,
+} from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { jsonIn } from './catalog.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
-/** Largest `whole.json`, in bytes. */
-const INDEX_BYTES_MAX = 256 * 1_048_576;
+/** Most bytes of `whole.json` besides its list of pieces. */
+const INDEX_REST_BYTES = 65_536;
+/** Most bytes of that list. */
+const LIST_BYTES_MAX = 256 * 1_048_576;
+/** The text before that list. */
+const LIST_START = '"pieces":{';
 /** Written data is synced after this many bytes, so that other writers never wait for much of it. */
 const SYNC_BYTES = 64 * 1_048_576;
 const MIB = 1_048_576;
@@ -44,8 +57,37 @@ function damaged(what: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
 }
 
+/**
+ * The list that `whole.json` must have for the pieces so far. A user's file is only compared with it: to parse a long
+ * text would stop n3xd for longer than its lease.
+ */
+class PieceList {
+  readonly #hash = createHash('sha256');
+  bytes = 0;
+
+  add(name: string, length: number): void {
+    const entry = `${this.bytes === 0 ? '' : ','}"${name}":${length}`;
+    this.#hash.update(entry);
+    this.bytes += entry.length;
+  }
+
+  /** The text of `whole.json` with an empty list. Undefined when it has another list. */
+  async cutFrom(index: Buffer): Promise<string | undefined> {
+    const start = index.indexOf(LIST_START) + LIST_START.length;
+    const end = start + this.bytes;
+    const isSame =
+      index.toString('latin1', end, end + 1) === '}' &&
+      (await sha256(index.subarray(start, end))) === this.#hash.digest('hex');
+    return isSame ? index.toString('utf8', 0, start) + index.toString('utf8', end) : undefined;
+  }
+}
+
 /** The plain files of a tar stream. Its end is an error, because the reader stops at the last file. */
-async function* filesIn(stream: AsyncIterable<Uint8Array>, what: string): AsyncGenerator<[string, Buffer], never> {
+async function* filesIn(
+  stream: AsyncIterable<Uint8Array>,
+  what: string,
+  bytesMax: (name: string) => number,
+): AsyncGenerator<[string, Buffer], never> {
   const chunks = stream[Symbol.asyncIterator]();
   let rest: Uint8Array = new Uint8Array(0);
   const take = async (bytes: number): Promise<Buffer> => {
@@ -65,9 +107,8 @@ async function* filesIn(stream: AsyncIterable<Uint8Array>, what: string): AsyncG
   };
   for (;;) {
     const header = readTarHeader(await take(TAR_BLOCK));
-    if (header === undefined || header.bytes > (header.name === INDEX_FILE ? INDEX_BYTES_MAX : WINDOW)) {
-      throw damaged(what, 'one of its files has no valid header');
-    }
+    if (header === undefined) throw damaged(what, 'one of its files has no valid header');
+    if (header.bytes > bytesMax(header.name)) throw damaged(what, 'one of its files is too large');
     const data = await take(header.bytes);
     await take(tarPadding(header.bytes));
     if (header.isFile) yield [header.name, data];
@@ -90,20 +131,23 @@ export interface Sink {
 
 /** Reads a saved VM, and checks every byte. Rejects with `N3X_CORRUPT` unless it is whole. The stream stays open. */
 export async function readArchive(stream: AsyncIterable<Uint8Array>, what: string, sink: Sink): Promise<void> {
-  const files = filesIn(stream, what);
+  const list = new PieceList();
+  const files = filesIn(stream, what, (name) => {
+    if (name === INDEX_FILE) return Math.min(list.bytes, LIST_BYTES_MAX) + INDEX_REST_BYTES;
+    return name === MANIFEST_FILE ? MANIFEST_BYTES_MAX : WINDOW;
+  });
   const [firstName, first] = (await files.next()).value;
   if (firstName !== MANIFEST_FILE) throw damaged(what, `it does not begin with ${MANIFEST_FILE}`);
   const manifest = parseManifest(first.toString(), what);
   sink.begin?.(manifest);
-  const seen: string[] = [];
   let end = { position: 0, offset: 0 };
   for await (const [name, data] of files) {
     if (name === INDEX_FILE) {
-      const index = indexSchema.safeParse(jsonIn(data.toString())).data;
+      const rest = await list.cutFrom(data);
+      if (rest === undefined) throw damaged(what, `its pieces are not those in ${INDEX_FILE}`);
+      const index = indexSchema.safeParse(jsonIn(rest)).data;
       if (index?.manifest !== (await sha256(first)))
         throw damaged(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
-      const isComplete = Object.keys(index.pieces).length === seen.length && seen.every((one) => one in index.pieces);
-      if (!isComplete) throw damaged(what, `its pieces are not those in ${INDEX_FILE}`);
       return;
     }
     const { position = -1, offset = 0, hash } = placeOf(name) ?? {};
@@ -114,7 +158,7 @@ export async function readArchive(stream: AsyncIterable<Uint8Array>, what: strin
     }
     if ((await sha256(data)) !== hash) throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
     await sink.piece(position, offset, data);
-    seen.push(name);
+    list.add(name, data.length);
     end = { position, offset: offset + data.length };
   }
 }

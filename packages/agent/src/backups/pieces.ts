@@ -17,7 +17,7 @@ const NAME = /^volumes\/(\d{2})\/(\d{14})-([0-9a-f]{64})$/;
 export const indexSchema = z.object({
   /** The SHA-256 of `vm.json`. */
   manifest: z.string(),
-  /** The length of each piece by its name. */
+  /** The length of each piece by its name, in the order of the names. Readers compare its text, which has no spaces. */
   pieces: z.record(z.string().regex(NAME), z.int().min(1).max(WINDOW)),
   /** The snapshot that was read, and when all its data was last read. */
   source: z.object({ cluster: z.string(), snapshot: z.string(), readAtMs: z.number() }).optional(),
