@@ -3,7 +3,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup-target';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
-import { isOwn, listStored, type Stored } from '../backups/catalog.ts';
+import { isOfLivingProject, isOwn, listStored, type Stored } from '../backups/catalog.ts';
 import type { Restic } from '../backups/restic.ts';
 import type { Call } from './call.ts';
 import { unknownObject } from './unknown-object.ts';
@@ -59,12 +59,8 @@ export async function withRepository<T>(
  */
 function mayKnow(call: AnyCall, backup: Stored): boolean {
   const state = call.stateNow();
-  const project = projectOf(backup.vm);
-  const sinceMs = project === DEFAULT_PROJECT ? 0 : state.table('project').get(project)?.createdAtMs;
-  // restic has whole seconds.
-  const isOurs = isOwn(state.cluster, backup) && sinceMs !== undefined && backup.atMs + 1000 > sinceMs;
-  return isOurs
-    ? call.caller.seesIn('backup', project)
+  return isOwn(state.cluster, backup) && isOfLivingProject(state, backup)
+    ? call.caller.seesIn('backup', projectOf(backup.vm))
     : call.caller.allows({ action: 'backuptarget.add', project: undefined });
 }
 

@@ -1,9 +1,10 @@
 /** The backups in a repository. Their tags say all that a list needs, so no cluster has to remember them. */
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import type { Cluster } from '@n3x/core/model/cluster';
-import { vmNameSchema } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT, projectOf, vmNameSchema } from '@n3x/core/model/vm-name';
 import { z } from 'zod';
 import type { Restic } from './restic.ts';
 
@@ -38,6 +39,14 @@ export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, s
 /** Whether this cluster, or its predecessor before a recovery, has made a backup. */
 export function isOwn({ id, recoveries = [] }: Cluster, { clusterId }: Stored): boolean {
   return clusterId === id || recoveries.some(({ fromClusterId }) => fromClusterId === clusterId);
+}
+
+/** Whether a backup is younger than its project. An earlier project with the same name had other members. */
+export function isOfLivingProject(state: ClusterState, { vm, atMs }: Stored): boolean {
+  const project = projectOf(vm);
+  if (project === DEFAULT_PROJECT) return true;
+  // restic has whole seconds.
+  return atMs + 1000 > (state.table('project').get(project)?.createdAtMs ?? Number.POSITIVE_INFINITY);
 }
 
 /** Everything that n3x has stored in a repository, newest first. */

@@ -1,8 +1,9 @@
 /** Decides which snapshots of a repository a prune deletes. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import type { Cluster } from '@n3x/core/model/cluster';
 import { retained } from '@n3x/core/model/retention';
-import { isOwn, type Stored } from './catalog.ts';
+import { isOfLivingProject, isOwn, type Stored } from './catalog.ts';
 
 /**
  * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts separately, so
@@ -11,14 +12,16 @@ import { isOwn, type Stored } from './catalog.ts';
  */
 export function expired(
   stored: readonly Stored[],
+  state: ClusterState,
   cluster: Cluster,
   schedules: readonly BackupSchedule[],
   good: ReadonlySet<string>,
 ): Stored[] {
   const own = stored.filter((one) => isOwn(cluster, one));
   const old = own.filter(({ isWhole }) => !isWhole);
+  const whole = own.filter((one) => one.isWhole && isOfLivingProject(state, one));
   for (const { name, settings } of schedules) {
-    const made = own.filter((one) => one.isWhole && one.schedule === name && one.target === settings.target);
+    const made = whole.filter((one) => one.schedule === name && one.target === settings.target);
     for (const ofVm of Map.groupBy(made, ({ vmUid }) => vmUid).values()) {
       const kept = retained(settings.keep, ofVm);
       old.push(...ofVm.filter((one) => !kept.has(one) && !good.has(one.id)));

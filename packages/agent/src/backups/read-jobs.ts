@@ -145,7 +145,7 @@ export async function runPrune(work: Work): Promise<Done> {
   const stored = await listStored(work.restic());
   const state = work.state();
   const good = new Set([...state.vms()].flatMap(({ backups }) => backups?.good.map(({ id }) => id) ?? []));
-  const old = expired(stored, work.cluster, [...state.table('backupschedule').all()], good);
+  const old = expired(stored, state, work.cluster, [...state.table('backupschedule').all()], good);
   await forget(
     work,
     old.map(({ id }) => id),

@@ -24,7 +24,10 @@ t.test('a schedule has one moment a day, also when the clocks change', async (t)
 });
 
 t.test('retention deletes only old backups of its own schedules', async (t) => {
-  const { cluster } = new SampleCluster().state;
+  const sample = new SampleCluster();
+  sample.apply({ type: 'projectCreate', name: 'shop', quotas: {} }, { atMs: 5_000 });
+  const { state } = sample;
+  const { cluster } = state;
   if (cluster === undefined) throw new Error('there is no cluster');
   const usual = { target: 'vault', vm: 'db', vmUid: 'a', cluster: '', clusterId: cluster.id, schedule: 'nightly' };
   const others: Partial<Stored>[] = [
@@ -38,6 +41,12 @@ t.test('retention deletes only old backups of its own schedules', async (t) => {
       { id: 'step', isWhole: false },
       { id: 'foreign step', isWhole: false, clusterId: 'x' },
     ],
+    ...[
+      { id: 'newest of the project', atMs: 7_000 },
+      { id: 'old of the project', atMs: 6_000 },
+      { id: 'newest of an earlier project', vmUid: 'c' },
+      { id: 'old of an earlier project', vmUid: 'c' },
+    ].map((one) => ({ ...one, vm: 'shop.db', schedule: 'shop.nightly' })),
   ];
   const stored = others.map((one, at) => ({
     ...usual,
@@ -51,8 +60,10 @@ t.test('retention deletes only old backups of its own schedules', async (t) => {
   const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
   const schedule = { kind: 'backupschedule', name: 'nightly', settings, createdAtMs: 0, modifiedIndex: 1 } as const;
   t.same(
-    expired(stored, cluster, [schedule], new Set(['good'])).map(({ id }) => id),
-    ['step', 'old'],
+    expired(stored, state, cluster, [schedule, { ...schedule, name: 'shop.nightly' }], new Set(['good'])).map(
+      ({ id }) => id,
+    ),
+    ['step', 'old', 'old of the project'],
   );
 });
 
