@@ -70,6 +70,11 @@ await t.test('a cluster of the released build', async () => {
     { timeoutMs: BOOT_MS },
   );
   if (created.code !== 0) throw new Error(created.stderr);
+  // A runner is a shell at first. Its subshells look like further guests, and it has no command line during its exec.
+  await until('the runners have become hypervisors', BOOT_MS, async () => {
+    const commands = await Promise.all((await processesIn(cluster.directory)).map(commandOf));
+    return commands.filter((command) => /^\S*qemu-system-/.test(command)).length === 3;
+  });
 });
 
 await t.test('its hosts are upgraded one by one, under load', async (t) => {
