@@ -130,7 +130,9 @@ await t.test('its hosts are upgraded one by one, under load', async (t) => {
   }
   watching = false;
   await watched;
-  t.equal(seen, running, 'all VMs ran on, and nobody started one again');
+  if (!t.equal(seen, running, 'all VMs ran on, and nobody started one again')) {
+    for (const host of cluster.hosts) t.comment((await host.log()).match(/.*"(?:fence|lease|daemon)\..*/g)?.join('\n'));
+  }
   t.notMatch(waiter.printed, /next/, 'nobody else got the lock');
   holder.types('\n');
   t.equal(await holder.ended(), 0, holder.complained);
