@@ -9,68 +9,70 @@ import { intoImages, readArchive, writeArchive } from './archive.ts';
 import { type Piece, piecesOf, WINDOW } from './pieces.ts';
 import { sampleImage, sampleManifest, scratch } from './test-backups.ts';
 
-const directory = await scratch(t);
-const writes = [0, 8192, WINDOW - 100, 2 * WINDOW + 500_000].map((offset) => ({ offset, data: randomBytes(300) }));
-const image = await sampleImage(join(directory, 'image'), 40, writes);
-const archive = await buffer(writeArchive(sampleManifest(40), [image], () => undefined));
-const read = (bytes: Buffer) => readArchive(Readable.from([bytes]), 'the file', { piece: () => undefined });
-
 async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
   const list: Piece[] = [];
   for await (const piece of pieces) list.push(piece);
   return list;
 }
 
-t.test('an image comes back byte for byte, and sparse', async (t) => {
-  const copy = join(directory, 'copy');
-  await writeFile(copy, '');
-  await truncate(copy, image.bytes);
-  await intoImages([copy], (piece) => readArchive(Readable.from([archive]), 'the file', { piece }));
-  t.ok((await readFile(copy)).equals(await readFile(image.path)));
-  t.ok((await stat(copy)).blocks * 512 < 1_048_576);
-  t.ok(archive.length < 40_000, 'zeros are left out');
-});
+t.test('archives of VMs', async (t) => {
+  const directory = await scratch(t);
+  const writes = [0, 8192, WINDOW - 100, 2 * WINDOW + 500_000].map((offset) => ({ offset, data: randomBytes(300) }));
+  const image = await sampleImage(join(directory, 'image'), 40, writes);
+  const archive = await buffer(writeArchive(sampleManifest(40), [image], () => undefined));
+  const read = (bytes: Buffer) => readArchive(Readable.from([bytes]), 'the file', { piece: () => undefined });
 
-t.test('every cut, every changed byte of content and every lost piece is found', async (t) => {
-  const end = archive.lastIndexOf('}') + 1;
-  const isRefused = (bytes: Buffer) =>
-    read(bytes).then(
-      () => false,
-      (error) => error.code === 'N3X_CORRUPT',
+  await t.test('an image comes back byte for byte, and sparse', async (t) => {
+    const copy = join(directory, 'copy');
+    await writeFile(copy, '');
+    await truncate(copy, image.bytes);
+    await intoImages([copy], (piece) => readArchive(Readable.from([archive]), 'the file', { piece }));
+    t.ok((await readFile(copy)).equals(await readFile(image.path)));
+    t.ok((await stat(copy)).blocks * 512 < 1_048_576);
+    t.ok(archive.length < 40_000, 'zeros are left out');
+  });
+
+  await t.test('every cut, every changed byte of content and every lost piece is found', async (t) => {
+    const end = archive.lastIndexOf('}') + 1;
+    const isRefused = (bytes: Buffer) =>
+      read(bytes).then(
+        () => false,
+        (error) => error.code === 'N3X_CORRUPT',
+      );
+    const accepted: number[] = [];
+    for (let at = 0; at < end; at += 509) if (!(await isRefused(archive.subarray(0, at)))) accepted.push(at);
+    for (const at of [3, archive.indexOf('"vcpu": 1') + 8, archive.indexOf(writes[1]?.data ?? ''), end - 20]) {
+      const changed = Buffer.from(archive);
+      changed.writeUInt8(changed.readUInt8(at) ^ 2, at);
+      if (!(await isRefused(changed))) accepted.push(at);
+    }
+    t.same(accepted, []);
+    const [last, index] = [archive.indexOf('volumes/00/00000034'), archive.indexOf('whole.json')];
+    await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
+  });
+
+  await t.test('a text that is too long for its VM is refused before it is read', async (t) => {
+    const pieces = archive.subarray(0, archive.indexOf(INDEX_FILE));
+    await t.rejects(read(Buffer.concat([pieces, tarHeader(INDEX_FILE, 1_000_000, 0)])), /too large/);
+    await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW, 0))), /too large/);
+  });
+
+  await t.test('a VM without data comes back', async (t) => {
+    await t.resolves(read(await buffer(writeArchive(sampleManifest(40), [{ ...image, data: [] }], () => undefined))));
+  });
+
+  await t.test('holes and unchanged windows are not read', async (t) => {
+    const all = await listOf(piecesOf(image, 0, {}, () => undefined));
+    const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
+    let bytes = 0;
+    const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: 1 }] };
+    const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
+    t.same(
+      again.map(({ name }) => name),
+      all.map(({ name }) => name),
     );
-  const accepted: number[] = [];
-  for (let at = 0; at < end; at += 509) if (!(await isRefused(archive.subarray(0, at)))) accepted.push(at);
-  for (const at of [3, archive.indexOf('"vcpu": 1') + 8, archive.indexOf(writes[1]?.data ?? ''), end - 20]) {
-    const changed = Buffer.from(archive);
-    changed.writeUInt8(changed.readUInt8(at) ^ 2, at);
-    if (!(await isRefused(changed))) accepted.push(at);
-  }
-  t.same(accepted, []);
-  const [last, index] = [archive.indexOf('volumes/00/00000034'), archive.indexOf('whole.json')];
-  await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
-});
-
-t.test('a text that is too long for its VM is refused before it is read', async (t) => {
-  const pieces = archive.subarray(0, archive.indexOf(INDEX_FILE));
-  await t.rejects(read(Buffer.concat([pieces, tarHeader(INDEX_FILE, 1_000_000, 0)])), /too large/);
-  await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW, 0))), /too large/);
-});
-
-t.test('a VM without data comes back', async (t) => {
-  await t.resolves(read(await buffer(writeArchive(sampleManifest(40), [{ ...image, data: [] }], () => undefined))));
-});
-
-t.test('holes and unchanged windows are not read', async (t) => {
-  const all = await listOf(piecesOf(image, 0, {}, () => undefined));
-  const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
-  let bytes = 0;
-  const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: 1 }] };
-  const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
-  t.same(
-    again.map(({ name }) => name),
-    all.map(({ name }) => name),
-  );
-  t.equal(bytes, 300);
-  const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
-  t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
+    t.equal(bytes, 300);
+    const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
+    t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
+  });
 });

@@ -39,6 +39,8 @@ const BLANK = /\s*(?:#[^\n]*)?/y;
 /** Table headers and keys with their full paths, in order. */
 function* keysOf(text: string): Generator<KeyEntry> {
   let table: string[] = [];
+  /** For each array of tables, the number of its tables so far. */
+  const counts = new Map<string, number>();
   let position = 0;
   let line = 1;
   let lineStart = 0;
@@ -61,6 +63,12 @@ function* keysOf(text: string): Generator<KeyEntry> {
       const end = lineEnd(text, position);
       table = keyParts(text.slice(position, end).replace(/^\[+\s*/, ''));
       yield { path: table, place };
+      if (text[position + 1] === '[') {
+        const count = counts.get(table.join('.')) ?? 0;
+        counts.set(table.join('.'), count + 1);
+        table = [...table, String(count)];
+        yield { path: table, place };
+      }
       advance(end);
       continue;
     }
