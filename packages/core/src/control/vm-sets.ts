@@ -5,7 +5,7 @@
 
 import type { SetStep } from '../machine/set/commands.ts';
 import { isProven, nextToRestart, nextToUpdate, setProgress } from '../machine/set/progress.ts';
-import { wasLost } from '../machine/set/step.ts';
+import { isBeyondRescue } from '../machine/set/step.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { templateRevision, type VmSet } from '../model/vm-set.ts';
 import type { Decision } from './decision.ts';
@@ -22,7 +22,7 @@ export function nextSteps(state: ClusterState, set: VmSet): SetStep[] {
   for (const { ordinal, vm, taken } of progress.places) {
     if (vm === undefined) {
       if (!taken && progress.noRoom === undefined) steps.push({ type: 'create', ordinal });
-    } else if (wasLost(vm)) {
+    } else if (isBeyondRescue(state, vm)) {
       steps.push({ type: 'remove', ordinal });
     }
   }

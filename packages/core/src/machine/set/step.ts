@@ -14,7 +14,10 @@ import {
   type VmSet,
 } from '../../model/vm-set.ts';
 import type { Entry } from '../kind.ts';
+import { isMirroredElsewhere } from '../mirror/take-over.ts';
 import { takeAddresses } from '../network/address-allocation.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { draftUpdate } from '../vm/update.ts';
@@ -71,13 +74,14 @@ function remove(tx: Transaction, set: VmSet, ordinal: number): Verdict {
   const vm = tx.state.vm(memberName(set.name, ordinal));
   if (!isMember(set, vm)) return unchanged();
   const wanted = ordinal < set.replicas && !set.deleting;
-  if (wanted && !wasLost(vm)) return refused(set, `${vm.name} is to stay`);
+  if (wanted && !isBeyondRescue(tx.state, vm)) return refused(set, `${vm.name} is to stay`);
   return removeMember(tx, vm) ? done() : unchanged();
 }
 
-/** Whether a member was lost with its host and waits for a user's decision. */
-export function wasLost(vm: Vm): boolean {
-  return vm.assignment === null && vm.status.phase === 'lost' && !vm.deleting;
+/** Whether a member was lost with its host, and no other host has its data. With such data it waits for a user. */
+export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
+  if (vm.assignment !== null || vm.status.phase !== 'lost' || vm.deleting) return false;
+  return !isMirroredElsewhere(vm) && newestReplica(state, vm) === undefined;
 }
 
 function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: number): Verdict {
