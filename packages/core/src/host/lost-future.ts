@@ -6,3 +6,8 @@ export function isFromLostFuture(state: ClusterState, index: number): boolean {
   const recoveries = state.cluster?.recoveries ?? [];
   return index > state.index || recoveries.some((one) => index > one.lastIndex && index <= one.index);
 }
+
+/** Whether a Raft index is from before a recovery. What the log says about that time may have changed in the lost time. */
+export function isBeforeRecovery(state: ClusterState, index: number): boolean {
+  return index <= (state.cluster?.recoveries?.at(-1)?.lastIndex ?? -1);
+}

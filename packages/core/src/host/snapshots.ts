@@ -12,7 +12,7 @@ import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } f
 import { type Vm, vmVolumes } from '../model/vm.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../ports/snapshots.ts';
 import { type ActionFailure, failureText } from './backoff.ts';
-import { isFromLostFuture } from './lost-future.ts';
+import { isBeforeRecovery, isFromLostFuture } from './lost-future.ts';
 import { hostVolume } from './volume-copies.ts';
 import type { VolumeHold } from './volume-gate.ts';
 
@@ -97,6 +97,13 @@ function isWanted(state: ClusterState, hostId: number, id: string): boolean {
   return holderRecord(state, snapshot, hostId) !== undefined || snapshot.targets.some((one) => one.hostId === hostId);
 }
 
+/** Whether a snapshot may have followed its volume in the time that a recovery has lost, and left its known holders. */
+function mayBeLastCopy(state: ClusterState, snapshot: Snapshot | undefined): boolean {
+  if (snapshot?.purpose !== 'user' && snapshot?.purpose !== 'schedule') return false;
+  if (!isBeforeRecovery(state, snapshotIndex(snapshot.id))) return false;
+  return isBeforeRecovery(state, snapshot.modifiedIndex) || holdersOf(state, snapshot).length === 0;
+}
+
 /** Runs one reconciliation for one host. */
 export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
   const { state, hostId, observed, running, trouble } = input;
@@ -112,6 +119,7 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
     // What is being deleted must not be reported, even if the log wants it again.
     if (action === 'drop') continue;
     if (snapshot === undefined || !isWanted(state, hostId, id)) {
+      if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) continue;
       const isHere = action === 'fetch' || (found !== undefined && action === undefined);
       const mayTry = trouble(id)?.type !== 'drop' || trouble(id)?.isDue === true;
       if (isHere && mayTry && !isFromLostFuture(state, snapshotIndex(id))) steps.actions.push({ type: 'drop', id });

@@ -1,10 +1,13 @@
 /** Restores and grows the volumes of a host, and reports how that went. Pure. */
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { VolumeCommand } from '../machine/volume/commands.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
 import { holds } from '../model/snapshot.ts';
+import { madeAt } from '../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../ports/volumes.ts';
 import { type ActionFailure, failureText } from './backoff.ts';
+import { isBeforeRecovery } from './lost-future.ts';
 import { hostVolume } from './volume-copies.ts';
 
 /** Reports about restored and grown volumes. */
@@ -47,6 +50,11 @@ export function reconcileChanges({ state, hostId, observed, failure }: ChangeInp
     if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) continue;
     // An image must not change while another host copies it.
     if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) continue;
+    // It has grown in the time that a recovery has lost. A backup with the old size would lack its end.
+    if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
+      if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
+      continue;
+    }
     const { sizeMib, growing } = volume;
     if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
     const problem = has < sizeMib ? newProblem(uid, volume.problem) : undefined;

@@ -15,7 +15,7 @@ import { isLeaving } from '../model/move.ts';
 import { vmVolumes } from '../model/vm.ts';
 import { madeAt } from '../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../ports/volumes.ts';
-import { isFromLostFuture } from './lost-future.ts';
+import { isBeforeRecovery, isFromLostFuture } from './lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './volume-changes.ts';
 import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, reconcileCopies } from './volume-copies.ts';
 
@@ -54,7 +54,10 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
   // The host that has the volume may be this one, with its former id.
   if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return false;
   if (volume.former?.hostId === hostId) return false;
-  return volume.place !== undefined && found.epoch <= volume.writer;
+  if (volume.place === undefined || found.epoch > volume.writer) return false;
+  // The volume may have moved here in the time that a recovery has lost. Then no other host has this data.
+  if (isFromLostFuture(state, found.epoch)) return false;
+  return found.epoch < volume.writer || !isBeforeRecovery(state, volume.place.since);
 }
 
 /**

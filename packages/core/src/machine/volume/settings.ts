@@ -130,11 +130,18 @@ export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'vol
   return done();
 }
 
-/** `volumeGrown`. */
+/** `volumeGrown`. An image that is larger than the log knows gives the volume its size. */
 export function applyVolumeGrown(tx: Transaction, command: VolumeCommand<'volumeGrown'>): Verdict {
   const found = volumeOf(tx.state, command.uid);
-  if (found?.volume.growing !== true || found.volume.place?.hostId !== command.hostId) return unchanged();
-  if (found.volume.sizeMib !== command.sizeMib) return unchanged();
+  if (found?.volume.place?.hostId !== command.hostId) return unchanged();
+  const { uid, sizeMib } = command;
+  if (sizeMib > found.volume.sizeMib && command.problem === undefined) {
+    change(tx, found, { sizeMib, growing: undefined, problem: undefined });
+    const message = `${found.volume.name} has ${formatSizeMib(sizeMib)} on its disk, and not ${formatSizeMib(found.volume.sizeMib)}`;
+    tx.event({ kind: 'volume', name: uid }, 'SizeFound', message);
+    return done();
+  }
+  if (found.volume.growing !== true || found.volume.sizeMib !== sizeMib) return unchanged();
   if (command.problem !== undefined) return noteProblem(tx, found, 'grow', command.problem);
   change(tx, found, { growing: undefined, problem: undefined });
   return done();
