@@ -129,6 +129,18 @@ t.test('a restore creates a waiting VM, or nothing', async (t) => {
   t.notOk(lab.state.vm('copy')?.volumes?.[0]?.keep, 'no empty volume stays');
 });
 
+t.test('a restore that is under way leaves no volume without data behind', async (t) => {
+  const lab = new BackedUp();
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } });
+  lab.run({ type: 'backupRestore', name: 'copy', uid: 'u', spec, on: 2, of: OF, labels: [], after: 'start' });
+  const { volumes, assignment } = lab.state.vm('copy') ?? {};
+  t.match(said(lab.apply({ type: 'volumeDetach', uid: volumes?.[0]?.uid ?? '' })), /is being restored/);
+  t.match(said(lab.apply({ type: 'volumeRecreate', name: 'copy' })), /is being restored/);
+  lab.run({ type: 'vmDelete', name: 'copy', keepVolumes: true });
+  lab.run({ type: 'vmRemoved', name: 'copy', uid: 'u', hostId: 2, epoch: assignment?.epoch ?? 0 });
+  t.same([...lab.state.table('volume').all()], []);
+});
+
 t.test('a plan names all that is missing, and a copy or a test takes nothing from the original', async (t) => {
   const { state } = new BackedUp();
   const volumes = [{ name: 'data', sizeMib: 100, fsType: 'ext4' as const, pool: 'fast' }];

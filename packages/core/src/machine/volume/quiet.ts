@@ -1,7 +1,7 @@
 /** Decides from the log whether anything of a VM may be writing to its volumes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Vm, type VmPhase, wishGeneration } from '../../model/vm.ts';
+import { type Vm, type VmPhase, vmVolumes, wishGeneration } from '../../model/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
@@ -14,6 +14,10 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
   if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });
   if (vm.moving !== undefined) {
     return no(ERROR_CODES.refused, `VM ${name} is changing hosts: its volumes can be ${deed} once it has`, { name });
+  }
+  if (vmVolumes(vm).some(({ origin }) => origin?.type === 'outside')) {
+    const message = `VM ${name} is being restored: its volumes can be ${deed} when that is done. \`n3xctl backup jobs\` shows it`;
+    return no(ERROR_CODES.refused, message, { name });
   }
   if (vm.assignment === null) return undefined;
   const host = state.host(vm.assignment.hostId);

@@ -134,10 +134,12 @@ export function letGo(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean
 /** Keeps or deletes the volumes of a deleted VM, as they are marked. Call this after its record was deleted. */
 export function releaseVolumes(tx: Transaction, vm: Vm): void {
   for (const volume of vm.volumes ?? []) {
-    letGo(tx, vm, volume, volume.keep === true);
+    // A volume that waits for a backup or a file has no data, and gets none without its VM.
+    const isKept = volume.keep === true && volume.origin?.type !== 'outside';
+    letGo(tx, vm, volume, isKept);
     if (!volume.created) continue;
-    const fate = volume.keep === true ? `is kept ${placeText(volume)}` : `goes with VM ${vm.name}`;
-    tx.event({ kind: 'volume', name: volume.uid }, volume.keep === true ? 'Kept' : 'Deleted', `${volume.name} ${fate}`);
+    const fate = isKept ? `is kept ${placeText(volume)}` : `goes with VM ${vm.name}`;
+    tx.event({ kind: 'volume', name: volume.uid }, isKept ? 'Kept' : 'Deleted', `${volume.name} ${fate}`);
   }
 }
 
