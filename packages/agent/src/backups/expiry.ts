@@ -1,14 +1,21 @@
 /** Decides which snapshots of a repository a prune deletes. */
+import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import type { Cluster } from '@n3x/core/model/cluster';
 import { retained } from '@n3x/core/model/retention';
 import { isOfLivingProject, isOwn, type Stored } from './catalog.ts';
 
+/** The ids of the backups that stay whatever their age: the last good ones, and those that a job waits to read. */
+export function inUse(state: ClusterState): Set<string> {
+  const good = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ id }) => id) ?? []);
+  return new Set([...good, ...activeJobs(state).flatMap(({ backup }) => backup ?? [])]);
+}
+
 /**
  * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts separately, so
  * a new VM never pushes out the backups of a deleted one with the same name. `stored` has the newest first. `good` has
- * the ids of the last good backups, which always stay.
+ * the ids from {@link inUse}.
  */
 export function expired(
   stored: readonly Stored[],

@@ -7,7 +7,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { intoImages, readArchive, type Sink } from './archive.ts';
 import { listStored } from './catalog.ts';
-import { expired } from './expiry.ts';
+import { expired, inUse } from './expiry.ts';
 import { type Done, sizeText, until, type Work } from './job.ts';
 import { ResticError } from './restic.ts';
 
@@ -144,8 +144,7 @@ export async function runDelete(work: Work): Promise<Done> {
 export async function runPrune(work: Work): Promise<Done> {
   const stored = await listStored(work.restic());
   const state = work.state();
-  const good = new Set([...state.vms()].flatMap(({ backups }) => backups?.good.map(({ id }) => id) ?? []));
-  const old = expired(stored, state, work.cluster, [...state.table('backupschedule').all()], good);
+  const old = expired(stored, state, work.cluster, [...state.table('backupschedule').all()], inUse(state));
   await forget(
     work,
     old.map(({ id }) => id),

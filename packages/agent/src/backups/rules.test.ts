@@ -1,11 +1,11 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SampleCluster } from '@n3x/core/machine/sample';
+import { SampleCluster, sampleSpec } from '@n3x/core/machine/sample';
 import { repositoryProblem } from '@n3x/core/model/backup-target';
 import t from 'tap';
 import type { Stored } from './catalog.ts';
 import { accessTo } from './credentials.ts';
-import { expired } from './expiry.ts';
+import { expired, inUse } from './expiry.ts';
 import { slotsAround } from './slots.ts';
 import { scratch } from './test-backups.ts';
 
@@ -65,6 +65,16 @@ t.test('retention deletes only old backups of its own schedules', async (t) => {
     ),
     ['step', 'old', 'old of the project'],
   );
+});
+
+t.test('retention spares a backup until its restore has ended', async (t) => {
+  const lab = new SampleCluster();
+  const of = { target: 'vault', backup: 'a'.repeat(64), vm: 'db' };
+  lab.apply({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  lab.apply({ type: 'backupRestore', name: 'db', uid: 'u', spec: sampleSpec(), on: 1, of, labels: [], after: 'start' });
+  t.same([...inUse(lab.state)], [of.backup]);
+  lab.apply({ type: 'backupCancel', job: `j${lab.state.index}` });
+  t.same([...inUse(lab.state)], []);
 });
 
 t.test('a repository names no password, option or program', async (t) => {
