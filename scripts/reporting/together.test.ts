@@ -30,7 +30,8 @@ t.test('every file gives its own result, whatever became of the one before', asy
       cwd: directory,
       env: process.env,
       jobs,
-      timeout: 4,
+      // This includes the start of a process, which takes seconds on a busy machine.
+      timeout: 12,
       onFile: (result) => results.set(result.name.slice(directory.length + 1), result),
     });
     const counts = Object.fromEntries([...results].map(([name, { passed, failed }]) => [name, [passed, failed]]));

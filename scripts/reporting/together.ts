@@ -53,6 +53,8 @@ class Runner {
     stderr.on('data', (part: Buffer) => this.#output.push(part.toString()));
     const lines = createInterface({ input: stdout });
     lines.on('line', (line) => this.#line(line));
+    // The process may end before it has read the name of its next file. That file fails below.
+    this.#child.stdio[3]?.on('error', (error) => this.#output.push(error.message));
     const closed = once(this.#child, 'close');
     this.#next();
     const [code, signal] = (await closed) as [number | null, NodeJS.Signals | null];
