@@ -8,6 +8,7 @@ import type { Issue } from '@n3x/core/model/issues';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
 import type { VmSpec } from '@n3x/core/model/vm';
+import { maxLossNotes } from './max-loss.ts';
 import { invalid } from './problems.ts';
 
 /**
@@ -51,7 +52,7 @@ export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] }
   if (spec.secrets !== undefined && spec.source.kind === 'flake') {
     notes.push("the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets");
   }
-  if (spec.maxLossSeconds !== undefined) notes.push(LEASE_NOTE);
+  if (spec.maxLossSeconds !== undefined) notes.push(LEASE_NOTE, ...maxLossNotes(state, spec));
   return notes.length === 0 ? {} : { notes };
 }
 

@@ -14,6 +14,7 @@ import { USER_NETWORKING } from '@n3x/core/model/role';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { slicedQueue } from '../../slices/sliced-queue.ts';
 import type { Call } from '../call.ts';
+import { checkMaxLoss } from '../max-loss.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
 import { refuseLargePackets } from './networks.ts';
@@ -35,6 +36,7 @@ async function earlyRefusals(call: PlanCall, state: ClusterState): Promise<Map<D
     const spec = specOf(declared);
     try {
       if (spec !== undefined) checkVmRequest({ spec }, specOf(before && declarationOf(before)));
+      if (declared.kind === 'vm') checkMaxLoss(state, declared);
       if (declared.kind !== 'network' || before !== undefined) continue;
       if (!call.caller.allows({ action: 'network.create', name: declared.name })) continue;
       await refuseLargePackets(call, declared);

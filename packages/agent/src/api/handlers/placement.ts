@@ -7,6 +7,7 @@ import { draftVm } from '@n3x/core/machine/vm/vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
 import type { Call } from '../call.ts';
+import { checkMaxLoss } from '../max-loss.ts';
 import { vmData } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
@@ -38,6 +39,7 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
   const state = await call.stateFor('linearizable');
   const { name, spec, power } = call.body;
   checkVmRequest(call.body, state.vm(name)?.spec);
+  checkMaxLoss(state, call.body);
   for (const need of specNeeds(state, name, spec)) call.caller.require(need);
   const at = { index: state.index, atMs: Date.now() };
   const draft = draftVm(state, state.cluster, { name, uid: 'plan', spec, power }, at);

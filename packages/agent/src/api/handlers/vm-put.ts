@@ -9,6 +9,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../../access/caller.ts';
 import type { ApiBackend } from '../backend.ts';
 import type { Call } from '../call.ts';
+import { checkMaxLoss } from '../max-loss.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmView } from '../views.ts';
 import { checkVmRequest, notesOn } from '../vm-request.ts';
@@ -53,6 +54,7 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
     caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
   }
   checkVmRequest(body, before.vm(name)?.spec);
+  checkMaxLoss(before, { ...body, name });
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const vm = state.vm(name);

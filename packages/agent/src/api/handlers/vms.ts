@@ -9,6 +9,7 @@ import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import type { Call } from '../call.ts';
+import { checkMaxLoss } from '../max-loss.ts';
 import { vmData } from '../snapshot-view.ts';
 import { unknownObject } from '../unknown-object.ts';
 import { vmBrief, vmView } from '../views.ts';
@@ -39,6 +40,7 @@ async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
 async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>> {
   const { name, spec, power } = call.body;
   checkVmRequest(call.body, call.backend.state()?.vm(name)?.spec);
+  checkMaxLoss(call.backend.state(), call.body);
   const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
   return { ...(await shown(call, name, done)), ...notesOn(call.stateNow(), spec) };
 }

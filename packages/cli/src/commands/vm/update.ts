@@ -66,10 +66,11 @@ async function change(
     const asked = await checkedSpec(await make(present));
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };
-    const tell = () => {
+    const tell = (notes: readonly string[] = []) => {
       for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
       if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)
         context.note(`note: ${LEASE_NOTE}`);
+      context.warn(notes.filter((note) => note !== LEASE_NOTE && !privateKeyNotes(spec).includes(note)));
       if (kept.failover === undefined) return;
       context.note(`note: ${name} keeps --failover ${kept.failover}, which cannot change while it has a host`);
     };
@@ -88,7 +89,7 @@ async function change(
         query: {},
         body,
       });
-      tell();
+      tell(answer.notes);
       return await showVm(context, answer, waits ? deadlines.whole : undefined, 'update');
     } catch (error) {
       const overtaken =

@@ -201,3 +201,29 @@ t.test('a failover says what it would lose, and waits for consent', async (t) =>
   });
   t.match((await ctl('host show n1')).stdout, new RegExp(`Replaced ${old}: +data of web, written after`));
 });
+
+t.test('--max-loss says when a pool cannot make replicas', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  const onExt4 = (hostId: number): void => {
+    const { addresses, settings, facts } = data.state.host(hostId) ?? {};
+    if (addresses === undefined || settings === undefined || facts === undefined) throw new Error('no such host');
+    const can = { backend: 'ext4', snapshots: 'copy', changes: false } as const;
+    const pools = [{ name: 'default', sizeMib: 1024, can }];
+    lab.must({ type: 'hostReport', hostId, addresses, settings, facts: { ...facts, pools } });
+  };
+  const create = (more: string) => ctl(`vm create ${more} --no-ssh --volume data:32M:/data --max-loss 5m`);
+  const refused = { code: 7, stderr: /^[^\n]*needs replicas, but pool default of n1.* leave out --max-loss\n$/ };
+  const noted = { code: 0, stderr: /pool default of n1.* does not protect it there/ };
+  data.vm('web');
+  data.stop('web');
+  onExt4(1);
+  t.match(await create('mixed'), noted);
+  t.match(await create('pinned --host n1'), refused);
+  t.notMatch((await create('safe --host n2')).stderr, /does not protect/);
+  onExt4(2);
+  t.match(await create('db'), refused);
+  t.match(await create('db --dry-run'), refused);
+  t.equal(data.state.vm('db'), undefined);
+  t.match(await create('db --no-start'), noted);
+  t.match(await ctl('vm update web --max-loss 5m'), noted);
+});
