@@ -26,7 +26,8 @@ t.test('a VM is backed up and exported', async (t) => {
   await ok(first, 'vm stop db --wait');
   t.match(await ok(first, 'backup now db'), /^backup [0-9a-f]{8}: db is in vault; read /);
   t.match(await ok(first, 'vm show db'), /Last backup: +[0-9a-f]{8} in vault/);
-  await ok(first, `vm export db ${file}`);
+  await writeFile(file, 'an older export');
+  await ok(first, `vm export db ${file} --force`);
   t.ok((await stat(file)).size < 8 * 1_048_576, 'the file leaves out the holes');
   const told = `${await first.log()}${await ok(first, 'events -o json')}${await ok(first, 'backup target list -o json')}`;
   t.notOk(told.includes(await readFile(key, 'utf8')), 'the key is only in its file');

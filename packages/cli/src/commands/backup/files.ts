@@ -102,8 +102,10 @@ export async function exportVm(
     return;
   }
   const path = await realpath(resolve(cwd, file)).catch(() => resolve(cwd, file));
-  if ((await stat(path).catch(() => undefined))?.isFile() === false) {
-    throw new UsageError(`${file} is no plain file: name one, or - for standard output`);
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isFile() === false) throw new UsageError(`${file} is no plain file: name one, or - for standard output`);
+  if (found !== undefined && found.size > 0 && flags.force !== true) {
+    throw new N3xError(ERROR_CODES.conflict, `${file} exists: choose another name, or add --force`);
   }
   const beside = await openBeside(path);
   try {

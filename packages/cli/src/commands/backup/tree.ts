@@ -179,6 +179,7 @@ export function addVmFiles(add: AddVerb): void {
   })
     .argument('<name>', 'name of the VM')
     .argument('<path>', 'the file, or - for standard output')
+    .option('--force', 'replace the file if it exists')
     .option(...QUIESCE);
   created(
     add({

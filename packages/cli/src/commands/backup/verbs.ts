@@ -14,6 +14,7 @@ export interface Flags extends Partial<Record<'target' | 'as' | 'to' | 'pool', s
   readonly start?: boolean;
   readonly quiesce?: true;
   readonly full?: true;
+  readonly force?: true;
   readonly allProjects?: true;
 }
 

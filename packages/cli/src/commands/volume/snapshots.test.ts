@@ -1,4 +1,6 @@
 /** The verbs of snapshots and replicas, against the real API and state machine. The test plays the hosts. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { guarded } from '@n3x/agent/access/test-access';
 import { withData } from '@n3x/agent/access/test-data';
@@ -226,4 +228,15 @@ t.test('--max-loss says when a pool cannot make replicas', async (t) => {
   t.equal(data.state.vm('db'), undefined);
   t.match(await create('db --no-start'), noted);
   t.match(await ctl('vm update web --max-loss 5m'), noted);
+});
+
+t.test('an export keeps a file that exists', async (t) => {
+  const { data, ctl } = await setUp(t);
+  data.vm('web');
+  const file = join(t.testdir({ 'web.tar': 'the only copy' }), 'web.tar');
+  const { index } = data.state;
+  t.match(await ctl(`vm export web ${file}`), { code: 4, stderr: /exists: choose another name, or add --force\n$/ });
+  t.equal(data.state.index, index, 'no job has started');
+  t.match(await ctl(`vm export nobody ${file} --force`), { code: 3 });
+  t.equal(await readFile(file, 'utf8'), 'the only copy');
 });
