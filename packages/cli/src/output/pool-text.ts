@@ -35,8 +35,8 @@ export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): s
     { head: 'POOL', cell: ({ name }) => name },
     { head: 'BACKEND', cell: ({ can }) => printable(can?.backend ?? '-') },
     { head: 'SIZE', cell: ({ capacityMib }) => size(capacityMib) },
-    { head: 'USED', cell: ({ usedMib }) => size(usedMib) },
-    { head: 'FREE', cell: ({ freeMib }) => size(freeMib) },
+    { head: 'ASSIGNED', cell: ({ usedMib }) => size(usedMib) },
+    { head: 'UNASSIGNED', cell: ({ freeMib }) => size(freeMib) },
     {
       head: 'SNAPSHOTS',
       cell: ({ can }) => (can ? paint(SNAPSHOTS[can.snapshots].tone, SNAPSHOTS[can.snapshots].cell) : '-'),

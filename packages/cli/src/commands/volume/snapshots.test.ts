@@ -150,6 +150,11 @@ t.test('settings, growth and pools', async (t) => {
   t.match((await answered('volume grow web-data +36M', grown)).stdout, 'grown from 64M to 100M');
   t.match((await ctl('vm show web')).stdout, /Volume data: +100M/);
   t.match((await ctl('volume pools --host n1')).stdout, /\nn1 +default +xfs +1G +100M +924M +instant +changes +-\n$/);
+  t.match(
+    (await ctl('volume pools')).stdout,
+    /SIZE +ASSIGNED +UNASSIGNED /,
+    'it does not claim to know the free space',
+  );
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
   t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
   data.stop('web');

@@ -87,6 +87,8 @@ The value "default" removes a setting. A replica always has all volumes of the V
     name: 'pools',
     description: 'list the pools of all hosts, and what each can do',
     examples: ['n3xctl volume pools', 'n3xctl volume pools --host n1 -o wide'],
+    notes:
+      'ASSIGNED adds up the sizes of volumes and replicas. Snapshots and other files can fill the disk before that.',
     load: async () => (await import('./settings.ts')).pools,
   }).option('--host <host>', 'only the pools of this host');
 }
