@@ -21,6 +21,12 @@ const hello = (hostPort: number, publicKey: string) => [
   ...['--forward', `${hostPort}:${GUEST_PORT}`, '--ready', `http:${GUEST_PORT}`],
 ];
 
+const USAGE = `Usage: npm start [-- OPTIONS]
+
+  --once        end as soon as the guest has booted
+  --pool DIR    keep the volumes in a new folder in DIR. On XFS or btrfs, running VMs get snapshots and replicas
+  --help        show this text`;
+
 const began = performance.now();
 const ended = new AbortController();
 let signals = 0;
@@ -121,8 +127,16 @@ function untilEnded(): Promise<void> {
 }
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({ options: { once: { type: 'boolean', default: false } } });
-  const place = await takePlace(CLONE);
+  const { values } = parseArgs({
+    options: { once: { type: 'boolean', default: false }, pool: { type: 'string' }, help: { type: 'boolean' } },
+  });
+  if (values.help === true) {
+    console.log(USAGE);
+    return 0;
+  }
+  // npm runs scripts in the clone, and tells where the user was.
+  const poolsIn = values.pool === undefined ? undefined : resolve(process.env['INIT_CWD'] ?? '', values.pool);
+  const place = await takePlace(CLONE, poolsIn);
   const cluster = new DevCluster(place, ended.signal);
   let reason: string | undefined;
   try {
@@ -165,5 +179,6 @@ try {
   process.exitCode = await main();
 } catch (error) {
   console.error(`npm start failed: ${describe(error)}`);
+  if (error instanceof TypeError) console.error('`npm start -- --help` lists the options');
   process.exitCode = error instanceof TypeError ? 2 : 1;
 }

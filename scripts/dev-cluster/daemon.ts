@@ -26,7 +26,8 @@ export class Daemon {
     this.#directory = join(place.root, name);
     this.socket = join(place.short, name, 'n3xd.sock');
     const state = join(place.short, name, 'microvms');
-    for (const directory of [this.#directory, state]) mkdirSync(directory, { recursive: true });
+    const pools = place.pools === undefined ? [] : [join(place.pools, name)];
+    for (const directory of [this.#directory, state, ...pools]) mkdirSync(directory, { recursive: true });
     const guest = `path:${join(CLONE, 'examples', 'tiny-guest')}`;
     writeFileSync(
       this.#file('n3xd.toml'),
@@ -39,6 +40,7 @@ export class Daemon {
         nix: { nixpkgs: guest, microvm: guest, extra_config: nixConfig() },
         metrics: { listen: this.metricsAddress },
         log: { level: 'info', format: 'json' },
+        ...Object.fromEntries(pools.map((path) => ['[pools]', { name: 'default', path }])),
       }),
     );
   }

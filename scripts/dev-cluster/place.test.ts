@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { findMarked, startTicks } from '../processes/marked.ts';
@@ -48,4 +48,20 @@ t.test('sockets get a separate short directory if the path of the clone is long'
   t.ok(place.short.length < 60);
   await removePlace(place);
   t.notOk(existsSync(place.short));
+});
+
+t.test('pools in a directory of the user are removed, and nothing else there', async (t) => {
+  const clone = t.testdir({ disk: { precious: 'x' } });
+  const [disk, file] = [join(clone, 'disk'), join(clone, '.n3x', 'run.json')];
+  const killed = (more = {}) =>
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), startTicks: 'never', ...more }));
+  await t.rejects(takePlace(clone, join(clone, 'dsik')), { message: /--pool: cannot write to .*dsik/ });
+  t.notOk(existsSync(join(clone, '.n3x')));
+  await takePlace(clone, disk);
+  t.equal(readdirSync(disk).length, 2);
+  killed();
+  await takePlace(clone);
+  killed({ pools: disk });
+  await removePlace(await takePlace(clone, disk));
+  t.same(readdirSync(disk), ['precious']);
 });

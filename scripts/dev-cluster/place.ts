@@ -14,6 +14,7 @@ export const MARK = 'N3X_DEV_CLUSTER';
 /** Linux accepts Unix socket paths up to 107 bytes. A VM's sockets have paths longer than `short` by this number. */
 const SOCKET_PATH_BYTES_MAX = 107;
 const DEEPEST_SOCKET = `/n1/microvms/${'v'.repeat(24)}/${'v'.repeat(24)}.sock`;
+const POOLS_PREFIX = 'n3x-pools-';
 
 /** Directories of one run. */
 export interface Place {
@@ -23,6 +24,8 @@ export interface Place {
   readonly short: string;
   /** Value of {@link MARK} in this run's processes. */
   readonly mark: string;
+  /** Directory of this run for the hosts' default pools, if the user chose a file system for them. */
+  readonly pools?: string | undefined;
 }
 
 interface RunFile {
@@ -30,13 +33,25 @@ interface RunFile {
   readonly startTicks: string;
   readonly mark: string;
   readonly short: string;
+  readonly pools?: string | undefined;
 }
 
 /** A reason to end whose message is for the user. */
 export class StartError extends Error {}
 
-/** Takes the clone's lock, after cleaning up after a killed run. Throws `StartError` when another run is alive. */
-export async function takePlace(clone: string): Promise<Place> {
+function makePools(directory: string): string {
+  try {
+    return mkdtempSync(join(directory, POOLS_PREFIX));
+  } catch {
+    throw new StartError(`--pool: cannot write to ${directory}: name a directory that exists and is yours`);
+  }
+}
+
+/**
+ * Takes the clone's lock, after cleaning up after a killed run. Throws `StartError` when another run is alive. With
+ * `poolsIn`, the volumes get a new directory in that one.
+ */
+export async function takePlace(clone: string, poolsIn?: string): Promise<Place> {
   const root = join(clone, '.n3x');
   const file = join(root, 'run.json');
   const before = readRunFile(file);
@@ -47,21 +62,24 @@ export async function takePlace(clone: string): Promise<Place> {
   }
   if (existsSync(root)) {
     console.log('cleaning up after a run that was killed');
-    await removePlace({ root, short: before?.short ?? root, mark: before?.mark ?? '' });
+    await removePlace({ root, short: before?.short ?? root, mark: before?.mark ?? '', pools: before?.pools });
   }
+  const pools = poolsIn === undefined ? undefined : makePools(poolsIn);
   mkdirSync(root, { recursive: true });
   const fits = Buffer.byteLength(root + DEEPEST_SOCKET) <= SOCKET_PATH_BYTES_MAX;
-  const place: Place = { root, short: fits ? root : mkdtempSync(join(tmpdir(), 'n3x-')), mark: randomUUID() };
+  const place: Place = { root, short: fits ? root : mkdtempSync(join(tmpdir(), 'n3x-')), mark: randomUUID(), pools };
   const run: RunFile = {
     pid: process.pid,
     startTicks: startTicks(process.pid) ?? '',
     mark: place.mark,
     short: place.short,
+    pools,
   };
   try {
     writeFileSync(file, JSON.stringify(run), { flag: 'wx' });
   } catch (error) {
     if (place.short !== root) rmSync(place.short, { recursive: true, force: true });
+    if (pools !== undefined) rmSync(pools, { recursive: true, force: true });
     if (error instanceof Error && 'code' in error && error.code === 'EEXIST') {
       throw new StartError('another cluster is starting in this clone: end it first');
     }
@@ -77,6 +95,7 @@ export async function takePlace(clone: string): Promise<Place> {
 export async function removePlace(place: Place, graceMilliseconds = 2000): Promise<string[]> {
   const killed = place.mark === '' ? [] : await endMarked(MARK, place.mark, graceMilliseconds);
   rmSync(place.short, { recursive: true, force: true });
+  if (place.pools !== undefined) rmSync(place.pools, { recursive: true, force: true });
   rmSync(place.root, { recursive: true, force: true });
   return killed.map((found) => found.command);
 }
@@ -90,10 +109,11 @@ function readRunFile(file: string): RunFile | undefined {
     return undefined;
   }
   if (typeof read !== 'object' || read === null) return undefined;
-  const { pid, startTicks, mark, short } = read as Partial<Record<keyof RunFile, unknown>>;
+  const { pid, startTicks, mark, short, pools } = read as Partial<Record<keyof RunFile, unknown>>;
   if (typeof pid !== 'number' || typeof startTicks !== 'string') return undefined;
   if (typeof mark !== 'string' || typeof short !== 'string') return undefined;
   // This path will be deleted, so a damaged file must not name anything else.
   if (short !== dirname(file) && !basename(short).startsWith('n3x-')) return undefined;
-  return { pid, startTicks, mark, short };
+  const isOurs = typeof pools === 'string' && basename(pools).startsWith(POOLS_PREFIX);
+  return { pid, startTicks, mark, short, pools: isOurs ? pools : undefined };
 }
