@@ -21,6 +21,10 @@ const onlyVm = (name: string): Promise<unknown> =>
 
 t.test('a VM is backed up and exported', async (t) => {
   await ok(first, `vm create db ${GUEST_FLAGS} --volume name=data,size=64M,mount=/data`);
+  t.match(await ctl(first, `backup target add closed rest:http://127.0.0.1:1/x --key-file ${key}`), {
+    code: 1,
+    stderr: /^[^\n]*does not answer \(connection refused\): check its address[^\n]*\n$/,
+  });
   t.match(await ok(first, target), /with a new repository/);
   t.match(await consoleOf(first, 'db'), /boot 1 of this volume/);
   await ok(first, 'vm stop db --wait');

@@ -19,6 +19,8 @@ const RETRIES_MAX = 3;
 /** Most bytes of output. */
 const OUTPUT_BYTES_MAX = 256 * 1_048_576;
 const RETRYING = /returned error, retrying/g;
+/** What restic and ssh say when they do not reach a server. */
+const NO_ANSWER = /connection refused|connection timed out|no route to host|no such host|could not resolve hostname/i;
 
 /** What this host adds to a target. */
 export interface ResticHost {
@@ -149,6 +151,11 @@ export class Restic {
     if (code === 10 || /unable to open config file.*(?:does not exist|no such file)/.test(stderr)) {
       const message = `host ${host} finds no repository at ${settings.repository} for backup target ${name}: check that its disk is mounted and its server has it`;
       return new ResticError('missing', message, said);
+    }
+    const silent = NO_ANSWER.exec(stderr)?.[0].toLowerCase();
+    if (silent !== undefined) {
+      const message = `host ${host} cannot use backup target ${name}: ${settings.repository} does not answer (${silent}): check its address, and that its server runs`;
+      return new ResticError('other', message, said);
     }
     return new ResticError('other', `host ${host} cannot use backup target ${name}: ${said}`, said);
   }
