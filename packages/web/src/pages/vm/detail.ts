@@ -21,6 +21,7 @@ import { Usage } from '../usage.ts';
 import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
 import { Builds } from './builds.ts';
+import { ifHostDies } from './if-host-dies.ts';
 import { Placement } from './placement.ts';
 
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
@@ -88,7 +89,7 @@ function overview(vm: VmView): View {
             spec.source.kind === 'flake'
               ? code(`${spec.source.ref}#${spec.source.attribute}`)
               : `inline, ${spec.source.hypervisor}`,
-          'If its host dies': vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host',
+          'If its host dies': ifHostDies(vm),
           Labels: tags(spec.labels),
         }),
         h(

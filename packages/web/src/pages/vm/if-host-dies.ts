@@ -1,0 +1,17 @@
+/** What the settings of a VM say about the death of its host. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { roughDuration } from '@n3x/core/model/duration';
+
+/** The text for the page of a VM. A VM with replicas restarts by itself only within its limit for lost data. */
+export function ifHostDies(vm: {
+  readonly failover: VmView['failover'];
+  readonly spec: Pick<VmView['spec'], 'maxLossSeconds'>;
+  readonly replicas?: object | undefined;
+}): string {
+  const { maxLossSeconds } = vm.spec;
+  if (maxLossSeconds !== undefined) {
+    return `it continues from its replica, if that is at most ${roughDuration(maxLossSeconds * 1000)} old`;
+  }
+  if (vm.replicas !== undefined) return 'it waits for the host, or for your failover to its replica';
+  return vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host';
+}
