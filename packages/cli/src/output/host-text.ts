@@ -85,8 +85,8 @@ function restartText({ restarting }: HostView, nowMs: number): string | undefine
 
 /** One pool in a line. */
 function poolText({ path, capacityMib, usedMib, freeMib, reservedMib }: HostView['pools'][number]): string {
-  if (capacityMib === null || freeMib === null) return `${formatMemory(usedMib)} used, size not known`;
-  const amounts = `${formatMemory(usedMib)} used, ${formatMemory(reservedMib)} reserved, ${formatMemory(freeMib)} free of ${formatMemory(capacityMib)}`;
+  if (capacityMib === null || freeMib === null) return `${formatMemory(usedMib)} assigned, size not known`;
+  const amounts = `${formatMemory(usedMib)} assigned, ${formatMemory(reservedMib)} reserved, ${formatMemory(freeMib)} unassigned of ${formatMemory(capacityMib)}`;
   return `${amounts}, in ${printable(path ?? '')}`;
 }
 

@@ -156,6 +156,7 @@ t.test('settings, growth and pools', async (t) => {
     'it does not claim to know the free space',
   );
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
+  t.match((await ctl('host show n1')).stdout, /100M assigned, 0M reserved, 924M unassigned of 1G/);
   t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
   data.stop('web');
   t.match(await ctl('vm update web --max-loss 15m'), { code: 0, stderr: /ends whenever the cluster has no quorum/ });
