@@ -29,6 +29,7 @@ t.test('a VM is backed up and exported', async (t) => {
   t.match(await consoleOf(first, 'db'), /boot 1 of this volume/);
   await ok(first, 'vm stop db --wait');
   t.match(await ok(first, 'backup now db'), /^backup [0-9a-f]{8}: db is in vault; read /);
+  t.match((await ctl(first, 'backup list dbb')).stderr, /dbb has no backup/);
   t.match(await ok(first, 'vm show db'), /Last backup: +[0-9a-f]{8} in vault/);
   await writeFile(file, 'an older export');
   await ok(first, `vm export db ${file} --force`);

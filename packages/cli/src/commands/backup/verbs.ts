@@ -50,6 +50,8 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
   await showList(context, answer, { name: ({ id }) => id.slice(0, 8), table: backupTable });
   if (answer.problems.length > 0)
     throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
+  if (vm !== undefined && answer.items.length === 0)
+    context.tell(`${vm} has no backup: "n3xctl backup list" shows all`);
 }
 
 /** `backup restore BACKUP`. */
