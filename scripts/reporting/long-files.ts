@@ -32,6 +32,8 @@ const LONG: readonly string[] = [
   'tests/e2e/microvm.test.ts',
   'tests/e2e/login.test.ts',
   'tests/e2e/health.test.ts',
+  'tests/e2e/failover-with-data.test.ts',
+  'tests/e2e/pools.test.ts',
   'tests/e2e/lan.test.ts',
   'tests/e2e/wrong-input.test.ts',
   'tests/e2e/secrets.test.ts',

@@ -45,6 +45,7 @@ await t.test('a host joins as soon as there is a token for it', async (t) => {
   await writeFile(tokenFile(n2), 'none\n');
   for (const host of [n2, n3]) await invite(host);
   await until('all are in', WAIT_MS, async () => (await up(n1)).length === 3);
+  await until('n2 has caught up', WAIT_MS, async () => (await up(n2)).length === 3);
   t.same(await up(n2), ['n1', 'n2', 'n3']);
 });
 

@@ -2,7 +2,6 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { forAnyBuild } from '@n3x/core/host/self-report';
 import { parseToken } from '@n3x/core/join/token';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_ID } from '@n3x/core/machine/bootstrap';
 import type { HostFacts } from '@n3x/core/model/host';
@@ -245,12 +244,7 @@ export class Daemon {
         requireJoinable(former, { clusterPrefix: token.clusterPrefix, hasQuorum });
       }
       const { name } = this.config;
-      const self = {
-        uid: randomUUID(),
-        name,
-        addresses: this.addresses,
-        ...forAnyBuild(this.#info().settings, this.#facts),
-      };
+      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses, facts: this.#facts };
       const accepted = await findAndJoin(
         this.#node,
         token,

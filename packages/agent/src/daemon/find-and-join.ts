@@ -1,5 +1,6 @@
 /** Joins at the token's addresses. If they are outdated, finds the members on the local network. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
+import { forAnyBuild } from '@n3x/core/host/self-report';
 import type { JoinToken } from '@n3x/core/join/token';
 import { type JoiningHost, joinCluster } from '../transport/join-client.ts';
 import type { JoinAccepted } from '../transport/join-messages.ts';
@@ -10,6 +11,16 @@ import type { PeerNode } from '../transport/node.ts';
 /** Errors of a join that suggest that the members have moved. */
 const ELSEWHERE: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.unreachable, ERROR_CODES.identity]);
 
+/** Like `joinCluster`. An older build refuses fields that it does not know, so a second request leaves them out. */
+const joinAnyBuild: typeof joinCluster = async (node, token, host, timeoutMs) => {
+  try {
+    return await joinCluster(node, token, host, timeoutMs);
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.invalid) throw error;
+    return await joinCluster(node, token, { ...host, ...forAnyBuild(host.settings, host.facts) }, timeoutMs);
+  }
+};
+
 /** Like `joinCluster`. When no member is reachable, asks through `exits` where they are, and tries there. */
 export async function findAndJoin(
   node: PeerNode,
@@ -19,11 +30,11 @@ export async function findAndJoin(
   timeoutMs: number | undefined,
 ): Promise<JoinAccepted> {
   try {
-    return await joinCluster(node, token, host, timeoutMs);
+    return await joinAnyBuild(node, token, host, timeoutMs);
   } catch (error) {
     if (exits.length === 0 || !(error instanceof N3xError) || !ELSEWHERE.has(error.code)) throw error;
     const addresses = await findMembers(token, node.peerId, exits);
     if (addresses.length === 0) throw error;
-    return await joinCluster(node, { ...token, addresses }, host, timeoutMs);
+    return await joinAnyBuild(node, { ...token, addresses }, host, timeoutMs);
   }
 }
