@@ -401,6 +401,8 @@ export class Daemon {
       stored,
       this.#info(),
     );
+    // News that came during the start had no receiver, for example the result of the test of the dead-man's switch.
+    this.#member.tell(this.#info());
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
     this.#snapshots.observeAgain();
