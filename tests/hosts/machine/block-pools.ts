@@ -38,7 +38,7 @@ const TYPES = new Map([
   ],
 ]);
 
-/** The filter is that of the manual. The rest spares an emulated machine work. */
+/** The filter is the same as in the manual. The rest spares an emulated machine work. */
 const LVM_SETTINGS = `devices/global_filter = [ "r|^/dev/zvol/.*/n3x_|" ]
 activation/monitoring = 0
 activation/reserved_memory = 0

@@ -15,7 +15,7 @@ import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { jsonIn } from './catalog.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
-/** Most bytes of `whole.json` besides its list of pieces. */
+/** Most bytes of `whole.json` without its list of pieces. */
 const INDEX_REST_BYTES = 65_536;
 /** Most bytes of that list. */
 const LIST_BYTES_MAX = 256 * 1_048_576;

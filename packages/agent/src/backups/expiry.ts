@@ -6,7 +6,7 @@ import type { Cluster } from '@n3x/core/model/cluster';
 import { retained } from '@n3x/core/model/retention';
 import { isOfLivingProject, isOwn, type Stored } from './catalog.ts';
 
-/** The ids of the backups that stay whatever their age: the last good ones, and those that a job waits to read. */
+/** The ids of the backups that stay whatever their age: the last good ones, and any backup that a job waits to read. */
 export function inUse(state: ClusterState): Set<string> {
   const good = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ id }) => id) ?? []);
   return new Set([...good, ...activeJobs(state).flatMap(({ backup }) => backup ?? [])]);

@@ -1,5 +1,5 @@
 /**
- * Does the backup jobs that the log gives to this host, and asks for those that schedules want. It looks at the state
+ * Does the backup jobs that the log gives to this host, and asks for the jobs that schedules want. It looks at the state
  * again and again, and `apply` checks each of its proposals. So a restart or an old state does no harm.
  */
 import { randomUUID } from 'node:crypto';

@@ -77,7 +77,7 @@ export class CopyStreams {
   #placeOf({ connection, node }: MemberStream, hostId: NodeId): LinkPlace {
     const remote = placeIn(connection.remoteAddr.toString());
     const known = (this.#options.transport.peer(hostId)?.addresses ?? []).map(placeIn);
-    // If the other host has dialled, its port on this connection is not the one that it listens on.
+    // If the other host has dialled, its port on this connection is not its listening port.
     const place =
       connection.direction === 'outbound' ? remote : (known.find(({ host }) => host === remote.host) ?? known[0]);
     return { ...(place ?? remote), localAddress: node.dialFrom };

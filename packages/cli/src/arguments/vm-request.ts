@@ -207,7 +207,7 @@ function parseMaxLoss({
 }: Omit<VmCreateFlags, 'start'>): Pick<SpecInput, 'maxLossSeconds' | 'failover'> {
   if (maxLoss === undefined) return {};
   if (failover === 'stay') {
-    throw new UsageError('--max-loss lets a VM fail over by itself, so it cannot go with --failover stay');
+    throw new UsageError('--max-loss lets a VM fail over automatically, so it cannot go with --failover stay');
   }
   const maxLossSeconds = /^0+[a-z]*$/.test(maxLoss) ? 0 : parseSeconds('--max-loss', maxLoss);
   if (maxLossSeconds < 15) throw new UsageError(`--max-loss: "${maxLoss}" is too short for replicas: the least is 15s`);

@@ -9,7 +9,7 @@ export const replicasViewSchema = z.object({
   wanted: z.int(),
   /** Why it has too few hosts for them, or why the last one could not be taken. */
   problem: z.string().nullable(),
-  /** The replica that a failover would use; null when there is none. */
+  /** The replica that a failover would use; null without a replica. */
   newest: z
     .object({
       snapshot: z.string(),

@@ -75,7 +75,7 @@ export const VM_BACKUP_ROUTES = {
     tag,
     summary: 'Add a backup target',
     changes: true,
-    description: 'The host opens the repository with the key, and creates it if there is none.',
+    description: 'The host opens the repository with the key, and creates it if it is missing.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
     params: ofTarget,
     body: targetSettingsSchema,

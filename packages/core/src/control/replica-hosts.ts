@@ -33,7 +33,7 @@ function isSound(state: ClusterState, { spec }: Vm, host: Host, wallMs: number):
   return host.reachable || Math.abs(wallMs - host.reachableSinceMs) < graceMs;
 }
 
-/** New hosts, best first: those that could run the VM, are in another zone, have an old replica, and have most room. */
+/** New hosts, best first: hosts that could run the VM, are in another zone, have an old replica, and have most room. */
 function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
   const rounds = replicaRounds(state, vm);
   const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);

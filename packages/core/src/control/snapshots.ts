@@ -91,7 +91,7 @@ function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: 
   return isPossible ? [due('schedule', volume.uid, last)] : [];
 }
 
-/** The command with which a VM that has lost its host continues by itself; undefined when it must wait. */
+/** The command with which a VM that has lost its host continues automatically; undefined when it must wait. */
 export function ownFailover(state: ClusterState, vm: Vm, wallMs: number): Command | undefined {
   const { name, spec, assignment, power } = vm;
   if (assignment !== null || power !== 'running' || !isFenced(spec) || spec.maxLossSeconds === undefined)

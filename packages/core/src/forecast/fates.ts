@@ -37,7 +37,7 @@ function hasData(vm: Vm, host: string): Why {
   };
 }
 
-/** Why a VM with a replica does not continue from it by itself. Undefined when it has none. */
+/** Why a VM with a replica does not continue from it automatically. Undefined when it has none. */
 function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined {
   const replica = newestReplica(state, vm);
   if (replica === undefined) return undefined;

@@ -18,7 +18,7 @@ interface Attempt {
   readonly failure?: string;
 }
 
-/** Answers have a lane of their own, because another action may wait for one. */
+/** Answers have their own lane, because another action may wait for one. */
 function laneOf({ type, mirror }: MirrorAction): string {
   return type === 'answer' ? `${mirror.name}/answer` : mirror.name;
 }
@@ -63,7 +63,7 @@ export class MirrorAgent {
     this.#dirty ||= this.#isWaiting;
   }
 
-  /** Handles the end of an action. Even one that succeeded is not repeated at once: it may not have helped. */
+  /** Handles the end of an action. Even a successful action is not repeated immediately: it may not have helped. */
   done(token: number, outcome: DriverOutcome, nowMs: number): void {
     const action = this.#inFlight.get(token);
     if (action === undefined) return;

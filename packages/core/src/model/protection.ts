@@ -17,7 +17,7 @@ export const REPLICAS_MAX = 4;
 /** Number of other hosts that hold a replica. */
 export const replicaCountSchema = z.int().min(1).max(REPLICAS_MAX);
 
-/** Seconds of data that a VM may lose when it fails over by itself. Replicas are made three times as often. */
+/** Seconds of data that a VM may lose when it fails over automatically. Replicas are made three times as often. */
 export const maxLossSecondsSchema = z
   .int()
   .min(3 * INTERVAL_MIN_SECONDS)

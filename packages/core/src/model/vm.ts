@@ -209,7 +209,7 @@ export const vmSpecSchema = z
      * Seconds that it waits for a lost host after the lease has ended, before it is restarted elsewhere. 0 when absent.
      */
     hostLossGraceSeconds: z.int().min(0).max(86_400).optional(),
-    /** With `failover: restart`: it fails over by itself if its newest replica is at most this many seconds old. */
+    /** With `failover: restart`: it fails over automatically if its newest replica is at most this many seconds old. */
     maxLossSeconds: maxLossSecondsSchema.optional(),
     /** How n3x detects that the guest has booted. */
     readiness: probeSchema.default(DEFAULT_READINESS),

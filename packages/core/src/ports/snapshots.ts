@@ -18,7 +18,7 @@ export interface PartRef {
 /** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow a `fetch`. */
 export type SnapshotAction =
   /**
-   * Take a snapshot of volumes of this host. No guest writes between two of them, also not one that is starting. It
+   * Take a snapshot of volumes of this host. No guest writes between two of them, even if it is just starting. It
    * fails unless every volume is here, with a stamp of at least `writer`. A whole snapshot with this id stays as it is;
    * the rest of an interrupted attempt is deleted first. The guest continues whatever happens, even if n3xd dies.
    */

@@ -15,7 +15,7 @@ export const FAILS_OVER = 'L1 fails-over';
 /** Number of consecutive checks at which a VM may be found waiting. */
 const LOOKS_MAX = 4;
 
-/** The name of a host on which the VM could continue by itself; undefined when it must wait. */
+/** The name of a host on which the VM could continue automatically; undefined when it must wait. */
 function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;

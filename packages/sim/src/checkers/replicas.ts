@@ -1,5 +1,5 @@
 /**
- * S5 for replicas. A VM fails over to its newest replica, and by itself only within its limit of loss. The volumes that
+ * S5 for replicas. A VM fails over to its newest replica, and automatically only within its limit of loss. The volumes that
  * a failover or a restore replaces stay until a user deletes them. A VM that had a replica keeps one.
  *
  * `snapshots.ts` checks that holders really have their snapshots, and `volume-data.ts` that a VM starts with the data of

@@ -93,7 +93,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [SNAPSHOT_HELD]: 'a host that the log calls a holder has the whole snapshot on its disk',
   [SNAPSHOT_KEPT]: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
   [REPLICA_NEWEST]: 'a VM fails over to the newest replica that the log knows',
-  [REPLICA_LOSS]: 'a VM that fails over by itself loses no more than its limit',
+  [REPLICA_LOSS]: 'a VM that fails over automatically loses no more than its limit',
   [REPLICA_REMAINS]: 'a VM that had a replica always has one',
   [REPLACED_KEPT]: 'a volume that a failover or a restore has replaced stays until a user deletes it',
   [INVARIANTS]: 'capacity, allocation and bookkeeping hold at every index',

@@ -185,7 +185,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     shows: ['clients', 'applies'],
   },
   'S5 replica-loss': {
-    promise: 'A VM that fails over by itself loses no more than its limit.',
+    promise: 'A VM that fails over automatically loses no more than its limit.',
     broken: 'The replica was too old. Look at when it was taken, and at how long the guest ran afterwards.',
     shows: ['clients', 'applies'],
   },
@@ -200,7 +200,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     shows: ['clients', 'applies'],
   },
   'L1 fails-over': {
-    promise: 'A VM that has lost its host continues by itself if its newest replica is within its limit of loss.',
+    promise: 'A VM that has lost its host continues automatically if its newest replica is within its limit of loss.',
     broken: 'The leader was idle for seconds, and the VM still waited. Look at why the leader found no host for it.',
     shows: ['clients', 'applies'],
   },

@@ -11,7 +11,7 @@ export interface EngineModel {
   write(hostId: number, name: string, id: number): 'acknowledged' | 'stored' | 'held';
   /** The data that a host has or can reach; undefined while the engine itself knows that it is not whole. */
   data(hostId: number, name: string): readonly number[] | undefined;
-  /** The engine does something by itself. */
+  /** The engine acts without a request. */
   work(random: Random): void;
   /** Cuts a host off the storage network, or connects it again. */
   cut(hostId: number, isCut: boolean): void;

@@ -37,7 +37,7 @@ export class MirrorHost {
     this.agent = this.restart();
   }
 
-  /** Replaces the agent with one that remembers nothing. */
+  /** Replaces the agent with a new agent without memory. */
   restart(): MirrorAgent {
     const offer = (key: string, command: Command): void => {
       if (!this.proposals.has(key)) this.proposals.set(key, command);

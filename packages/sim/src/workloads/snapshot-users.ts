@@ -18,7 +18,7 @@ const NAMES = ['data', 'log', 'old'] as const;
 /** Maximum number of volumes without a VM, and of users' snapshots. Beyond that, one is deleted. */
 const KEPT = 5;
 
-/** How the VMs fail over, by their number: by themselves, when a user asks, or after their host was removed. */
+/** How the VMs fail over, by their number: automatically, when a user asks, or after their host was removed. */
 const FAILOVERS: readonly Partial<VmSpecInput>[] = [
   { failover: 'restart', maxLossSeconds: 15 },
   { failover: 'restart', maxLossSeconds: 24 },

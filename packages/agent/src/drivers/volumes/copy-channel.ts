@@ -91,7 +91,7 @@ export class CopyChannel {
     return this.#within(promise);
   }
 
-  /** Keeps the other side from giving up while `work` runs. The work needs a limit of its own. */
+  /** Keeps the other side from giving up while `work` runs. The work needs its own limit. */
   async during<T>(work: Promise<T>): Promise<T> {
     const tell = (): void => {
       if (this.#duplex.writable && this.#duplex.writableLength === 0) this.#duplex.write(framed(BUSY, Buffer.of()));

@@ -1,4 +1,4 @@
-/** `receipt.json`, next to an image that came from another host: what it was made from, and how far it is. */
+/** `receipt.json`, next to an image that came from another host: its base and its progress. */
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';

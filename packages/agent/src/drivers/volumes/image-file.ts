@@ -77,7 +77,7 @@ export class ImageFile implements AsyncDisposable {
     });
   }
 
-  /** Makes ranges read as zeros. Those of `holeBytes` or more become holes, if the pool has holes. */
+  /** Makes ranges read as zeros. Ranges of `holeBytes` or more become holes, if the pool has holes. */
   async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_BYTES): Promise<void> {
     let buffer: Buffer | undefined;
     for (const range of union(ranges, [])) {

@@ -22,7 +22,7 @@ export interface Plan {
   readonly zero: readonly ByteRange[];
   /** Ranges to ask for. */
   readonly read: readonly ByteRange[];
-  /** Those of them that the target may have already. It sends their digests. */
+  /** The ranges that the target may have already. It sends their digests. */
   readonly compare: readonly ByteRange[];
   /** Some ranges that must be equal if both hosts have the same base. */
   readonly samples: readonly ByteRange[];

@@ -14,7 +14,7 @@ ports. An existing VM is never changed.`;
 
 function placed(command: Command): Command {
   return command
-    .option('--to <host>', 'the host for the VM (default: one that fits)')
+    .option('--to <host>', 'the host for the VM (default: a host that fits)')
     .option('--pool <pool>', 'the pool for all its volumes (default: as before)');
 }
 

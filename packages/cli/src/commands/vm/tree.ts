@@ -246,7 +246,7 @@ The old host must have lost its lease, or have been removed. Its volumes are kep
   })
     .argument(...VM)
     .option('--accept-loss', 'continue without what was written after the replica')
-    .option('--to <host>', 'the new host (default: one that holds the replica)')
+    .option('--to <host>', 'the new host (default: a host with the replica)')
     .addOption(wait('the guest has booted'));
 }
 

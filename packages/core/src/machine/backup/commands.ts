@@ -1,4 +1,4 @@
-/** Commands about backups, exports and imports. Those that create a job have its name as `job` in their result. */
+/** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 import { z } from 'zod';
 import { scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
@@ -54,7 +54,7 @@ export const BACKUP_COMMANDS = [
     ...{ hostId, job, bytes, ok: z.boolean(), message: z.string().max(512), isUntidy: yes },
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
-  /** The leader ends the jobs of hosts that are gone, and deletes the snapshots that no backup needs. */
+  /** The leader ends the jobs of lost hosts, and deletes unneeded snapshots of backups. */
   z.strictObject({ type: z.literal('backupSweep') }),
   /** The leader notes that a schedule has made no good backup of a VM for too long. */
   z.strictObject({ type: z.literal('backupOverdue'), name, schedule: name }),

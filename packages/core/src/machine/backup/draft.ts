@@ -88,7 +88,7 @@ export function missingFor(state: ClusterState, spec: VmSpec, { name, host }: Re
   ];
 }
 
-/** The fitting host with the most free memory, or why there is none. */
+/** The fitting host with the most free memory, or why no host fits. */
 export function hostFor(
   state: ClusterState,
   cluster: Cluster,

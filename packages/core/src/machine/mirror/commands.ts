@@ -9,7 +9,7 @@ const revision = z.int().min(1);
 
 /** Commands about mirrors. */
 export const MIRROR_COMMANDS = [
-  /** The host of a volume asks for its mirror, or for another peer in place of one that has left the cluster. */
+  /** The host of a volume asks for its mirror, or for another peer in place of a host that has left the cluster. */
   z.strictObject({ type: z.literal('mirrorPair'), hostId, volume: volumeUidSchema }),
   /** A member reports where it listens, and what does not work. */
   z.strictObject({

@@ -1,4 +1,4 @@
-/** What hosts record about their mirrors: who is in sync, who may write, and what was deleted. */
+/** The reports of hosts about their mirrors: peers in sync, openings for writing, and deletions. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror.ts';
 import type { ClusterState } from '../state/state.ts';

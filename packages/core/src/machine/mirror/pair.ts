@@ -17,7 +17,7 @@ import { changeVolume } from './mirrored.ts';
 
 type Volume = VmVolume | StoredVolume;
 
-/** The address of a host for DRBD when it has no storage network: the first one that it announces, IPv4 before IPv6. */
+/** The address of a host for DRBD when it has no storage network: its first announced address, IPv4 before IPv6. */
 export function announcedAddress({ addresses }: Host): string | undefined {
   const all = addresses.flatMap((one) => /^\/ip[46]\/([^/]+)\//.exec(one)?.[1] ?? []);
   const usable = all.filter((one) => mirrorAddressSchema.safeParse(one).success && !/^(?:127\.|::1$)/.test(one));

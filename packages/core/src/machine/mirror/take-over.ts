@@ -32,7 +32,7 @@ export function isMirroredElsewhere(vm: Vm): boolean {
   return volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined && mirror.peer?.inSync !== false);
 }
 
-/** `volumeMove` of a mirrored volume without a VM. It is done at once, also when the former place is lost. */
+/** `volumeMove` of a mirrored volume without a VM. It is done immediately, also when the former place is lost. */
 export function moveMirrored(tx: Transaction, volume: StoredVolume, link: VolumeMirror, hostName: string): Verdict {
   const { uid, pool } = volume;
   const host = tx.state.hostByName(hostName);

@@ -68,7 +68,7 @@ export const SNAPSHOT_COMMANDS = [
   z.strictObject({ type: z.literal('snapshotTaken'), hostId, id, moment: momentSchema }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
-  /** A target has the whole snapshot, or says with `problem` why it has not. An empty one takes that back. `since` is that of the target. */
+  /** A target has the whole snapshot, or says with `problem` why not. An empty text takes that back. */
   z.strictObject({
     type: z.literal('snapshotFetched'),
     hostId,

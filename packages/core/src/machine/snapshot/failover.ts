@@ -57,7 +57,7 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
   return `it runs without a lease, so it may still run on ${host?.name}. Make sure that this host is off, and run \`n3xctl host remove ${host?.name}\` first`;
 }
 
-/** A failover that `apply` would carry out, or why there is none. */
+/** A failover that `apply` would carry out, or its reason to refuse. */
 export type FailoverChoice =
   | { readonly ok: true; readonly replica: Replica; readonly host: Host; readonly lossMs: number }
   | { readonly ok: false; readonly why: string };

@@ -20,7 +20,7 @@ function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapsh
   // A holder that has lost its disk or left the cluster may come back.
   const hoped = rounds.find(({ holders }) => holders.some(({ hostId }) => isOther(hostId)));
   if (vm === undefined) return [whole, hoped];
-  // The next round goes to each host as the difference to the last one that it has.
+  // The next round goes to each host as the difference to the last round it has.
   const bases = (vm.replication?.hostIds ?? []).map((hostId) => rounds.find((round) => holds(round, hostId)));
   return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];
 }

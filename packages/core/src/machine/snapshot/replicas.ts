@@ -20,7 +20,7 @@ export function dataHostId(vm: Vm): number | undefined {
 }
 
 /**
- * The shortest interval and the highest count that any volume of the VM asks for, by itself or through its pool. Undefined
+ * The shortest interval and the highest count that any volume of the VM asks for, directly or through its pool. Undefined
  * when none asks for replicas. With `maxLossSeconds`, the interval is at most a third of that.
  */
 export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefined {

@@ -24,7 +24,7 @@ import { putSpread } from './snapshot.ts';
 /** Added to the number of a new volume for the new line of the volume that it replaces. */
 const LINE_OFFSET = 100;
 
-/** A volume and the new one that takes its place. */
+/** A volume and its replacement. */
 export interface Replacement {
   readonly old: VmVolume;
   readonly next: VmVolume;
@@ -36,7 +36,7 @@ function partOf({ parts }: Snapshot, volume: VmVolume): SnapshotPart | undefined
   return parts.find(({ line }) => line === lineOf(volume));
 }
 
-/** The new volumes that the entry at `index` would make on `host`, for those of `volumes` that the snapshot has. */
+/** The new volumes that the entry at `index` would make on `host`, for each of `volumes` in the snapshot. */
 export function replacements(
   index: number,
   snapshot: Snapshot,
@@ -78,7 +78,7 @@ export function keepReplaced(
       tx.put<StoredVolume>({ ...stored, replaced: why, modifiedIndex: tx.index });
       kept.push(old.uid);
     } else if (tx.state.host(old.place?.hostId ?? 0) !== undefined) {
-      // No VM has started with it, so it has no data of its own.
+      // No VM has started with it, so it has no new data.
       tx.put<StoredVolume>({ ...stored, deleting: true, modifiedIndex: tx.index });
     }
   }

@@ -1,4 +1,4 @@
-/** A cluster for tests of snapshots: the real controller and reconcilers, and disks on which everything works at once. */
+/** A cluster for tests of snapshots: the real controller and reconcilers, and disks on which everything works immediately. */
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { reconcileSnapshots } from '../../host/snapshots.ts';
 import { reconcileVolumes } from '../../host/volumes.ts';

@@ -113,7 +113,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
 
 /**
  * Why a VM cannot begin or cease to need a lease. A process keeps the rule that it was started under, so the host must
- * have confirmed that there is none.
+ * have confirmed that no process runs.
  */
 function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | undefined {
   const { name, assignment } = vm;

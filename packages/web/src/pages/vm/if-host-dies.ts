@@ -2,7 +2,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { roughDuration } from '@n3x/core/model/duration';
 
-/** The text for the page of a VM. A VM with replicas restarts by itself only within its limit for lost data. */
+/** The text for the page of a VM. A VM with replicas restarts automatically only within its limit for lost data. */
 export function ifHostDies(vm: {
   readonly failover: VmView['failover'];
   readonly spec: Pick<VmView['spec'], 'maxLossSeconds'>;
