@@ -1,6 +1,7 @@
 /** What the settings of a VM say about the death of its host. */
+
+import { formatSpan } from '@n3x/cli/output/age';
 import type { VmView } from '@n3x/core/api/schemas';
-import { roughDuration } from '@n3x/core/model/duration';
 
 /** The text for the page of a VM. A VM with replicas restarts automatically only within its limit for lost data. */
 export function ifHostDies(vm: {
@@ -10,7 +11,7 @@ export function ifHostDies(vm: {
 }): string {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds !== undefined) {
-    return `it continues from its replica, if that is at most ${roughDuration(maxLossSeconds * 1000)} old`;
+    return `it continues from its replica, if that is at most ${formatSpan(maxLossSeconds * 1000)} old`;
   }
   if (vm.replicas !== undefined) return 'it waits for the host, or for your failover to its replica';
   return vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host';
