@@ -70,16 +70,7 @@ async function tryDaemon(host: Host): Promise<void> {
   await host.must(['mkdir', POOL]);
   await host.answers();
   await ctl('cluster', 'init');
-  await ctl(
-    'vm',
-    'create',
-    'db',
-    '--no-start',
-    '--memory',
-    '64M',
-    '--volume',
-    'name=data,size=16M,mount=/data,pool=blocks',
-  );
+  await ctl('vm', 'create', 'db', '--memory', '64M', '--volume', 'name=data,size=16M,mount=/data,pool=blocks');
   await until('the volume is created', LIMIT.timeoutMs, async () => {
     await new Promise((resolve) => setTimeout(resolve, 5_000));
     return (await host.ask<{ items: { state: string }[] }>('/v1/volumes')).items[0]?.state === 'attached';
