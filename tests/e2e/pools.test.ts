@@ -166,7 +166,8 @@ t.test('a full pool refuses snapshots, and loses nothing', async (t) => {
   t.same(await readdir(join(disk.path, 'snapshots')), before);
   {
     await using file = await open(filler, 'a');
-    await t.rejects(file.writeFile(Buffer.alloc(128 * MIB, 1)), { code: 'ENOSPC' });
+    // btrfs may have more room than it reports.
+    await t.rejects(writeFile(file, new Array<Buffer>(16).fill(Buffer.alloc(128 * MIB, 1))), { code: 'ENOSPC' });
   }
   const { id } = await find('quiet');
   await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet');

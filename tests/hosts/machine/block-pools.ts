@@ -22,7 +22,7 @@ const TYPES = new Map([
     'lvm-thin',
     {
       keys: 'thin_pool = "lab-vg/vms"',
-      load: 'modprobe dm-thin-pool',
+      load: 'modprobe -a dm-thin-pool dm-snapshot',
       make: 'vgcreate -s 1m lab-vg /dev/vdb; lvcreate --type thin-pool --size 1g --name vms lab-vg',
       list: 'lvs -o name',
     },
