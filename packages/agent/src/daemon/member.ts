@@ -7,6 +7,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
+import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host';
@@ -53,8 +54,6 @@ import { LoopShell } from './loop-shell.ts';
 import { Processes } from './processes.ts';
 import { Rekeying } from './rekeying.ts';
 
-/** Time in ms for which a stopping leader waits for its successor. */
-const HAND_OVER_MS = 2_000;
 /** Time in ms for which a stopping daemon waits for the longer lease of a restart. */
 const RESTART_LEASE_MS = 3_000;
 

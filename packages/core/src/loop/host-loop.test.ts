@@ -1,5 +1,7 @@
 import t from 'tap';
 import { vmSpecSchema } from '../model/vm.ts';
+import { HAND_OVER_MS } from './hand-over.ts';
+import { DEFAULT_LOOP_OPTIONS } from './options.ts';
 import { TestWorld } from './test-world.ts';
 
 const spec = vmSpecSchema.parse({ source: { kind: 'inline' } });
@@ -167,6 +169,38 @@ t.test('leadership is handed over on request', async (t) => {
   world.settle();
   world.run(200);
   t.not(world.leader.id, leader.id);
+});
+
+t.test('leadership is handed over although the heartbeats of this tick are not answered yet', async (t) => {
+  for (let ticks = 0; ticks < DEFAULT_LOOP_OPTIONS.electionTicks; ticks++) {
+    const world = threeHosts();
+    world.run(ticks * DEFAULT_LOOP_OPTIONS.tickMs);
+    const { leader } = world;
+    leader.loop.handle({ type: 'tick', nowMs: world.nowMs, wallMs: world.nowMs });
+    leader.loop.handle({ type: 'handOver' });
+    world.run(200);
+    t.not(world.leader.id, leader.id, `after ${ticks} ticks`);
+  }
+});
+
+t.test('leadership goes to another host when the first choice has just died', async (t) => {
+  for (const dead of [2, 3]) {
+    const world = threeHosts();
+    world.host(dead).connected = false;
+    world.host(1).loop.handle({ type: 'handOver' });
+    world.run(HAND_OVER_MS);
+    t.equal(world.leader.id, 5 - dead);
+  }
+});
+
+t.test('a leader without a successor gives up, and keeps its office later', async (t) => {
+  const world = new TestWorld();
+  world.run(2_000);
+  world.leader.loop.handle({ type: 'handOver' });
+  world.run(HAND_OVER_MS);
+  world.join(2);
+  world.join(3);
+  t.equal(world.leader.id, 1);
 });
 
 t.test('a VM is placed, built, started, reported; and removed when deleted', async (t) => {

@@ -20,10 +20,11 @@ import type { ReadOutcome } from '../ports/client.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
 import type { RaftStatus } from '../raft/status.ts';
-import { type ConfState, NONE, type NodeId, type SnapshotMeta } from '../raft/types.ts';
+import type { ConfState, NodeId, SnapshotMeta } from '../raft/types.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
+import { HandOver } from './hand-over.ts';
 import { HostAgent } from './host-agent.ts';
 import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
@@ -41,7 +42,6 @@ import { QuorumView } from './quorum-view.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
 import { SnapshotAgent } from './snapshot-agent.ts';
-import { successor } from './successor.ts';
 import { SystemAgent } from './system-agent.ts';
 import { VolumeAgent } from './volume-agent.ts';
 
@@ -85,6 +85,7 @@ export class HostLoop {
   readonly #system: SystemAgent;
   readonly #control: LeaderControl;
   readonly #leaderLoss: LeaderLoss;
+  readonly #handOver: HandOver;
   readonly #leases: Leases;
   readonly #address = new LeaderAddress();
   readonly #introductions: Introductions;
@@ -122,6 +123,7 @@ export class HostLoop {
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#leaderLoss = new LeaderLoss(ports.random.fork('leader loss'));
+    this.#handOver = new HandOver(options.hostId);
     this.#consensus = new Consensus(options, ports, stored, {
       encode: (key, object) => codec.encode(key, object),
       applyEntry: (entry, confState) => this.#replica.apply(entry, confState),
@@ -284,7 +286,7 @@ export class HostLoop {
         if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#agent.stateChanged();
         return;
       case 'handOver':
-        this.#handOver();
+        this.#handOver.begin(this.#consensus, this.#nowMs);
         return;
       case 'restarting':
         this.#leases.restarting();
@@ -331,6 +333,7 @@ export class HostLoop {
     this.#wallMs = wallMs;
     const step = this.#leaderLoss.due(this.#consensus.leader, nowMs);
     if (step !== undefined) this.#consensus.leaderLost(step);
+    this.#handOver.tick(this.#consensus, nowMs);
     this.#consensus.tick(nowMs);
     this.#judgeQuorum();
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
@@ -473,12 +476,5 @@ export class HostLoop {
     this.#reads.askAgain(Number.POSITIVE_INFINITY);
     this.#own.clear();
     this.#judgeQuorum();
-  }
-
-  #handOver(): void {
-    if (!this.#consensus.isLeader) return;
-    const { applied, node } = this.#consensus;
-    const next = successor(node.status().progress, applied.confState.voters, this.#options.hostId);
-    if (next !== NONE) this.#consensus.transferLeader(next);
   }
 }
