@@ -1,19 +1,12 @@
 /** Tells early when the pools of a VM cannot make the replicas that its `maxLossSeconds` needs. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
-import { poolAbilities, poolNames } from '@n3x/core/model/pool';
+import { blocksReplicas, poolNames } from '@n3x/core/model/pool';
 import type { Vm, VmSpec } from '@n3x/core/model/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 
 /** Most hosts that a message names. */
 const HOSTS_NAMED = 3;
-
-/** Whether a pool is known to protect no running VM. */
-function isUnfit(host: Host, pool: string): boolean {
-  if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
-  return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';
-}
 
 /** Where the VM would get no replicas, and whether that is so on every host that it may get. */
 function problemOf(state: ClusterState, spec: VmSpec): { text: string; everywhere: boolean } | undefined {
@@ -24,17 +17,17 @@ function problemOf(state: ClusterState, spec: VmSpec): { text: string; everywher
   const hosts = [...state.hosts()].filter(
     (host) => (placement.host ?? host.name) === host.name && pools.every((pool) => poolNames(host).includes(pool)),
   );
-  const pool = pools.find((one) => hosts.some((host) => isUnfit(host, one)));
+  const pool = pools.find((one) => hosts.some((host) => blocksReplicas(host, one)));
   if (pool === undefined) return undefined;
-  const names = hosts.filter((host) => isUnfit(host, pool)).map(({ name }) => name);
+  const names = hosts.filter((host) => blocksReplicas(host, pool)).map(({ name }) => name);
   const where = `${names.slice(0, HOSTS_NAMED).join(', ')}${names.length > HOSTS_NAMED ? ' and others' : ''}`;
   return {
     text: `pool ${pool} of ${where} cannot take snapshots of a running VM`,
-    everywhere: hosts.every((host) => pools.some((one) => isUnfit(host, one))),
+    everywhere: hosts.every((host) => pools.some((one) => blocksReplicas(host, one))),
   };
 }
 
-/** Throws `N3X_REFUSED` for a new VM that would run without replicas on every host. A stopped VM does get replicas. */
+/** Throws `N3X_REFUSED` for a new VM that no host could replicate. A stopped VM may wait for such a host. */
 export function checkMaxLoss(
   state: ClusterState | null,
   { name, spec, power }: { name: string; spec: VmSpec; power?: Vm['power'] | undefined },
@@ -46,9 +39,11 @@ export function checkMaxLoss(
   throw new N3xError('N3X_REFUSED', `--max-loss of VM ${name} needs replicas, but ${problem.text}: ${wayOut}`);
 }
 
-/** A note for a VM that may come to run without replicas. */
+/** A note for a VM that some hosts cannot take. */
 export function maxLossNotes(state: ClusterState, spec: VmSpec): string[] {
   const problem = problemOf(state, spec);
   if (problem === undefined) return [];
-  return [`${problem.text}, so --max-loss does not protect it there: "n3xctl volume pools" shows the pools that can`];
+  return [
+    `${problem.text}, so --max-loss cannot protect a VM there, and placement avoids it: "n3xctl volume pools" shows the pools that can`,
+  ];
 }

@@ -5,6 +5,7 @@ import type { RouteBody } from '@n3x/core/api/routes';
 import { findImpossible, hypervisorNotes } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Issue } from '@n3x/core/model/issues';
+import { poolNames } from '@n3x/core/model/pool';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
 import type { VmSpec } from '@n3x/core/model/vm';
@@ -48,7 +49,7 @@ function keysInModules({ source }: VmSpec): Issue[] {
 /** Notes about the limits of a VM, as part of an answer. */
 export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] } {
   const notes = [...hypervisorNotes(spec, state.hosts()), ...looseTaps(state, spec), ...otherWays(state, spec)];
-  notes.push(...privateKeyNotes(spec));
+  notes.push(...privateKeyNotes(spec), ...missingPools(state, spec));
   if (spec.secrets !== undefined && spec.source.kind === 'flake') {
     notes.push("the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets");
   }
@@ -87,6 +88,16 @@ function refusePattern(pattern: string): string | null {
   } catch (error) {
     return error instanceof SyntaxError ? error.message : String(error);
   }
+}
+
+/** Pools that no host has. Such a host may still join, so this is no error. */
+function missingPools(state: ClusterState, { source }: VmSpec): string[] {
+  const asked = new Set(source.kind === 'inline' ? source.volumes.flatMap(({ pool }) => pool ?? []) : []);
+  if (asked.size === 0) return [];
+  const known = new Set([...state.hosts()].flatMap(poolNames));
+  return [...asked]
+    .filter((pool) => !known.has(pool))
+    .map((pool) => `no host has a pool ${pool}, so the VM cannot start yet: "n3xctl volume pools" lists the pools`);
 }
 
 /** Taps that nothing connects unless the user does. */

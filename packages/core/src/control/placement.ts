@@ -1,7 +1,8 @@
 /** Finds hosts for pending VMs. */
 import type { ClusterState } from '../machine/state/state.ts';
-import { SCHEDULE_LIMITS, type ScheduleLimits, schedule } from '../scheduler/schedule.ts';
+import { type PlacementCommand, SCHEDULE_LIMITS, type ScheduleLimits, schedule } from '../scheduler/schedule.ts';
 import type { Decision, LeaderView } from './decision.ts';
+import { ownFailover } from './snapshots.ts';
 
 const PREFIX = 'place/';
 
@@ -11,13 +12,16 @@ const PREFIX = 'place/';
  */
 export function planPlacement(
   state: ClusterState,
-  view: LeaderView,
+  view: Pick<LeaderView, 'selfId' | 'inFlight' | 'wallMs'>,
   limits: ScheduleLimits = SCHEDULE_LIMITS,
 ): Decision[] {
   for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
-  return schedule(state, view.selfId, limits).map((command) => ({
-    type: 'command',
-    key: PREFIX + command.name,
-    command,
-  }));
+  // A VM that is about to continue from its replica does not wait for its data, so nobody needs that warning.
+  const isNeedless = ({ type, name }: PlacementCommand): boolean => {
+    const vm = type === 'vmUnplaceable' ? state.vm(name) : undefined;
+    return vm !== undefined && ownFailover(state, vm, view.wallMs) !== undefined;
+  };
+  return schedule(state, view.selfId, limits)
+    .filter((command) => !isNeedless(command))
+    .map((command) => ({ type: 'command', key: PREFIX + command.name, command }));
 }

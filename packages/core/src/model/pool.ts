@@ -83,3 +83,9 @@ export function poolNames({ settings }: Pools): string[] {
 export function poolAbilities({ facts }: Pools, pool: string): PoolAbilities | undefined {
   return facts?.pools?.find(({ name }) => name === pool)?.can;
 }
+
+/** Whether a pool is known to protect no running VM: it has neither instant snapshots nor a mirror. */
+export function blocksReplicas(host: Pools, pool: string): boolean {
+  if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
+  return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';
+}

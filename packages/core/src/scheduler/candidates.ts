@@ -64,7 +64,8 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
 function dataOf(vm: Vm): string {
   const volumes = vmVolumes(vm);
   if (vm.home !== undefined || volumes.some(({ created }) => created)) return `data of ${vm.name} `;
-  return volumes.map(({ pool, sizeMib }) => `${pool}=${sizeMib} `).join('');
+  const replicated = vm.spec.maxLossSeconds === undefined ? '' : 'replicated ';
+  return replicated + volumes.map(({ pool, sizeMib }) => `${pool}=${sizeMib} `).join('');
 }
 
 /**

@@ -54,7 +54,7 @@ function effort(against: readonly Misfit[]): number {
   let sum = 0;
   for (const misfit of against) {
     const isTooSmall = (misfit.rule === 'vcpu' || misfit.rule === 'memory') && misfit.needed > misfit.capacity;
-    const isElsewhere = misfit.rule === 'data' || misfit.rule === 'pool';
+    const isElsewhere = misfit.rule === 'data' || misfit.rule === 'pool' || misfit.rule === 'snapshots';
     sum += isTooSmall || isElsewhere || misfit.rule === 'system' || misfit.rule === 'leaving' ? 16 : 1;
   }
   return sum;

@@ -51,6 +51,8 @@ export function describeMisfit(misfit: Misfit): string {
         : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
     case 'pool':
       return `has no pool ${misfit.pool}, but ${misfit.has.join(', ')}`;
+    case 'snapshots':
+      return `cannot replicate a running VM from its pool ${misfit.pool} on ${misfit.backend}`;
     case 'disk':
       return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}`;
     case 'apart':
@@ -107,6 +109,8 @@ export function remedy(misfit: Misfit, host: string): string {
       return `migrate it to ${host}`;
     case 'pool':
       return `give ${host} a pool ${misfit.pool}`;
+    case 'snapshots':
+      return `put the pool ${misfit.pool} of ${host} on XFS, btrfs, ZFS or LVM thin, or remove --max-loss`;
     case 'disk':
       return misfit.needed > misfit.capacity
         ? `ask for volumes ${size(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`

@@ -7,7 +7,7 @@ import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS
 import { canTakeOver } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
-import { poolCapacity, poolNames } from '../../model/pool.ts';
+import { blocksReplicas, poolAbilities, poolCapacity, poolNames } from '../../model/pool.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
 import { isFenced, mayLoseData, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere } from '../../model/volume.ts';
@@ -37,6 +37,8 @@ export type Misfit =
   /** `volume` is empty for data that n3x does not manage. */
   | { readonly rule: 'data'; readonly volume: string; readonly on: string }
   | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[] }
+  /** The VM has a limit for lost data, and would get no replicas in this pool. */
+  | { readonly rule: 'snapshots'; readonly pool: string; readonly backend: string }
   | {
       readonly rule: 'disk';
       readonly pool: string;
@@ -183,6 +185,12 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
     if (isElsewhere(volume, host.id) && !comes) add({ rule: 'data', volume: name, on: place?.host ?? 'no host' });
     else if (!created || (place?.hostId !== host.id && !hasRoom)) needed.set(pool, (needed.get(pool) ?? 0) + sizeMib);
   }
+  if (vm.spec.maxLossSeconds !== undefined) {
+    // Data that is on the host already may run there: that is better than not running.
+    const coming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
+    const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
+    if (pool !== undefined) add({ rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
+  }
   for (const [pool, mib] of needed) {
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined) {
@@ -287,6 +295,7 @@ const LASTING: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'near',
   'data',
   'pool',
+  'snapshots',
   // Volumes stay on the host when their VM is preempted.
   'disk',
 ]);

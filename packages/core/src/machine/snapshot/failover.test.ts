@@ -1,6 +1,8 @@
 /** Replicas, and failover with them. */
 import t from 'tap';
+import { planPlacement } from '../../control/placement.ts';
 import { REPLICA_HOST_GRACE_MS } from '../../control/replica-hosts.ts';
+import { schedule } from '../../scheduler/schedule.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster, said } from './test-cluster.ts';
 
@@ -60,6 +62,35 @@ t.test('another host gets the replicas after a long absence, not after a reboot'
   t.same(lab.db.replication?.hostIds, [2]);
   lab.settle(1);
   t.match(newestReplica(lab.state, lab.db)?.hosts, [{ name: 'n3' }]);
+});
+
+const EXT4 = { backend: 'ext4', snapshots: 'copy', changes: false } as const;
+
+t.test('a VM with a limit for lost data is placed and moved only where it gets replicas', async (t) => {
+  const lab = new DataCluster(MOVES);
+  for (const hostId of [2, 3]) lab.pool(hostId, { can: EXT4 });
+  const source = { kind: 'inline' as const, volumes: [{ name: 'data', sizeMib: 10 }] };
+  lab.create('plain', { source, failover: 'restart' });
+  lab.create('safe', { source, ...MOVES });
+  t.match(schedule(lab.state, 1), [
+    { name: 'plain', hostId: 2 },
+    { name: 'safe', hostId: 1 },
+  ]);
+  t.match(said(lab.assign('safe', 3)), /cannot replicate a running VM from its pool default on ext4/);
+  const epoch = lab.db.assignment?.epoch ?? 0;
+  const move = lab.apply({ type: 'vmMove', name: 'db', uid: 'uid-db', epoch, cause: 'migrate', targetId: 2 });
+  t.match(said(move), /cannot replicate a running VM/);
+  lab.lose();
+  lab.settle();
+  t.equal(lab.db.assignment?.hostId, 2, 'but it continues from a replica on such a host');
+});
+
+t.test('a VM says that it waits for its data only if it cannot continue from a replica', async (t) => {
+  const lab = new DataCluster(MOVES);
+  lab.lose();
+  const after = (ms: number) => planPlacement(lab.state, { selfId: 2, inFlight: new Set(), wallMs: lab.wallMs + ms });
+  t.same(after(0), []);
+  t.match(after(901_000), [{ command: { type: 'vmUnplaceable', reason: 'WaitsForData' } }]);
 });
 
 t.test('a short limit for lost data shortens that wait', async (t) => {

@@ -79,7 +79,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
   const [had, needs] = [vmResources(before), vmResources(after)];
   const against = misfits(after, host, loads).filter(({ rule }) => {
-    if (anew || rule === 'data' || rule === 'pool' || rule === 'disk') return true;
+    if (anew || rule === 'data' || rule === 'pool' || rule === 'disk' || rule === 'snapshots') return true;
     return (rule === 'vcpu' && needs.vcpu > had.vcpu) || (rule === 'memory' && needs.memoryMib > had.memoryMib);
   });
   if (against.length === 0) return undefined;
