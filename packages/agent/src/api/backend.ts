@@ -9,6 +9,7 @@ import type { Examination } from '@n3x/core/api/doctor-routes';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import type { SupportPart } from '@n3x/core/api/support-routes';
+import type { PoolUsage } from '@n3x/core/api/usage-routes';
 import type { JoinToken } from '@n3x/core/join/token';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
@@ -153,6 +154,8 @@ export interface ApiBackend extends AccessHost {
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;
   readonly usage: HostMeter;
+  /** The real space in this host's pools. A pool that does not answer is left out. */
+  poolUsage(): Promise<PoolUsage[]>;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */

@@ -29,6 +29,8 @@ t.test('usage of the cluster, a host and a VM', async (t) => {
     host: { name: 'n2', busyCpus: 1 },
     items: { length: 2 },
   });
+  t.equal(usageOf(all).hosts[0]?.pools, undefined, 'pools are measured only on request');
+  t.match(usageOf(await get('/v1/usage?pools=true')).hosts, { 1: { name: 'n2', pools: [{ freeBytes: 2 ** 29 }] } });
   t.equal((await get('/v1/vms/pending/usage')).text, '{"usage":null}');
   for (const path of ['usage?host=n3', 'usage?project=no', 'vms/no/usage', 'hosts/no/usage'])
     t.equal((await get(`/v1/${path}`)).status, 404, path);

@@ -68,6 +68,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     memoryMib,
     labels: vm.spec.labels,
     set: vm.memberOf?.set,
+    replicaProblem: vm.replication?.problem,
   };
 }
 

@@ -29,7 +29,9 @@ import { addressProblem } from '../drivers/network/cluster-address.ts';
 import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
+import type { Pool } from '../drivers/volumes/pool.ts';
 import type { Tracing } from '../traces/tracing.ts';
+import { PoolMeter } from '../usage/pool-meter.ts';
 import { hostAdoption } from './adoption.ts';
 import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
@@ -40,7 +42,11 @@ import { N3X_VERSION } from './version.ts';
 
 /** The parts of a daemon that its API needs. */
 export interface BackendDaemon extends Diagnosed {
-  readonly config: { readonly name: string; readonly raft: { readonly reads: 'quorum' | 'lease' } };
+  readonly config: {
+    readonly name: string;
+    readonly pools: readonly Pool[];
+    readonly raft: { readonly reads: 'quorum' | 'lease' };
+  };
   readonly member: Member | null;
   readonly journal: Journal;
   readonly audit: AuditLog;
@@ -61,10 +67,12 @@ export interface BackendDaemon extends Diagnosed {
 /** Connects the API with the daemon, whether or not it is currently a member. */
 export class DaemonBackend implements ApiBackend {
   readonly #daemon: BackendDaemon;
+  readonly #pools: PoolMeter;
   readonly diagnosis: ApiBackend['diagnosis'];
 
   constructor(daemon: BackendDaemon) {
     this.#daemon = daemon;
+    this.#pools = new PoolMeter(exec, { log: (...line) => daemon.journal.log(...line) });
     this.diagnosis = hostDiagnosis(daemon, this);
   }
 
@@ -185,6 +193,10 @@ export class DaemonBackend implements ApiBackend {
 
   async vmConsole(name: string, signal: AbortSignal): Promise<{ output: Readable; input: Writable | null }> {
     return this.#onHost(name, this.#daemon.driver.openConsole(name, signal));
+  }
+
+  poolUsage(): ReturnType<ApiBackend['poolUsage']> {
+    return this.#pools.measure(this.#daemon.config.pools);
   }
 
   get usage(): ApiBackend['usage'] {

@@ -37,7 +37,7 @@ export function metricsOf(
       fenceWorks: facts().fence?.works === true,
       copiedBytes: pace.passedBytes,
       spans: daemon.tracing.counts,
-      pools: config.settings.pools ?? [],
+      pools: config.pools,
       databasePath: databasePathOf(data),
       usage: config.metrics.vmUsage ? driver.usage : undefined,
     };

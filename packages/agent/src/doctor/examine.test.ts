@@ -58,6 +58,12 @@ t.test('a replica is fine, late, or out of reach', async (t) => {
   t.match(await finding(subject, 'replicas'), /^warn: VM db has a problem with its replicas/);
 });
 
+t.test('a full pool of block devices is found, although its directory has room', async (t) => {
+  const files = { 'n3xd.toml': '[[pools]]\nname = "tank"\npath = "/tmp"\ntype = "zfs"\ndataset = "tank/vms"' };
+  const subject = await hostOf(t, files, `filesystem\t${2 ** 30}\t0\n`);
+  t.match(await finding(subject, 'disk-space'), /^bad: pool tank has only 0 MiB of 1.0 GiB free \$ zfs list/);
+});
+
 t.test('checks of files and units', async (t) => {
   const needsKvm = { 'runner/bin/microvm-run': 'qemu -enable-kvm' };
   const shares = { 'runner/share/microvm/virtiofs/store/socket': 's.sock', 'vms/web/s.sock': '' };

@@ -1,18 +1,17 @@
 /** Collects all metrics of a host when somebody asks. */
-import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { withDeadline } from '../api/request-options.ts';
+import { exec } from '../drivers/exec.ts';
 import type { Pool } from '../drivers/volumes/pool.ts';
 import { readCoverage } from '../forecast/reader.ts';
 import type { VmSample } from '../usage/counters.ts';
+import { Measurement } from '../usage/measurement.ts';
+import { PoolMeter } from '../usage/pool-meter.ts';
 import { expose, type Families, type Series } from './exposition.ts';
 import { clusterFigures, hostFigures, leads, type MeteredMember, vmFigures } from './figures.ts';
 import { Histogram } from './histogram.ts';
 import type { HostMetrics, Scope } from './scope.ts';
-import { directoryBytes, openFiles, processFigures, spaceOf } from './system-figures.ts';
+import { directoryBytes, openFiles, processFigures } from './system-figures.ts';
 
-/** Time limit in ms for each measurement. Prometheus waits 10 s by default. */
-const MEASURE_MS = 3_000;
 /** A forecast costs more than the rest of a scrape, so larger clusters keep it for longer. */
 const FORECAST_MS_PER_VM = 2_000;
 const FORECAST_MS_MAX = 300_000;
@@ -33,57 +32,21 @@ export interface Scraped {
   readonly usage: { sample(): Promise<{ readonly vms: ReadonlyMap<string, VmSample> }> } | undefined;
 }
 
-type Log = Pick<JournalPort, 'log'>;
-
-/**
- * A measurement that may fail or hang, such as one of a pool on a dead disk. Its series are then left out. It never runs
- * twice at the same time, so that it cannot take all the threads that the store needs.
- */
-class Measurement<T> {
-  readonly #journal: Log;
-  readonly #running = new Map<string, Promise<T | undefined>>();
-  readonly #failing = new Set<string>();
-
-  constructor(journal: Log) {
-    this.#journal = journal;
-  }
-
-  of(what: string, measure: () => Promise<T>): Promise<T | undefined> {
-    const result = this.#running.get(what) ?? this.#run(what, measure);
-    this.#running.set(what, result);
-    return result;
-  }
-
-  async #run(what: string, measure: () => Promise<T>): Promise<T | undefined> {
-    try {
-      const work = measure().finally(() => this.#running.delete(what));
-      const value = await withDeadline(work, MEASURE_MS, `measuring ${what}`, () => undefined);
-      this.#failing.delete(what);
-      return value;
-    } catch (error) {
-      if (!this.#failing.has(what))
-        this.#journal.log('warn', 'metrics.notMeasured', { what, error: describeError(error) });
-      this.#failing.add(what);
-      return undefined;
-    }
-  }
-}
-
 /** The metrics of one host. */
 export class Exporter implements HostMetrics {
   readonly #host: () => Scraped;
   readonly #requests = new Map<string, readonly [Histogram, tag: string, code: string]>();
   readonly #number: Measurement<number>;
-  readonly #space: Measurement<Awaited<ReturnType<typeof spaceOf>>>;
+  readonly #pools: PoolMeter;
   readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
   /** The last result stands in while the forecast of a large cluster takes longer than a scrape. */
   #uncovered: number | undefined;
   #forecastAtMs = 0;
 
-  constructor(host: () => Scraped, journal: Log) {
+  constructor(host: () => Scraped, journal: Pick<JournalPort, 'log'>) {
     this.#host = host;
     this.#number = new Measurement(journal);
-    this.#space = new Measurement(journal);
+    this.#pools = new PoolMeter(exec, journal);
     this.#usage = new Measurement(journal);
   }
 
@@ -106,17 +69,17 @@ export class Exporter implements HostMetrics {
   }
 
   async #ofHost({ version, member, fenceWorks, copiedBytes, spans, pools, databasePath }: Scraped): Promise<Families> {
-    const [storeBytes, ...spaces] = await Promise.all([
+    const [storeBytes, rooms] = await Promise.all([
       this.#number.of('the store', () => directoryBytes(databasePath)),
-      ...pools.map(({ name, path }) => this.#space.of(`pool ${name}`, () => spaceOf(path))),
+      this.#pools.measure(pools),
     ]);
-    const ofPools = (part: 'size' | 'free'): Series[] => pools.map(({ name }, at) => [spaces[at]?.[part], name]);
+    const ofPools = (part: 'sizeBytes' | 'freeBytes'): Series[] => rooms.map((room) => [room[part], room.name]);
     const own: Families = [
       ['n3x_build_info', [[1, version]]],
       ['n3x_api_request_duration_seconds', [...this.#requests.values()]],
       ['n3x_store_size_bytes', storeBytes],
-      ['n3x_pool_size_bytes', ofPools('size')],
-      ['n3x_pool_free_bytes', ofPools('free')],
+      ['n3x_pool_size_bytes', ofPools('sizeBytes')],
+      ['n3x_pool_free_bytes', ofPools('freeBytes')],
       ['n3x_volume_copy_bytes_total', copiedBytes],
       ['n3x_trace_spans_total', (['sent', 'dropped'] as const).map((result) => [spans?.[result] ?? 0, result])],
     ];

@@ -1,13 +1,7 @@
 /** Figures from the operating system. The functions reject with its errors. */
-import { readdir, stat, statfs } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Families } from './exposition.ts';
-
-/** Bytes of a file system. The blocks that are reserved for root are not free. */
-export async function spaceOf(path: string): Promise<{ size: number; free: number }> {
-  const { blocks, bavail, bsize } = await statfs(path);
-  return { size: blocks * bsize, free: bavail * bsize };
-}
 
 /** Bytes of the files in a directory. */
 export async function directoryBytes(path: string): Promise<number> {

@@ -1,5 +1,6 @@
 /** What pools can do, as text for people. */
 import type { PoolView } from '@n3x/core/api/schemas';
+import { roughSizeMib } from '@n3x/core/model/quantity';
 import { formatMemory } from './memory.ts';
 import { exactSpan } from './replica-text.ts';
 import { type Column, printable, renderTable } from './table.ts';
@@ -25,7 +26,7 @@ export function abilitiesText(pool: PoolView): string | undefined {
   return printable(`${can.backend}: ${parts.join('; ')}${can.note === undefined ? '' : ` (${can.note})`}`);
 }
 
-type Row = PoolView & { readonly host: string };
+type Row = PoolView & { readonly host: string; readonly freeBytes: number | null };
 
 /** The pools of several hosts as a table. */
 export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): string {
@@ -37,6 +38,10 @@ export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): s
     { head: 'SIZE', cell: ({ capacityMib }) => size(capacityMib) },
     { head: 'ASSIGNED', cell: ({ usedMib }) => size(usedMib) },
     { head: 'UNASSIGNED', cell: ({ freeMib }) => size(freeMib) },
+    {
+      head: 'FREE',
+      cell: ({ freeBytes }) => (freeBytes === null ? '-' : roughSizeMib(Math.floor(freeBytes / 2 ** 20))),
+    },
     {
       head: 'SNAPSHOTS',
       cell: ({ can }) => (can ? paint(SNAPSHOTS[can.snapshots].tone, SNAPSHOTS[can.snapshots].cell) : '-'),

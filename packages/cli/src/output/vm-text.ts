@@ -81,6 +81,13 @@ function hostText(vm: VmView): string {
   return vm.movingTo === undefined ? host : `${host} -> ${vm.movingTo}`;
 }
 
+/** Why it does not run, or else why its data is not protected; empty when all is well. */
+function troubleText({ phase, status, replication }: VmView): string {
+  const why = phase === 'running' ? '' : reasonText(status);
+  if (why !== '' || replication?.problem === undefined) return why;
+  return reasonText({ reason: 'TooFewReplicas', message: replication.problem });
+}
+
 function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmView>[] {
   return [
     { head: 'NAME', cell: (vm) => vm.name },
@@ -100,7 +107,7 @@ function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmVie
     { head: 'LABELS', wide: true, cell: (vm) => labelsText(vm.spec.labels) || '-' },
     { head: 'SET', wide: true, cell: (vm) => vm.memberOf?.set ?? '-' },
     { head: 'BACKUP', wide: true, cell: (vm) => lastBackupCell(vm, nowMs) },
-    { head: 'REASON', cell: (vm) => (vm.phase === 'running' ? '' : shorten(reasonText(vm.status), reasonWidth)) },
+    { head: 'REASON', cell: (vm) => shorten(troubleText(vm), reasonWidth) },
   ];
 }
 

@@ -15,6 +15,8 @@ export const vmBriefSchema = vmViewSchema
     labels: z.record(z.string(), z.string()),
     /** The set that it belongs to. */
     set: z.string().optional(),
+    /** Why it has too few hosts for its replicas. */
+    replicaProblem: z.string().optional(),
   });
 /** A VM in a list or watch with `view=brief`. */
 export type VmBrief = z.infer<typeof vmBriefSchema>;

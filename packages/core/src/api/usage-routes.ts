@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
+import { POOLS_MAX } from '../model/pool.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { READ } from './route-errors.ts';
 
@@ -36,6 +37,11 @@ export const vmUsageSchema = z.object({
 /** The usage of a running VM. */
 export type VmUsage = z.infer<typeof vmUsageSchema>;
 
+/** The real space in a pool. Snapshots and other files on its disk count, and holes in images do not. */
+const poolUsageSchema = z.object({ name: nameSchema, sizeBytes: amount, freeBytes: amount });
+/** The real space in a pool. */
+export type PoolUsage = z.infer<typeof poolUsageSchema>;
+
 /** The usage of a whole host, with everything that runs on it. */
 export const hostUsageSchema = z.object({
   name: nameSchema,
@@ -47,6 +53,8 @@ export const hostUsageSchema = z.object({
   /** Memory in use, without caches that the kernel can drop. */
   memoryBytes: amount,
   memoryTotalBytes: amount,
+  /** Only on request. A pool that does not answer is left out. */
+  pools: z.array(poolUsageSchema).max(POOLS_MAX).optional(),
 });
 /** The usage of a whole host. */
 export type HostUsage = z.infer<typeof hostUsageSchema>;
@@ -72,12 +80,14 @@ export const USAGE_ROUTES = {
     path: '/v1/usage',
     tag: 'cluster',
     summary: 'Measure CPU, memory, disk and network use of all hosts and running VMs',
-    description: 'Each host has `waitMs` to answer. `unanswered` names the others.',
+    description:
+      'Each host has `waitMs` to answer. `unanswered` names the others. `pools` adds the free space of pools.',
     changes: false,
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: z.strictObject({
       project: projectNameSchema.optional(),
       host: nameSchema.optional(),
+      pools: z.union([z.boolean(), z.stringbool()]).optional(),
       waitMs: z.coerce.number().int().min(1_000).max(60_000).default(2_000),
     }),
     answer: { type: 'json', schema: usageSchema },

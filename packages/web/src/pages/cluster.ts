@@ -49,6 +49,10 @@ function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes:
     ...groups
       .flatMap(([, group]) => group.slice(0, VMS_SHOWN))
       .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: reasonOf(vm.message) })),
+    ...all
+      .filter((vm) => vm.replicaProblem !== undefined && !isTroubled(vm))
+      .slice(0, VMS_SHOWN)
+      .map(({ name, replicaProblem: why }) => ({ kind: 'vm', name, state: badge('warn', 'too few replicas'), why })),
     ...changes
       .filter(({ state }) => state === 'paused')
       .map(({ name, message }) => ({ kind: 'rollout', name, state: badge('warn', 'paused'), why: message })),

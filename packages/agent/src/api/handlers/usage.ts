@@ -65,8 +65,12 @@ function believed(items: readonly VmUsage[], host: Host, vms: readonly Vm[]): Vm
 /** One host's part of the cluster's usage. */
 async function partOf(call: Call<'getUsage'>, host: Host, vms: readonly Vm[], limitMs: number): Promise<Usage> {
   if (isHere(call, host)) {
-    const own = await measure(call, host, vms);
-    return { items: own.items, hosts: [own.host], unanswered: [] };
+    const asksPools = call.query.pools === true && call.caller.seesIn('host', undefined);
+    const [own, pools] = await Promise.all([
+      measure(call, host, vms),
+      asksPools ? call.backend.poolUsage() : undefined,
+    ]);
+    return { items: own.items, hosts: [pools === undefined ? own.host : { ...own.host, pools }], unanswered: [] };
   }
   const { items, hosts, unanswered } = await ask(call, host, ROUTES.getUsage.answer.schema, limitMs);
   if (unanswered[0] !== undefined) throw new N3xError('N3X_DRIVER', unanswered[0].message);

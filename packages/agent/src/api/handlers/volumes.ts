@@ -5,6 +5,8 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
+import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
@@ -209,7 +211,14 @@ async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVo
 async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolume'>> {
   const uid = await uidOf(call, call.params.ref);
   const result = await call.command({ type: 'volumeSet', uid, changes: call.body });
-  return changedVolume(await call.stateAt(result.index), uid, result);
+  const state = await call.stateAt(result.index);
+  const answer = changedVolume(state, uid, result);
+  const vm = volumeOf(state, uid)?.vm;
+  const plan = vm && dataHostId(vm) !== undefined ? replicaPlan(state, vm) : undefined;
+  if (vm === undefined || plan === undefined || answer.volume?.replicas === undefined) return answer;
+  // The leader has not chosen hosts for the new settings yet, so tell what it will find.
+  const { problem = null } = chooseReplicaHosts(state, vm, plan, Date.now());
+  return { ...answer, volume: { ...answer.volume, replicas: { ...answer.volume.replicas, problem } } };
 }
 
 /** `POST /v1/vms/:name/volumes` */

@@ -2,8 +2,10 @@
 import type { StatsFs } from 'node:fs';
 import { constants, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { DriverFailure } from '../../drivers/microvm/failure.ts';
 import { exists } from '../../drivers/microvm/layout.ts';
 import { run } from '../../drivers/network/programs.ts';
+import { poolDriver } from '../../drivers/pools/pool-types.ts';
 import type { Check, Survey } from '../survey.ts';
 import { bad, ok, type Verdict, warn, word } from '../verdict.ts';
 
@@ -62,7 +64,20 @@ const diskSync: Check = async ({ subject: { config, exec } }) => {
   return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
 };
 
-/** Judges the free space and inodes of a file system. A large disk is not short of space at a small share. */
+/** Judges free bytes. A large disk is not short of space at a small share. */
+function roomVerdicts(what: string, free: number, size: number, remedy: string): Verdict[] {
+  if (free >= Math.max(64 * MIB, Math.min(size / 10, 5 * GIB))) return [];
+  return [(free < 64 * MIB ? bad : warn)(`${what} has only ${sizeText(free)} of ${sizeText(size)} free`, remedy)];
+}
+
+/** The command that shows the storage of each type of pool whose images are not in its directory. */
+const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
+  ['lvm-thin', 'lvs -o +data_percent,metadata_percent'],
+  ['zfs', 'zfs list -o space -t all'],
+  ['rbd', 'ceph df'],
+]);
+
+/** Judges the free space and inodes of a file system. */
 export function spaceVerdicts(
   path: string,
   disk: Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'files' | 'ffree'>,
@@ -72,12 +87,7 @@ export function spaceVerdicts(
     path.endsWith('/nix/store')
       ? 'nix-collect-garbage'
       : `du -xh${option} -d 2 "$(stat -c %m ${word(path)})" | sort -h | tail`;
-  const found: Verdict[] = [];
-  if (free < Math.max(64 * MIB, Math.min(size / 10, 5 * GIB))) {
-    found.push(
-      (free < 64 * MIB ? bad : warn)(`${path} has only ${sizeText(free)} of ${sizeText(size)} free`, remedy('')),
-    );
-  }
+  const found = roomVerdicts(path, free, size, remedy(''));
   // btrfs has no fixed number of inodes, and reports 0.
   if (disk.ffree < Math.min(disk.files / 20, 100_000)) {
     found.push((disk.ffree < 100 ? bad : warn)(`${path} has only ${disk.ffree} free inodes`, remedy(' --inodes')));
@@ -85,15 +95,27 @@ export function spaceVerdicts(
   return found;
 }
 
-const diskSpace: Check = async ({ subject: { config, root } }) => {
+const diskSpace: Check = async ({ subject: { config, root, exec } }) => {
   const pools = (config.settings.pools ?? []).map(({ path }) => path);
-  const free = new Map<number, number>();
+  const free = new Map<number | string, number>();
   const found: Verdict[] = [];
   for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
     const place = await nearest(path);
     const [{ dev }, disk] = [await stat(place), await statfs(place)];
     if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
     free.set(dev, disk.bavail * disk.bsize);
+  }
+  for (const pool of config.pools) {
+    const remedy = STORAGE_COMMANDS.get(pool.keys?.type);
+    if (remedy === undefined) continue;
+    try {
+      const { freeBytes, sizeBytes } = await poolDriver(pool, exec).room();
+      free.set(pool.name, freeBytes);
+      found.push(...roomVerdicts(`pool ${pool.name}`, freeBytes, sizeBytes, remedy));
+    } catch (error) {
+      if (!(error instanceof DriverFailure)) throw error;
+      found.push(warn(`the space of pool ${pool.name} is not known: ${error.message}`, remedy));
+    }
   }
   return [ok(`data, Nix store and pools have at least ${sizeText(Math.min(...free.values()))} free`), ...found];
 };

@@ -1,13 +1,19 @@
 /** The verbs that change the size and the protection of a volume, and show what its pool can do. */
+import type { HostUsage } from '@n3x/core/api/usage-routes';
+import { N3xError } from '@n3x/core/base/errors';
 import { parseProtection } from '../../arguments/protection.ts';
 import { parseSize } from '../../arguments/volume.ts';
 import type { Context } from '../../context.ts';
 import { formatMemory } from '../../output/memory.ts';
 import { poolTable } from '../../output/pool-text.ts';
 import { planText, scheduleText } from '../../output/replica-text.ts';
+import { printable } from '../../output/table.ts';
 import { waitForImage } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { showList } from '../listing.ts';
+
+/** Time in ms for each host to answer. It is a little longer than the host's limit for one pool. */
+const POOL_WAIT_MS = 4_000;
 
 /** `volume grow VOLUME SIZE`. */
 export async function grow(
@@ -36,11 +42,25 @@ export async function set(context: Context, [ref = '', ...settings]: readonly st
   const answer = await context.client.call('setVolume', { deadline: context.requestDeadline(), params: { ref }, body });
   const { volume, changed } = answer;
   const uid = volume?.uid ?? ref;
+  const problem = volume?.replicas?.everySeconds ? volume.replicas.problem : null;
+  if (problem && !context.structured) context.note(`note: it has too few replicas: ${printable(problem)}`);
   const now = `replicas: ${planText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
   await context.show(answer, {
     names: [uid],
     text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${now})\n`,
   });
+}
+
+/** The hosts with the real space in their pools. An older n3xd cannot tell, and the list is useful without it. */
+async function measuredHosts(context: Context, host: string | undefined): Promise<HostUsage[]> {
+  const query = { pools: true, waitMs: POOL_WAIT_MS, ...(host === undefined ? {} : { host }) };
+  try {
+    return (await context.client.call('getUsage', { deadline: context.requestDeadline(), query })).hosts;
+  } catch (error) {
+    if (!(error instanceof N3xError)) throw error;
+    context.note(`note: the free space is not known: ${error.message}`);
+    return [];
+  }
 }
 
 /** `volume pools`. */
@@ -54,7 +74,14 @@ export async function pools(
   const { host: name } = flags;
   const hosts =
     name === undefined ? answer.items : [await context.client.call('getHost', { ...read, params: { name } })];
-  const items = hosts.flatMap((host) => host.pools.map((pool) => ({ host: host.name, ...pool })));
+  const measured = context.quiet ? [] : await measuredHosts(context, name);
+  const items = hosts.flatMap((host) => {
+    const rooms = measured.find((one) => one.name === host.name)?.pools;
+    return host.pools.map((pool) => {
+      const freeBytes = rooms?.find((room) => room.name === pool.name)?.freeBytes ?? null;
+      return { host: host.name, ...pool, freeBytes };
+    });
+  });
   await showList(
     context,
     { ...answer, items },

@@ -143,18 +143,18 @@ t.test('settings, growth and pools', async (t) => {
     await set('replicate=5m replicas=2 snapshots=1h keep=24h,7d'),
     'changed (replicas: every 5m to 2 hosts; snapshots: every 1h, keep 24h,7d)',
   );
+  t.match((await ctl('volume set web-data replicas=4')).stderr, /too few replicas: it needs 4 other hosts/);
   t.match(await set('replicate=off keep=default'), '(replicas: off; snapshots: every 1h, keep 24)');
   await set('replicate=default replicas=default snapshots=off');
   t.equal(data.state.vm('web')?.volumes?.[0]?.protection, undefined);
   const grown = () => lab.must({ type: 'volumeGrown', hostId: 1, uid, sizeMib: 100 });
   t.match((await answered('volume grow web-data +36M', grown)).stdout, 'grown from 64M to 100M');
   t.match((await ctl('vm show web')).stdout, /Volume data: +100M/);
-  t.match((await ctl('volume pools --host n1')).stdout, /\nn1 +default +xfs +1G +100M +924M +instant +changes +-\n$/);
   t.match(
-    (await ctl('volume pools')).stdout,
-    /SIZE +ASSIGNED +UNASSIGNED /,
-    'it does not claim to know the free space',
+    (await ctl('volume pools --host n1')).stdout,
+    /\nn1 +default +xfs +1G +100M +924M +512M +instant +changes +-\n$/,
   );
+  t.match((await ctl('volume pools')).stdout, /SIZE +ASSIGNED +UNASSIGNED +FREE /);
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
   t.match((await ctl('host show n1')).stdout, /100M assigned, 0M reserved, 924M unassigned of 1G/);
   t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
@@ -221,19 +221,36 @@ t.test('--max-loss says when a pool cannot make replicas', async (t) => {
   };
   const create = (more: string) => ctl(`vm create ${more} --no-ssh --volume data:32M:/data --max-loss 5m`);
   const refused = { code: 7, stderr: /^[^\n]*needs replicas, but pool default of n1.* leave out --max-loss\n$/ };
-  const noted = { code: 0, stderr: /pool default of n1.* does not protect it there/ };
+  const noted = { code: 0, stderr: /pool default of n1.* cannot protect a VM there/ };
   data.vm('web');
   data.stop('web');
   onExt4(1);
   t.match(await create('mixed'), noted);
   t.match(await create('pinned --host n1'), refused);
-  t.notMatch((await create('safe --host n2')).stderr, /does not protect/);
+  t.notMatch((await create('safe --host n2')).stderr, /cannot protect/);
   onExt4(2);
   t.match(await create('db'), refused);
   t.match(await create('db --dry-run'), refused);
   t.equal(data.state.vm('db'), undefined);
   t.match(await create('db --no-start'), noted);
   t.match(await ctl('vm update web --max-loss 5m'), noted);
+});
+
+t.test('a pool that no host has is pointed out', async (t) => {
+  const { ctl } = await setUp(t);
+  const create = async (name: string, pool: string) =>
+    (await ctl(`vm create ${name} --no-ssh --volume name=data,size=32M,mount=/data,pool=${pool}`)).stderr;
+  t.match(await create('typo', 'defualt'), /no host has a pool defualt/);
+  t.notMatch(await create('right', 'default'), /no host has/);
+});
+
+t.test('the list of VMs says when a VM has too few replicas', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  data.vm('web');
+  data.stop('web');
+  const problem = 'it needs 4 other hosts';
+  lab.must({ type: 'vmReplicate', name: 'web', uid: data.state.vm('web')?.uid ?? '', hostIds: [], problem });
+  t.match((await ctl('vm list')).stdout, /\nweb .* TooFewReplicas: it needs 4 other hosts\n/);
 });
 
 t.test('an export keeps a file that exists', async (t) => {
