@@ -83,9 +83,11 @@ function hostText(vm: VmView): string {
 
 /** Why it does not run, or else why its data is not protected; empty when all is well. */
 function troubleText({ phase, status, replication }: VmView): string {
-  const why = phase === 'running' ? '' : reasonText(status);
-  if (why !== '' || replication?.problem === undefined) return why;
-  return reasonText({ reason: 'TooFewReplicas', message: replication.problem });
+  const isAtRest = phase === 'running' || phase === 'stopped';
+  if (isAtRest && replication?.problem !== undefined) {
+    return reasonText({ reason: 'TooFewReplicas', message: replication.problem });
+  }
+  return phase === 'running' ? '' : reasonText(status);
 }
 
 function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmView>[] {

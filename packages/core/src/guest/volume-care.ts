@@ -24,7 +24,9 @@ export function growAndTrim(volumes: readonly Volume[]): NixExpression {
 export const AGENT_MODULE = `# Lets the host freeze this guest's file systems for a snapshot.
 { config, pkgs, ... }:
 let
-  bus = if builtins.elem config.microvm.qemu.machine [ "microvm" "virt" ] then "device" else "pci";
+  # Options may follow the name of the machine.
+  machine = builtins.head (builtins.split "," config.microvm.qemu.machine);
+  bus = if builtins.elem machine [ "microvm" "virt" ] then "device" else "pci";
 in
 {
   microvm.qemu.extraArgs = [
