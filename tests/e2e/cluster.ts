@@ -169,6 +169,9 @@ format = "json"
     this.#child = spawn(command, args, {
       stdio: ['ignore', 'ignore', log],
       env: { ...process.env },
+      // Linux shares the processor among sessions. In the test's session, busy clients could make a lease run out.
+      // Ctrl-C does not reach another session, so this needs `npm test`, which ends all that a test has left.
+      detached: process.env['N3X_TEST_RUN'] !== undefined,
     });
     closeSync(log);
   }
