@@ -150,6 +150,11 @@ t.test('images may be block devices', async (t) => {
   await punch(hosts.source, 4 * MIB - 8 * KIB, 4 * KIB);
   t.match(await hosts.copy({ base: 's1' }), { way: 'changes' });
   t.ok(await hosts.isSame(VOLUME.uid, COPY));
+  await hosts.source.take('s2');
+  await t.rejects(hosts.fetch('s2', { base: 's1', cutAfter: MIB / 2 }), /the connection was cut/);
+  for (const name of ['s1', 's2.part']) await hosts.target.write(4 * MIB, randomBytes(MIB), name);
+  t.match(await hosts.fetch('s2', { base: 's1' }), { way: 'full' });
+  t.ok(await hosts.isSame('s2'), 'a base or an earlier attempt that is larger than the image leaves no tail');
 });
 
 t.test('an interrupted copy continues, and mends what it had', async (t) => {

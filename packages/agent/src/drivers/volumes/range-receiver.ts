@@ -3,7 +3,6 @@
  * the base, or as an earlier attempt left it. Only the source's list of changes is ever taken on trust.
  */
 import { randomBytes } from 'node:crypto';
-import { stat } from 'node:fs/promises';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import { WireError } from '@n3x/core/wire/wire-error';
@@ -117,7 +116,7 @@ async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt
   await receiving.begin?.(facts);
   const earlier = await readReceipt(directory);
   const size = earlier && (await driver.size(directory));
-  if (earlier?.imageBytes === imageBytes && size !== undefined && size.bytes >= imageBytes) {
+  if (earlier?.imageBytes === imageBytes && size?.bytes === imageBytes) {
     // A clone does not show how much of it is new.
     const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
     needRoom(link.what, pool, await freeBytes(), needed);
@@ -138,10 +137,10 @@ async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt
   return receipt;
 }
 
-/** Whether a clone of the base can become the image. A clone cannot shrink, but devices are rounded up anyway. */
+/** Whether a clone of the base can become the image. A clone cannot shrink, and a guest would see its old tail. */
 async function fits({ driver, directory }: PooledImage, imageBytes: number): Promise<boolean> {
   const size = await driver.size(directory);
-  return size !== undefined && (size.bytes <= imageBytes || (await stat(await driver.open(directory))).isBlockDevice());
+  return size !== undefined && size.bytes <= imageBytes;
 }
 
 /** One attempt, with an image that exists. */
