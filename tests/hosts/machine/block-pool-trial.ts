@@ -1,6 +1,8 @@
 /** The part of block-pools.ts that runs within the machine: `block-pool-trial.ts lvm-thin|zfs PART...`. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, open, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { type Exec, exec } from '@n3x/agent/drivers/exec';
@@ -13,6 +15,10 @@ import { poolChecks } from '../../compliance/pools/suite.ts';
 
 const MIB = 1_048_576;
 const BYTES = 8 * MIB;
+/** A master boot record with one partition, in the second MiB. */
+const PARTITION_TABLE = Buffer.alloc(512);
+PARTITION_TABLE.write('00000000830000000008000000080000', 446, 'hex');
+PARTITION_TABLE.write('55aa', 510, 'hex');
 const [type, ...parts] = process.argv.slice(2);
 const isZfs = type === 'zfs';
 const path = `/srv/trial-${type}`;
@@ -118,7 +124,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async guest() {
-    const device = await realpath(await pool.open(await filled(Buffer.alloc(0))));
+    const from = await filled(Buffer.alloc(0));
+    const device = await realpath(await pool.open(from));
     const settle = async (): Promise<void> => {
       await tool('udevadm', 'trigger', '--settle', '--action=change', device);
     };
@@ -129,11 +136,24 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
     await tool('vgcreate', '--config', 'devices{global_filter=["a|.*|"] scan_lvs=1}', '-s', '1m', 'guest', device);
     await settle();
     assert.doesNotMatch(await tool('vgs'), /guest/);
+    await write(from, 0, PARTITION_TABLE);
+    await pool.seal(from);
+    const [events, to] = [spawn('udevadm', ['monitor', '--kernel', '--subsystem-match=block']), await directory()];
+    let heard = '';
+    events.stdout.on('data', (text) => {
+      heard += text;
+    });
+    await once(events.stdout, 'data');
+    await pool.clone({ from, to });
+    await tool('udevadm', 'settle');
+    events.kill();
+    await once(events, 'close');
+    assert.equal(heard.match(/ add /g)?.length, 1, `a clone gets one device, and none for a partition: ${heard}`);
     await clear();
   },
 
   async full() {
-    if (isZfs) await tool('zfs', 'create', '-o', 'quota=32m', '-o', 'compression=off', 'tank/small');
+    if (isZfs) await tool('zfs', 'create', '-o', 'quota=32m', '-o', 'volmode=dev', 'tank/small');
     else await tool('lvcreate', '--type', 'thin-pool', '--size', '32m', '--name', 'small', 'lab-vg');
     const [small, from, to] = [driver(exec, 'small'), await directory(), await directory()];
     await small.create(from, 64 * MIB);
@@ -143,6 +163,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
     await assert.rejects(small.snapshot([{ from, to }]), { reason: 'DiskFull', message: /9\d % full/ });
     await small.remove(from);
     if (isZfs) {
+      await tool('zfs', 'inherit', 'volmode', 'tank/small');
+      await assert.rejects(small.create(to, BYTES), /run zfs set volmode=dev/);
       await tool('zfs', 'destroy', 'tank/small');
     } else {
       await tool('lvchange', '--yes', '--zero', 'n', 'lab-vg/small');

@@ -3,8 +3,11 @@
  * docs/operations/block-pools.md describes the parts.
  */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../../e2e/until.ts';
 import type { Host } from '../host.ts';
 import { CHECKOUT, PACKAGE, unitFiles } from '../host-root.ts';
@@ -14,7 +17,7 @@ import { n3xdUnits } from '../n3xd-unit.ts';
 const N3X = join(PACKAGE, 'lib/n3x');
 const LIMIT = { timeoutMs: 3 * 3_600_000 };
 const POOL = '/srv/blocks';
-const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd'];
+const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd', 'vm'];
 
 /** For each type: its keys, and shell commands that make its storage usable after a boot, make it, and list it. */
 const TYPES = new Map([
@@ -32,7 +35,7 @@ const TYPES = new Map([
     {
       keys: 'dataset = "tank/vms"',
       load: 'modprobe zfs; zpool import -a',
-      make: 'zpool create -m none tank /dev/vdb; zfs create -o compression=on tank/vms',
+      make: 'zpool create -m none tank /dev/vdb; zfs create -o volmode=dev -o compression=on tank/vms',
       list: 'zfs list -t all -o name',
     },
   ],
@@ -55,7 +58,9 @@ const parts = named.length > 0 ? named : PARTS;
 
 async function within(host: Host, ...names: string[]): Promise<void> {
   const trial = join(N3X, 'tests/hosts/machine/block-pool-trial.ts');
-  console.log(await host.must([join(PACKAGE, 'lib/node'), '--no-warnings', trial, type, ...names], LIMIT));
+  const [program, ...words] = await host.enter([join(PACKAGE, 'lib/node'), '--no-warnings', trial, type, ...names]);
+  const child = spawn(program, words, { stdio: ['ignore', 'inherit', 'inherit'], timeout: LIMIT.timeoutMs });
+  assert.deepEqual(await once(child, 'exit'), [0, null], 'the trial within the machine passes');
 }
 
 /** Without random addresses, the emulator can reuse its translation of a program. */
@@ -63,16 +68,24 @@ function prepare(host: Host, script: string): Promise<string> {
   return host.must(['sh', '-ec', `echo 0 >/proc/sys/kernel/randomize_va_space; ${script}`], LIMIT);
 }
 
+function n3xctl(host: Host, ...words: string[]): Promise<string> {
+  return host.must(['n3xctl', ...words, '--timeout', '20m'], LIMIT);
+}
+
+/** Waits with few looks, because each takes the machine's only processor. */
+async function slowly(what: string, check: () => Promise<boolean>): Promise<void> {
+  await until(what, LIMIT.timeoutMs, () => sleep(5_000).then(check));
+}
+
+function noDeviceIsLeft(host: Host): Promise<void> {
+  return slowly('no device is left', async () => !(await host.must(['sh', '-c', list], LIMIT)).includes('n3x_'));
+}
+
 /** A real n3xd, within the limits of its unit, takes a volume from its creation to its deletion. */
 async function tryDaemon(host: Host): Promise<void> {
-  const ctl = (...words: string[]) => host.must(['n3xctl', ...words, '--timeout', '20m'], LIMIT);
-  const devices = async () => (await host.must(['sh', '-c', list], LIMIT)).match(/n3x_/g)?.length ?? 0;
-  await host.must(['mkdir', POOL]);
-  await host.answers();
-  await ctl('cluster', 'init');
+  const ctl = n3xctl.bind(undefined, host);
   await ctl('vm', 'create', 'db', '--memory', '64M', '--volume', 'name=data,size=16M,mount=/data,pool=blocks');
-  await until('the volume is created', LIMIT.timeoutMs, async () => {
-    await new Promise((resolve) => setTimeout(resolve, 5_000));
+  await slowly('the volume is created', async () => {
     return (await host.ask<{ items: { state: string }[] }>('/v1/volumes')).items[0]?.state === 'attached';
   });
   console.log(await ctl('volume', 'pools'));
@@ -84,8 +97,32 @@ async function tryDaemon(host: Host): Promise<void> {
   await ctl('volume', 'snapshot', 'delete', 'db-data', 'first', '--yes');
   await ctl('volume', 'delete', 'old', '--yes');
   await ctl('vm', 'delete', 'db', '--yes');
-  await until('no device is left', LIMIT.timeoutMs, async () => (await devices()) === 0);
+  await noDeviceIsLeft(host);
   console.log(`${type}: n3xd passed`);
+}
+
+/** A guest writes to its volume. A snapshot that is taken meanwhile has its data. */
+async function tryGuest(host: Host): Promise<void> {
+  const ctl = n3xctl.bind(undefined, host);
+  await host.write({ 'etc/n3x/guest.nix': '{ microvm.kernelParams = [ "tiny.bytes=1" "tiny.write" ]; }\n' });
+  const guest = ['--memory', '160M', '--module', '/etc/n3x/guest.nix', '--ready-timeout', '1h', '--stop-timeout', '2s'];
+  await ctl('vm', 'create', 'web', ...guest, '--volume', 'name=data,size=16M,mount=/data,pool=blocks');
+  await slowly('the guest writes', async () => (await ctl('vm', 'logs', 'web')).includes('writes to its volumes'));
+  console.log(await ctl('volume', 'snapshot', 'create', 'web-data', 'live'));
+  console.log(await ctl('volume', 'snapshot', 'restore', 'web-data', 'live', '--as', 'copy'));
+  await ctl('vm', 'stop', 'web', '--wait');
+  // The exit code 1 of e2fsck means that it has mended what a power cut leaves.
+  const read = `for image in ${POOL}/v*/volume.img; do e2fsck -fp $image >&2 || [ $? = 1 ]
+    for file in bytes count; do debugfs -R "cat /$file" $image >/tmp/$file; done
+    echo $(wc -c </tmp/bytes) $(sha256sum </tmp/bytes) $(cat /tmp/count); done`;
+  const [one = '', other = ''] = (await host.must(['sh', '-ec', read], LIMIT)).trim().split('\n');
+  for (const line of [one, other]) assert.match(line, /^1048576 \w{64} - [1-9]\d*$/);
+  assert.equal(one.split(' ')[1], other.split(' ')[1], 'the snapshot has the file of the guest');
+  await ctl('volume', 'snapshot', 'delete', 'web-data', 'live', '--yes');
+  await ctl('volume', 'delete', 'copy', '--yes');
+  await ctl('vm', 'delete', 'web', '--yes');
+  await noDeviceIsLeft(host);
+  console.log(`${type}: vm passed`);
 }
 
 const files = {
@@ -104,11 +141,11 @@ const lab = await Lab.start({
   say: console.log,
 });
 try {
-  // No VM runs here.
+  // No VM can run twice here.
   await lab.watch.stop();
   const host = lab.host('n1');
   await prepare(host, `${load}; ${make}; sync`);
-  const inner = parts.filter((part) => part !== 'power-cut' && part !== 'n3xd');
+  const inner = parts.filter((part) => !['power-cut', 'n3xd', 'vm'].includes(part));
   if (parts.includes('power-cut')) inner.push('before-cut');
   if (inner.length > 0) await within(host, ...inner);
   if (parts.includes('power-cut')) {
@@ -117,7 +154,13 @@ try {
     await prepare(host, load);
     await within(host, 'after-cut');
   }
+  if (parts.includes('n3xd') || parts.includes('vm')) {
+    await host.must(['mkdir', POOL]);
+    await host.answers();
+    await n3xctl(host, 'cluster', 'init');
+  }
   if (parts.includes('n3xd')) await tryDaemon(host);
+  if (parts.includes('vm')) await tryGuest(host);
 } finally {
   await lab.destroy();
 }

@@ -188,7 +188,10 @@ export class DevicePool implements PoolDriver {
   async #flushed(directory: string): Promise<string> {
     const name = await this.#required(directory);
     await using device = await unlessMissing(open(this.#store.path(name), 'r'));
-    await device?.sync();
+    await device?.sync().catch(async (error: unknown) => {
+      // ZFS refuses to flush a read-only device, which has no writes anyway.
+      if (!(await this.#store.isSealed(name))) throw error;
+    });
     return name;
   }
 

@@ -45,6 +45,8 @@ export interface DeviceStore {
   snapshot(pairs: readonly DevicePair[]): Promise<void>;
   clone(pair: DevicePair): Promise<void>;
   seal(name: string): Promise<void>;
+  /** Whether the device is a snapshot, or was sealed. */
+  isSealed(name: string): Promise<boolean>;
   /** Makes the device appear at its path, maybe a moment later. */
   activate(name: string): Promise<void>;
   grow(name: string, bytes: number): Promise<void>;

@@ -30,13 +30,17 @@ export class TestZfs {
   changesLeft = Number.POSITIVE_INFINITY;
   /** The options of each send. */
   readonly sends: string[][] = [];
+  /** The `volmode` of the dataset, which volumes inherit. */
+  mode = 'dev';
+  /** Volumes that began with another mode than their own. ZFS shows their partitions, and then replaces their device. */
+  readonly replaced: string[] = [];
   #clock = 0;
 
   readonly exec: Exec = async ([, verb = '', ...words], { output }) => {
     const result = { code: 0, signal: null, stdout: '', stderr: '', timedOut: false };
     if (this.changesLeft <= 0) throw new Error('died');
     try {
-      if (verb === 'list') return { ...result, stdout: this.#list() };
+      if (verb === 'list') return { ...result, stdout: words.includes('-t') ? this.#list() : this.#state() };
       if (verb === 'send') output?.write(this.#send(words));
       else this.#change(verb, words);
       return result;
@@ -62,6 +66,15 @@ export class TestZfs {
     return this.entries.filter(({ origin }) => origin === snapshot);
   }
 
+  /** Whether a flush of a volume's device succeeds. */
+  takesFlush(path: string): boolean {
+    return this.get(path).properties.get('readonly') !== 'on';
+  }
+
+  #state(): string {
+    return `filesystem\t6362112\t1872391680\t${this.mode}\n`;
+  }
+
   #list(): string {
     const rows = this.entries.map(({ path, origin, created, properties }) => {
       const isSnapshot = path.includes('@');
@@ -85,6 +98,7 @@ export class TestZfs {
     else if (verb === 'destroy') this.#destroy(this.get(path), words.includes('-d'));
     for (const [key = '', value = ''] of words.filter((word) => word.includes('=')).map((word) => word.split('='))) {
       this.get(path).properties.set(key, value);
+      if (key === 'volmode' && value !== this.mode) this.replaced.push(path);
     }
   }
 

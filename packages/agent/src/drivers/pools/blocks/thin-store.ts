@@ -70,6 +70,10 @@ export class ThinStore implements DeviceStore {
     if (volume.isWritable) await this.#lvm('lvchange', ...sealedOptions(volume), this.#full(name));
   }
 
+  async isSealed(name: string): Promise<boolean> {
+    return !this.#volume(await this.#report(), name).isWritable;
+  }
+
   async activate(name: string): Promise<void> {
     this.#volume(await this.#report(), name);
     await this.#lvm('lvchange', '--activate', 'y', '--ignoreactivationskip', this.#full(name));

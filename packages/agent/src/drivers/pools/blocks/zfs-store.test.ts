@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../exec.ts';
 import type { ByteRange } from '../pool-driver.ts';
+import { DevicePool } from './device-pool.ts';
 import { newDeviceName } from './device-record.ts';
 import { BLOCK, BLOCKS, TestZfs } from './test-zfs.ts';
 import { ZfsStore } from './zfs-store.ts';
@@ -147,4 +151,46 @@ t.test('snapshots of another tool that have the same name are not taken for one'
   const changes = await world.store.changes(base, branch).catch(() => undefined);
   t.same(blocksIn(changes ?? []), [1, 3]);
   t.same(blocksIn((await world.store.data(stranger)) ?? []), [2], 'a third volume keeps its data');
+});
+
+const home = await mkdtemp(join(tmpdir(), 'n3x-zfs-'));
+t.teardown(() => rm(home, { recursive: true }));
+await writeFile(join(home, 'device'), '');
+
+/** A pool on the double, and two directories. /dev/null stands in for a device that refuses to be flushed. */
+async function poolOn(zfs: TestZfs): Promise<{ pool: DevicePool; from: string; to: string }> {
+  const store = new ZfsStore(ROOT, zfs.exec);
+  store.path = (name) => {
+    const path = `${ROOT}/${name}`;
+    if (!zfs.entries.some((one) => one.path === path)) return join(home, 'missing');
+    return zfs.takesFlush(path) ? join(home, 'device') : '/dev/null';
+  };
+  return { pool: new DevicePool(store), from: await mkdtemp(join(home, 'a')), to: await mkdtemp(join(home, 'b')) };
+}
+
+t.test('a sealed image refuses a flush and is used all the same, but a writable one is not', async (t) => {
+  const zfs = new TestZfs();
+  const { pool, from, to } = await poolOn(zfs);
+  await pool.create(from, BLOCK * BLOCKS);
+  zfs.write(zfs.entries[0]?.path ?? '', 1, false);
+  await pool.seal(from);
+  await pool.seal(from);
+  await pool.clone({ from, to });
+  t.same(blocksIn(await pool.data(from)), [1]);
+  t.same(await pool.changes(from, from), []);
+  zfs.takesFlush = () => false;
+  await t.rejects(pool.seal(to), { reason: 'HostError', message: /fsync/ });
+});
+
+t.test('a dataset must pass on the mode of its devices', async (t) => {
+  const zfs = new TestZfs();
+  const { pool, from, to } = await poolOn(zfs);
+  await pool.create(from, BLOCK * BLOCKS);
+  zfs.mode = 'default';
+  const message = /has volmode=default, .*: run zfs set volmode=dev tank\/vms$/;
+  t.match(await pool.abilities(), { snapshots: 'none', note: message });
+  await t.rejects(pool.create(to, BLOCK * BLOCKS), { reason: 'Unsupported', message });
+  await t.rejects(pool.clone({ from, to }), { reason: 'Unsupported', message });
+  t.same(zfs.replaced, []);
+  await t.resolves(pool.open(from), 'its volumes still work');
 });

@@ -47,9 +47,17 @@ export class ZfsStore implements DeviceStore {
   }
 
   async state(): Promise<StoreState> {
-    const [type, used, free] = (await this.#list('-o', 'type,used,available')).trim().split('\t');
-    if (type === 'filesystem') return { sizeBytes: Number(used) + Number(free), freeBytes: Number(free) };
-    throw new DriverFailure('PoolMissing', `${this.place} is a ${type}: name a file system of ZFS as dataset`, true);
+    const { place } = this;
+    const [type, used, free, mode] = (await this.#list('-o', 'type,used,available,volmode')).trim().split('\t');
+    if (type !== 'filesystem') {
+      throw new DriverFailure('PoolMissing', `${place} is a ${type}: name a file system of ZFS as dataset`, true);
+    }
+    const room = { sizeBytes: Number(used) + Number(free), freeBytes: Number(free) };
+    if (mode === 'dev') return room;
+    // ZFS makes a device in the inherited mode, and replaces it a moment after `zfs create` or `zfs clone` has ended.
+    // n3x does not set the mode itself, because that would also change the other volumes in the dataset.
+    const message = `the dataset ${place} has volmode=${mode}, and n3x needs dev to hide the partitions of guests: run zfs set volmode=dev ${place}`;
+    return { ...room, refusal: new DriverFailure('Unsupported', message, true) };
   }
 
   path(name: string): string {
@@ -95,6 +103,10 @@ export class ZfsStore implements DeviceStore {
       const volume = all.find((one) => one.name === name && one.isWritable);
       if (volume !== undefined) await this.#zfs('set', 'readonly=on', volume.path);
     });
+  }
+
+  isSealed(name: string): Promise<boolean> {
+    return this.#changing(async (all) => this.#device(all, name).isSnapshot);
   }
 
   async activate(name: string): Promise<void> {
@@ -231,7 +243,7 @@ export class ZfsStore implements DeviceStore {
     return runTool(this.#exec, ['zfs', 'list', '-H', '-p', ...options, this.place]).catch((error: unknown) => {
       if (!(error instanceof DriverFailure && error.message.includes(`'${this.place}': dataset does not exist`)))
         throw error;
-      const message = `this host has no dataset ${this.place}: import its pool, or create it with zfs create`;
+      const message = `this host has no dataset ${this.place}: import its pool, or create it with zfs create -o volmode=dev`;
       throw new DriverFailure('PoolMissing', message, true);
     });
   }
