@@ -70,3 +70,6 @@ export async function startPrometheus(directory: string, targets: readonly strin
     },
   };
 }
+
+/** A running Prometheus. */
+export type Prometheus = Awaited<ReturnType<typeof startPrometheus>>;

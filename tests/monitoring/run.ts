@@ -13,7 +13,8 @@ import { trial } from './trial.ts';
 const USAGE = `usage: node tests/monitoring/run.ts VERB
   rules               test the thresholds of the alerts with promtool
   quiet               no alert fires in an hour of simulated load
-  trial [--speed N]   every alert fires on real daemons, N times sooner than usual (default: 10); needs root`;
+  trial [--speed N]   every alert fires on real daemons, N times sooner than usual (default: 10); needs root
+  trial --only-data   only the alerts for replicas and snapshots`;
 
 function need(program: string, debian: string): void {
   if (spawnSync(program, ['--version']).error !== undefined)
@@ -23,6 +24,7 @@ function need(program: string, debian: string): void {
 /** Runs this command again in new namespaces. A shell is their first process, because it reaps orphans. */
 function isolated(directory: string): void {
   need('strace', 'strace');
+  need('mkfs.xfs', 'xfsprogs');
   const namespaces = ['--net', '--pid', '--mount-proc', '--kill-child'];
   const shell = ['sh', '-c', 'ip link set lo up && "$@"; exit $?', 'sh', ...process.argv, '--inside'];
   const env = { ...process.env, TMPDIR: directory };
@@ -30,13 +32,14 @@ function isolated(directory: string): void {
 }
 
 async function main(directory: string): Promise<void> {
-  const options = { speed: { type: 'string', default: '10' }, inside: { type: 'boolean' } } as const;
+  const flag = { type: 'boolean', default: false } as const;
+  const options = { speed: { type: 'string', default: '10' }, inside: flag, 'only-data': flag } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   const [verb, speed] = [positionals.join(' '), Number(values.speed)];
   if (!(speed >= 1 && speed <= 10)) throw new Error('--speed must be 1 to 10');
   need('promtool', 'prometheus');
   if (verb === 'quiet') await quiet(directory);
-  else if (verb === 'trial') await (values.inside === true ? trial(speed) : isolated(directory));
+  else if (verb === 'trial') await (values.inside ? trial(speed, values['only-data']) : isolated(directory));
   else if (verb === 'rules') {
     promtool(['check', 'rules', ALERTS_FILE]);
     promtool(['test', 'rules', join(import.meta.dirname, 'thresholds.yml')]);

@@ -8,35 +8,29 @@ import { appendFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { testPort } from '@n3x/agent/transport/test-port';
+import { loopDisk } from '../compliance/pools/loop-disk.ts';
 import { Cluster, type Host, until } from '../e2e/cluster.ts';
-import { promtool, startPrometheus } from './prometheus.ts';
+import { type Prometheus, promtool, startPrometheus } from './prometheus.ts';
 import { ALERTS, DASHBOARDS, queriesOf } from './shipped.ts';
+import { DATA_POOL, dataAlerts } from './trial-data.ts';
+import { AlertWatch, ctl, GUEST, PATIENCE_MS, say } from './trial-steps.ts';
 
-const PATIENCE_MS = 300_000;
 const POOL_MIB = 100;
-/** An emulated boot may take longer than a shortened alert waits. */
-const GUEST = '--memory 128M --no-ssh --ready process --stop-timeout 2s';
 const VARIABLES: Readonly<Record<string, string>> = {
   job: 'n3x',
   host: 'n1',
   project: 'default',
-  vm: 'db',
   __rate_interval: '1m',
 };
 
-type Prometheus = Awaited<ReturnType<typeof startPrometheus>>;
+/** The metrics of replicas and snapshots. */
+const OF_DATA = /replica|snapshot|volume_copy/;
 
-function say(text: string): void {
-  console.log(`[${String(Math.round(performance.now() / 1000)).padStart(4)} s] ${text}`);
-}
-
-async function ctl(host: Host, line: string): Promise<void> {
-  const { code, stderr } = await host.call([...line.split(' '), '--timeout', '5m'], { timeoutMs: PATIENCE_MS });
-  if (code !== 0) throw new Error(`n3xctl ${line}: ${stderr}`);
-}
-
-/** Forms three servers and an agent, each with a small pool. Returns the addresses of their metrics. */
-async function form(cluster: Cluster, tokenFile: string): Promise<string[]> {
+/**
+ * Forms three servers and an agent, each with a small pool. The first get one of `dataPaths` too. Returns the
+ * addresses of their metrics.
+ */
+async function form(cluster: Cluster, tokenFile: string, dataPaths: readonly string[]): Promise<string[]> {
   const targets: string[] = [];
   const prepare = async (host: Host): Promise<void> => {
     // Linux shares the processor between sessions, and each guest has one.
@@ -44,9 +38,11 @@ async function form(cluster: Cluster, tokenFile: string): Promise<string[]> {
     const pool = join(host.directory, 'pool');
     await mkdir(pool);
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${POOL_MIB}M`, 'pool', pool]);
+    const path = dataPaths[targets.length];
+    const second = path === undefined ? '' : `, { name = "${DATA_POOL}", path = "${path}", reserve = "1M" }`;
     targets.push(`127.0.0.1:${await testPort()}`);
     await host.configure(`labels = { name = "${host.name}" }\ncapacity = { vcpu = 8 }
-pools = [{ name = "default", path = "${pool}", reserve = "1M" }]
+pools = [{ name = "default", path = "${pool}", reserve = "1M" }${second}]
 metrics = { listen = "${targets.at(-1)}", token_file = "${tokenFile}" }`);
   };
   for (const host of cluster.hosts) await prepare(host);
@@ -93,10 +89,6 @@ async function breakThings(cluster: Cluster): Promise<void> {
   await ctl(n1, 'vm create huge --vcpu 64 --no-ssh');
   await writeFile(join(cluster.directory, 'broken.nix'), 'throw "a typo"');
   await ctl(n1, `vm create broken ${GUEST} --host n2 --module ${join(cluster.directory, 'broken.nix')}`);
-  say('a VM wants replicas and snapshots, which its pool cannot take');
-  await ctl(n1, `vm create bare ${GUEST} --volume data:16M --max-loss 15s --require name=n2 --no-start`);
-  await ctl(n1, 'volume set bare-data snapshots=5s');
-  await ctl(n1, 'vm start bare');
   say('n3 dies');
   await n3.kill('SIGKILL');
   say('each sync of n4 takes 150 ms');
@@ -117,11 +109,12 @@ async function breakThings(cluster: Cluster): Promise<void> {
 }
 
 /** Prints the range of each query. Throws if one has no data, or lacks a label of its legend. */
-async function checkDashboards(prometheus: Prometheus): Promise<void> {
-  const queries = DASHBOARDS.flatMap(queriesOf);
+async function checkDashboards(prometheus: Prometheus, onlyData: boolean): Promise<void> {
+  const queries = DASHBOARDS.flatMap(queriesOf).filter(({ expr }) => !onlyData || OF_DATA.test(expr));
   let empty = 0;
   for (const { where, expr, shows } of queries) {
-    const results = await prometheus.history(expr.replace(/\$(\w+)/g, (_, name: string) => VARIABLES[name] ?? ''));
+    const filled = expr.replaceAll('$vm', OF_DATA.test(expr) ? 'shop' : 'db');
+    const results = await prometheus.history(filled.replace(/\$(\w+)/g, (_, name: string) => VARIABLES[name] ?? ''));
     const labelled = results.filter(({ metric }) => shows.every((label) => label in metric));
     const values = labelled.flatMap((one) => one.values.map(([, value]) => Number(value))).filter(Number.isFinite);
     const range = [Math.min(...values), Math.max(...values)].map((value) => Number(value.toPrecision(3))).join(' to ');
@@ -132,52 +125,42 @@ async function checkDashboards(prometheus: Prometheus): Promise<void> {
   say(`all ${queries.length} queries have data`);
 }
 
-async function causeAlerts(cluster: Cluster, prometheus: Prometheus, speed: number): Promise<void> {
-  const said = new Set<string>();
-  const fired = async (): Promise<string[]> =>
-    (await prometheus.history('ALERTS{alertstate="firing"}')).map(({ metric }) => metric['alertname'] ?? '');
-  const expect = (names: readonly string[], meanwhile?: () => Promise<void>) =>
-    until('the alerts fire', PATIENCE_MS + 1_800_000 / speed, async () => {
-      await Promise.all([meanwhile?.(), sleep(3_000)]);
-      const seen = await fired();
-      for (const { labels, annotations } of await prometheus.firing()) {
-        if (!said.has(annotations.summary)) say(`  FIRING ${labels.alertname}: ${annotations.summary}`);
-        said.add(annotations.summary);
-      }
-      const missing = names.filter((name) => !seen.includes(name));
-      if (missing.length > 0) throw new Error(`silent: ${missing.join(', ')}`);
-      return true;
-    });
+async function otherAlerts(cluster: Cluster, alerts: AlertWatch): Promise<void> {
   const n1 = cluster.host(0);
-  say('a healthy cluster starts and moves VMs');
-  await work(n1);
-  if ((await fired()).length > 0) throw new Error(`alerts of a healthy cluster: ${await fired()}`);
-  say('no alert has fired; the leader restarts five times');
+  say('the leader restarts five times');
   await changeLeaders(cluster);
-  await expect(['N3xLeaderChanges']);
+  await alerts.haveFired(['N3xLeaderChanges']);
   await breakThings(cluster);
   const others = ALERTS.map(({ alert }) => alert).filter((name) => name !== 'N3xNoLeader');
   // Only a disk with writes can be slow.
-  await expect(others, () => ctl(n1, `host annotate n1 time=${Date.now()}`));
+  await alerts.haveFired(others, () => ctl(n1, `host annotate n1 time=${Date.now()}`));
   say('n2 dies too');
   await cluster.host(1).kill('SIGKILL');
-  await expect(['N3xNoLeader']);
+  await alerts.haveFired(['N3xNoLeader']);
   say(`all ${ALERTS.length} alerts have fired`);
 }
 
-/** Runs the trial. `speed` divides the times of the alerts. */
-export async function trial(speed: number): Promise<void> {
+/** Runs the trial. `speed` divides the times of the alerts. `onlyData` leaves out all but replicas and snapshots. */
+export async function trial(speed: number, onlyData: boolean): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const cluster = await Cluster.create(3);
   const [tokenFile, token] = [join(cluster.directory, 'token'), randomUUID()];
   // The guests and mounts end with the namespaces.
   stack.defer(async () => void (await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')))));
   await writeFile(tokenFile, token);
-  const targets = await form(cluster, tokenFile);
+  const dataPaths = [(await loopDisk('xfs', 320)).path, (await loopDisk('xfs', 320)).path] as const;
+  const targets = await form(cluster, tokenFile, dataPaths);
   const prometheus = await startPrometheus(cluster.directory, targets, tokenFile, speed);
   stack.defer(prometheus.stop);
-  await causeAlerts(cluster, prometheus, speed);
+  const alerts = new AlertWatch(prometheus, speed);
+  if (!onlyData) {
+    say('a healthy cluster starts and moves VMs');
+    await work(cluster.host(0));
+    if ((await alerts.fired()).length > 0) throw new Error(`alerts of a healthy cluster: ${await alerts.fired()}`);
+  }
+  await dataAlerts(cluster, alerts, dataPaths[0], speed);
+  if (!onlyData) await otherAlerts(cluster, alerts);
   const answer = await fetch(`http://${targets[0]}/metrics`, { headers: { authorization: `Bearer ${token}` } });
   promtool(['check', 'metrics'], await answer.text());
-  await checkDashboards(prometheus);
+  await checkDashboards(prometheus, onlyData);
 }
