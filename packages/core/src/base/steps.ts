@@ -20,3 +20,9 @@ export function* mapInSteps<T, R>(items: Iterable<T>, each: (item: T) => R): Ste
   }
   return results;
 }
+
+/** Counts small items of work, and returns true after each `items` of them. A step costs more than such an item. */
+export function stride(items: number): () => boolean {
+  let count = 0;
+  return () => ++count % items === 0;
+}

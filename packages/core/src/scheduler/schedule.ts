@@ -7,6 +7,7 @@
  * all of it to users.
  */
 
+import { type Steps, stride } from '../base/steps.ts';
 import type { Command } from '../machine/command.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -71,12 +72,13 @@ class Pass {
   /** Kinds and priorities for which preemption does not help. */
   readonly #noRoom = new Set<string>();
   readonly #commands: PlacementCommand[] = [];
-  readonly #by: number;
+  /** The host that decides. Without one, assignments have no weighing. */
+  readonly #by: number | undefined;
   #assignments = 0;
   #explanations = 0;
   #preemptions = 0;
 
-  constructor(state: ClusterState, limits: ScheduleLimits, by: number) {
+  constructor(state: ClusterState, limits: ScheduleLimits, by: number | undefined) {
     this.#by = by;
     this.#state = state;
     this.#limits = limits;
@@ -119,7 +121,7 @@ class Pass {
     const found = placement.host === undefined ? this.#candidates(vm, strategy, kind) : undefined;
     const host = placement.host === undefined ? found?.best(vm) : this.#only(vm, placement.host);
     if (host !== undefined) {
-      const weighing = this.#weigh(vm, strategy, host, found);
+      const weighing = this.#by === undefined ? undefined : this.#weigh(vm, strategy, host, found);
       this.#loads.place(vm, host.id, strategy === 'round-robin');
       this.#commands.push({ type: 'vmAssign', ...base(vm), hostId: host.id, weighing });
       this.#assignments += 1;
@@ -156,7 +158,7 @@ class Pass {
   }
 
   #question(vm: Vm, strategy: Strategy): Question {
-    return { vm, strategy, hosts: this.#hosts.all, loads: this.#loads, from: this.#state.index, by: this.#by };
+    return { vm, strategy, hosts: this.#hosts.all, loads: this.#loads, from: this.#state.index, by: this.#by ?? 0 };
   }
 
   /** The record of choosing `host`. Call this before the VM is placed there. */
@@ -252,6 +254,23 @@ export function scheduleThese(
   pass.prepare(waiting.slice(0, limits.assignments));
   for (const vm of waiting) {
     if (pass.isFull) break;
+    pass.consider(vm);
+  }
+  return pass.finish();
+}
+
+/** Like {@link schedule}, in short steps and with no weighing of assignments. The state must not change meanwhile. */
+export function* scheduleInSteps(state: ClusterState, limits: ScheduleLimits): Steps<PlacementCommand[]> {
+  if (state.waiting.size === 0) return [];
+  const waiting = queue(state);
+  const pass = new Pass(state, limits, undefined);
+  yield;
+  pass.prepare(waiting.slice(0, limits.assignments));
+  yield;
+  const isStep = stride(8);
+  for (const vm of waiting) {
+    if (pass.isFull) break;
+    if (isStep()) yield;
     pass.consider(vm);
   }
   return pass.finish();
