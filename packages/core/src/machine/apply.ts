@@ -18,7 +18,7 @@ import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { outdated, stillHolds } from './permit.ts';
 import type { ClusterState } from './state/state.ts';
-import { type Changes, Transaction } from './state/transaction.ts';
+import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
 import { no, type Verdict } from './verdict.ts';
 
 export { applyConfState } from './host/membership.ts';
@@ -90,6 +90,18 @@ export function applyProposal(
     tx.request({ kind: 'request', requestId, result, ...(digest === undefined ? {} : { digest }) });
   }
   return { type: 'applied', result, ...tx.finish() };
+}
+
+/** Applies a command of a host to a copy of the state, by the same rules, as a {@link Rehearsal}. Its result is not kept. */
+export function rehearse(
+  state: ClusterState,
+  { index, term }: EntryPosition,
+  atMs: number,
+  command: Command,
+): { readonly ok: boolean; readonly changes: Changes['changes'] } {
+  state.advance(index);
+  const tx = new Rehearsal(state, index, atMs);
+  return { ok: verdictOn(tx, term, command).ok, changes: tx.finish().changes };
 }
 
 /** The result, with its keys in the order in which they are encoded. */

@@ -89,6 +89,7 @@ export function moveTargetId(vm: MayMove): number | undefined {
 
 /** The VM without its move. Used when its host or target changes in another way. */
 export function withoutMove<T extends MayMove>(vm: T): Omit<T, 'moving'> {
+  if (vm.moving === undefined) return vm;
   const { moving: _moving, ...rest } = vm;
   return rest;
 }

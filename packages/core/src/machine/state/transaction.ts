@@ -62,11 +62,16 @@ export class Transaction {
   /** Like {@link Transaction.put}, for an object that the caller just created. */
   #keep<T extends Subject>(next: T): T {
     const before = this.state.current(next);
-    const object = inOrder(next, before);
+    const object = this.stored(next, before);
     this.state.put(object);
     this.#attempt?.steps.push({ before, after: object });
     this.#note(object, nameOf(object.kind, object), object, before);
     return object;
+  }
+
+  /** The form in which an object enters the state. */
+  protected stored<T extends Subject>(next: T, before: Subject | undefined): T {
+    return inOrder(next, before);
   }
 
   /** Removes an object. */
@@ -180,5 +185,16 @@ export class Transaction {
     for (const change of this.#objects.values()) (change.kind === 'event' ? events : objectChanges).push(change);
     for (const event of events) objectChanges.push(event);
     return { changes, objectChanges };
+  }
+}
+
+/** The changes of an entry in a copy of the state that nobody stores or watches. It has no events, and no canonical form. */
+export class Rehearsal extends Transaction {
+  protected override stored<T extends Subject>(next: T): T {
+    return next;
+  }
+
+  override event(): void {
+    // No rule reads events.
   }
 }

@@ -109,8 +109,10 @@ export function draftVolumes(state: ClusterState, vm: string, spec: VmSpec, inde
 
 /** The VM with these volumes. The field is absent when there are none. */
 export function withVolumes(vm: Vm, volumes: VmVolume[]): Vm {
+  if (volumes.length > 0) return { ...vm, volumes };
+  if (vm.volumes === undefined) return vm;
   const { volumes: _, ...rest } = vm;
-  return volumes.length === 0 ? rest : { ...vm, volumes };
+  return rest;
 }
 
 /** Stores a volume as one without a VM. */
@@ -153,7 +155,7 @@ export function isBackHome(state: ClusterState, { assignment, home }: Vm, host: 
 export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
   const place = { hostId: host.id, host: host.name, since: tx.index };
   const isUnknown = vm.spec.source.kind === 'flake' && vm.spec.disposable !== true;
-  const home = isUnknown ? { home: { hostId: host.id, host: host.name } } : {};
+  const home = { hostId: host.id, host: host.name };
   const volumes = (vm.volumes ?? []).map((volume, position): VmVolume => {
     if (volume.created && volume.place?.hostId === host.id) return volume;
     if (!volume.created) return { ...volume, place };
@@ -162,7 +164,7 @@ export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
     letGo(tx, vm, volume, false);
     return { ...emptied(volume, volumeUid(tx.index, position)), place };
   });
-  return withVolumes({ ...vm, ...home }, volumes);
+  return withVolumes(isUnknown ? { ...vm, home } : vm, volumes);
 }
 
 /** The VM without a host. Volumes that do not exist yet lose their place. */
