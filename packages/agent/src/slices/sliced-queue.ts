@@ -4,7 +4,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { Steps } from '@n3x/core/base/steps';
 
 /** Time in ms after which other work gets its turn. */
-const SLICE_MS = 1;
+const SLICE_MS = 0.5;
 
 /**
  * Makes a queue. Its computations run one after the other, so only one holds a copy of the state. Each rejects with

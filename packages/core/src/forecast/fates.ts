@@ -66,6 +66,7 @@ function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined 
 /** What a VM starts with after its host has died. */
 function dataAfterLoss(vm: Vm): string {
   const { maxLossSeconds } = vm.spec;
+  if (vmVolumes(vm).every(({ created, mirror }) => created && mirror !== undefined)) return 'keeps its mirrored data';
   if (maxLossSeconds === undefined) return 'starts with empty volumes';
   return `continues from its replica, and loses at most ${roughDuration(maxLossSeconds * 1000)} of writes`;
 }

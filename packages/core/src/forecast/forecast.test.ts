@@ -2,6 +2,7 @@ import t from 'tap';
 import type { HostEvent, HostForecast } from '../api/forecast-routes.ts';
 import { assert } from '../base/assert.ts';
 import { complete } from '../base/steps.ts';
+import { MirrorLab } from '../machine/mirror/test-cluster.ts';
 import { SAMPLE_START_MS, type SampleCluster } from '../machine/sample.ts';
 import type { VmSpecInput } from '../model/vm.ts';
 import { forecastDeaths, forecastHost } from './forecast.ts';
@@ -57,6 +58,15 @@ t.test('a drain takes volumes along, and leaves running what cannot move', async
   const forecast = ask(cluster, 'n2', 'drains');
   t.same(fates(forecast), ['big stays NoRoom', 'db n3']);
   t.equal(forecast.summary, 'the drain gets stuck; 1 of 2 VMs would move');
+});
+
+t.test('a VM with a mirror goes to the host that has its data', async (t) => {
+  for (const engine of ['drbd', 'rbd'] as const) {
+    const lab = new MirrorLab(undefined, engine);
+    lab.running({ failover: 'restart' });
+    t.match(ask(lab, 'n1').vms, [{ to: 'n2', message: 'keeps its mirrored data' }], engine);
+    t.same(fates(ask(lab, 'n1', 'drains')), ['db n2'], engine);
+  }
 });
 
 t.test('an important VM preempts another', async (t) => {

@@ -82,12 +82,14 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   const affected = new Set(state.vmsOnHost(host.id));
   const play = new Play(sandbox, host);
   yield* event === 'drains' && host.reachable ? play.drain() : play.death();
-  for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
+  if (play.preempted.size > 0) for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
+  yield;
   const vms: VmFate[] = [];
   for (const { name, assignment } of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const [vm, from] = [state.vm(name), state.host(assignment?.hostId ?? 0)];
     if (vm && from && matters(state, vm)) vms.push(fateOf(state, vm, from.name, play.preempted.get(name)));
-    yield;
+    // The reason for a VM that has not moved may need a look at each host.
+    if (vms.at(-1)?.outcome !== 'moves' || sandbox.isStep()) yield;
   }
   return { ...about, vms, ...afterwards(state, vms) };
 }
@@ -100,11 +102,14 @@ export function* forecastHost(snapshot: Snapshot, host: Host, event: HostEvent):
 /** The forecast of the death of each reachable host, by id. */
 export function* forecastDeaths(snapshot: Snapshot): Steps<Forecast[]> {
   const sandbox = yield* Sandbox.of(snapshot);
-  const forecasts: Forecast[] = [];
-  for (const host of [...sandbox.state.hosts()]) {
-    if (!host.reachable || host.membership === 'lost') continue;
-    forecasts.push(yield* forecastIn(sandbox, host, 'dies'));
+  const { state } = sandbox;
+  const hosts = [...state.hosts()].filter(({ reachable, membership }) => reachable && membership !== 'lost');
+  const vmsOn = ({ id }: Host): number => state.indexes.onHost(id).size;
+  const forecasts = new Map<Host, Forecast>();
+  // Nothing is taken back after the last host, so that is the fullest.
+  for (const host of hosts.toSorted((a, b) => vmsOn(a) - vmsOn(b))) {
     yield* sandbox.reset();
+    forecasts.set(host, yield* forecastIn(sandbox, host, 'dies'));
   }
-  return forecasts;
+  return hosts.flatMap((host) => forecasts.get(host) ?? []);
 }

@@ -13,10 +13,10 @@ import type { Host } from '../model/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
 import { isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
-import { SCHEDULE_LIMITS, schedule } from '../scheduler/schedule.ts';
+import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
 import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
-/** A pass of the scheduler is one step, so it must be short. Reasons are only needed at the end. */
+/** A pass of the scheduler ranks the hosts for its VMs in one step, so it must be short. Reasons are only needed at the end. */
 const LIMITS = { ...SCHEDULE_LIMITS, assignments: 128, explanations: 0 };
 /** Most rounds for each VM of the cluster. A move takes four. */
 const ROUNDS_PER_VM = 8;
@@ -60,14 +60,15 @@ export class Play {
       const lost = fenced.filter((vm) => graceOf(vm) === grace);
       for (const { name, uid, assignment } of lost) {
         sandbox.apply({ type: 'vmFailover', name, uid, hostId, epoch: assignment?.epoch ?? 0, term: SANDBOX_TERM });
-        yield;
+        if (sandbox.isStep()) yield;
       }
       yield* this.#settle(0);
       // A replica gets older until the lease and the grace period have ended.
       const thenMs = sandbox.atMs + leaderLimitMs(leaseTimingOf(sandbox.state.cluster?.settings)) + grace * 1000;
-      for (const vm of lost.flatMap(({ name }) => sandbox.state.vm(name) ?? []).reverse()) {
+      const replicated = lost.filter(({ spec }) => spec.maxLossSeconds !== undefined);
+      for (const vm of replicated.flatMap(({ name }) => sandbox.state.vm(name) ?? []).reverse()) {
         const command = ownFailover(sandbox.state, vm, thenMs);
-        if (command !== undefined) yield* this.#apply([command]);
+        yield* this.#apply(command === undefined ? [] : [command]);
       }
     }
   }
@@ -87,7 +88,7 @@ export class Play {
     let idle = 0;
     for (let round = 0; idle <= patience && round < ROUNDS_PER_VM * state.vmCount; round++) {
       const { version } = state.table('vm');
-      yield* this.#apply(schedule(state, selfId, LIMITS));
+      yield* this.#apply(yield* scheduleInSteps(state, LIMITS));
       const moves = planMoves(state, { selfId, wallMs: atMs + idle * TURN_MS, inFlight: new Set() });
       yield* this.#apply(moves.flatMap((decision) => (decision.type === 'command' ? decision.command : [])));
       // Hosts are slower than the leader.
@@ -102,11 +103,11 @@ export class Play {
   *#apply(commands: readonly Command[]): Steps<void> {
     yield;
     for (const command of commands) {
-      const { ok } = this.#sandbox.apply(command);
+      const ok = this.#sandbox.apply(command);
       if (ok && command.type === 'vmPreempt') {
         for (const { name } of command.victims) this.preempted.set(name, command.name);
       }
-      yield;
+      if (this.#sandbox.isStep()) yield;
     }
   }
 }

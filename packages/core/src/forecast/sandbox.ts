@@ -1,9 +1,9 @@
 /** A private copy of the state. A forecast applies real commands to it, and takes them back afterwards. */
 import { assert } from '../base/assert.ts';
-import type { Steps } from '../base/steps.ts';
-import { applyProposal } from '../machine/apply.ts';
+import { type Steps, stride } from '../base/steps.ts';
+import { rehearse } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
-import type { CommandResult } from '../machine/command-result.ts';
+import { vmPorts } from '../machine/state/occupancy.ts';
 import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm.ts';
@@ -20,7 +20,7 @@ export interface Snapshot {
 export function snapshotOf(state: ClusterState, atMs: number): Snapshot {
   assert(state.cluster !== undefined, 'a forecast needs a cluster');
   const objects: RecordObject[] = [state.cluster, ...state.hosts()];
-  for (const kind of ['network', 'project', 'rollout', 'secret', 'vm', 'vmset', 'volume'] as const) {
+  for (const kind of ['mirror', 'network', 'project', 'rollout', 'secret', 'vm', 'vmset', 'volume'] as const) {
     for (const object of state.table(kind).all()) objects.push(object);
   }
   for (const object of state.table('snapshot').all()) if (object.purpose === 'replica') objects.push(object);
@@ -34,6 +34,8 @@ export const SANDBOX_TERM = 1;
 export class Sandbox {
   readonly state = new ClusterState({ events: 1, requests: 1 });
   readonly atMs: number;
+  /** Call it after each small change or look. When it returns true, a step is over. */
+  readonly isStep = stride(4);
   readonly #original = new Map<string, RecordObject>();
   readonly #changed = new Map<string, RecordObject | null>();
 
@@ -47,24 +49,18 @@ export class Sandbox {
     for (const object of objects) {
       sandbox.state.put(object);
       sandbox.#original.set(recordKey(object), object);
-      yield;
+      if (sandbox.isStep()) yield;
     }
     sandbox.state.advance(index);
     return sandbox;
   }
 
-  /** Applies a command by the rules of the cluster's command format. */
-  apply(command: Command): CommandResult {
+  /** Applies a command. Returns whether its rule has accepted it. */
+  apply(command: Command): boolean {
     const { state, atMs } = this;
-    const index = state.index + 1;
-    const proposal = { format: state.cluster?.commandFormat ?? 0, requestId: `forecast-${index}`, atMs, command };
-    const outcome = applyProposal(state, { index, term: SANDBOX_TERM }, proposal);
-    assert(outcome.type === 'applied', 'a build reads the format of its state');
-    for (const [key, object] of outcome.changes) {
-      const kind = (object ?? this.#original.get(key) ?? this.#changed.get(key))?.kind;
-      if (kind !== undefined && kind !== 'event' && kind !== 'request') this.#changed.set(key, object);
-    }
-    return outcome.result;
+    const { ok, changes } = rehearse(state, { index: state.index + 1, term: SANDBOX_TERM }, atMs, command);
+    for (const [key, object] of changes) this.#changed.set(key, object);
+    return ok;
   }
 
   /** The VMs that commands have changed, as they were in the snapshot. */
@@ -77,15 +73,17 @@ export class Sandbox {
 
   /** Takes all commands back. This is much cheaper than another copy. */
   *reset(): Steps<void> {
-    // All changed VMs go first, because one may hold a port that another gets back.
+    // Changed VMs with ports go first, because one may hold a port that another gets back.
     for (const [key, object] of this.#changed) {
-      if (object !== null && (object.kind === 'vm' || !this.#original.has(key))) this.state.delete(object);
-      yield;
+      if (object === null) continue;
+      if (this.#original.has(key) && (object.kind !== 'vm' || vmPorts(object).length === 0)) continue;
+      this.state.delete(object);
+      if (this.isStep()) yield;
     }
     for (const key of this.#changed.keys()) {
       const object = this.#original.get(key);
       if (object !== undefined) this.state.put(object);
-      yield;
+      if (this.isStep()) yield;
     }
     this.#changed.clear();
   }
