@@ -1,8 +1,12 @@
 /**
  * What a scrape costs the event loop of a leader with 200 VMs, in CPU time of its thread. The state is simulated. The usage
- * comes from the kernel, for 200 real processes. prom-client writes the same series of VMs.
+ * comes from the kernel, for 200 real processes. Each has a runner with a tap.
+ * prom-client writes the same series of VMs.
  */
 import { spawn } from 'node:child_process';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { EVERYTHING } from '@n3x/agent/metrics/scope';
 import { UsageMeter } from '@n3x/agent/usage/usage-meter';
@@ -83,19 +87,20 @@ function peerOf(text: string): Registry {
   return registry;
 }
 
+function enlarge(cluster: MeteredWorld, name: string, vcpu: number): void {
+  const settings = { ...SIMULATED_SETTINGS, capacity: { vcpu } };
+  cluster.host(name).input({ type: 'hostInfo', addresses: [`/memory/${name}`], settings, facts: SIMULATED_FACTS });
+  cluster.run(2);
+}
+
 /** Three large hosts. All VMs run on the first. */
 function crowded(names: readonly string[]): MeteredWorld {
   const cluster = new MeteredWorld(3);
-  const enlarge = (name: string, vcpu: number): void => {
-    const settings = { ...SIMULATED_SETTINGS, capacity: { vcpu } };
-    cluster.host(name).input({ type: 'hostInfo', addresses: [`/memory/${name}`], settings, facts: SIMULATED_FACTS });
-    cluster.run(2);
-  };
-  enlarge('n1', VMS);
-  for (const other of ['n2', 'n3']) enlarge(other, 0);
+  enlarge(cluster, 'n1', VMS);
+  for (const other of ['n2', 'n3']) enlarge(cluster, other, 0);
   for (const name of names) cluster.create(name);
   cluster.run(60);
-  for (const other of ['n2', 'n3']) enlarge(other, VMS);
+  for (const other of ['n2', 'n3']) enlarge(cluster, other, VMS);
   return cluster;
 }
 
@@ -104,14 +109,19 @@ export async function benchMetrics(): Promise<Figure[]> {
   const names = Array.from({ length: VMS }, (_, number) => `web-${number}`);
   const cluster = crowded(names);
   const guests = names.map((name) => ({ name, child: spawn('sleep', ['900'], { stdio: 'ignore' }) }));
+  const runners = await mkdtemp(join(tmpdir(), 'n3x-runners-'));
   const processes = guests.map(({ name, child }) => ({
     name,
     uid: `uid-${name}`,
     pid: child.pid ?? 0,
-    runner: undefined,
+    runner: join(runners, name),
   }));
   const usage = new UsageMeter(() => processes);
   try {
+    for (const { name, runner } of processes) {
+      await mkdir(join(runner, 'share/microvm'), { recursive: true });
+      await writeFile(join(runner, 'share/microvm/tap-interfaces'), `${name}\n`);
+    }
     const exporter = () =>
       cluster.exporter(cluster.host('n1'), {
         usage,
@@ -136,19 +146,30 @@ export async function benchMetrics(): Promise<Figure[]> {
       whole = exporter();
       return sleep(3 * PAUSE_MS);
     };
+    const forget = (): Promise<void> => {
+      usage.close();
+      return sleep(PAUSE_MS);
+    };
+    const shrink = (): Promise<void> => {
+      for (const other of ['n2', 'n3']) enlarge(cluster, other, VMS / 4);
+      return change();
+    };
+    // A measurement that takes too long is left out, and such a scrape would look cheap.
+    const scrape = async () =>
+      assert((await whole.text(EVERYTHING)).includes('n3x_vm_memory_bytes'), 'it has the usage');
     return [
       ...ours,
       ...theirs,
       { name: 'prom-client / n3x', value: round(theirs[0].value / ours[0].value), unit: 'x' },
-      ...(await measure(
-        'whole scrape',
-        () => whole.text(EVERYTHING),
-        () => sleep(PAUSE_MS),
-      )),
-      ...(await measure('with a new forecast', () => whole.text(EVERYTHING), change)),
+      ...(await measure('whole scrape', scrape, () => sleep(PAUSE_MS))),
+      ...(await measure('with a new forecast', scrape, change)),
+      ...(await measure('first after a pause', scrape, forget)),
+      ...(await measure('first after a pause, with a new forecast', scrape, () => Promise.all([forget(), change()]))),
+      ...(await measure('with a new forecast, and room for half of the VMs', scrape, shrink)),
     ];
   } finally {
     usage.close();
     for (const { child } of guests) child.kill();
+    await rm(runners, { recursive: true });
   }
 }

@@ -3,11 +3,18 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Families } from './exposition.ts';
 
+/** Answers that come together wake the event loop only once. */
+const STATS_AT_ONCE = 8;
+
 /** Bytes of the files in a directory. */
 export async function directoryBytes(path: string): Promise<number> {
   let bytes = 0;
+  const names = await readdir(path);
   // A compaction may delete a file meanwhile.
-  for (const name of await readdir(path)) bytes += (await stat(join(path, name)).catch(() => undefined))?.size ?? 0;
+  const sizeOf = async (name: string) => (await stat(join(path, name)).catch(() => undefined))?.size ?? 0;
+  while (names.length > 0) {
+    for (const size of await Promise.all(names.splice(0, STATS_AT_ONCE).map(sizeOf))) bytes += size;
+  }
   return bytes;
 }
 

@@ -1,9 +1,6 @@
-/** Finds and parses the kernel's counters. Sources: proc(5), and the kernel's admin-guide/cgroup-v2. */
-import { readFile } from 'node:fs/promises';
+/** Parses the kernel's counters. Sources: proc(5), and the kernel's admin-guide/cgroup-v2. */
 import type { VmCounters } from '@n3x/core/api/usage-routes';
-import { exists } from '../drivers/microvm/layout.ts';
-import { readRunner } from '../drivers/microvm/runner.ts';
-import { isListable, type Lines } from './kernel-files.ts';
+import type { Lines } from './kernel-files.ts';
 
 /** The lines that this module reads. Lines of `stat` and `loadavg` begin with a number, lines of `net/dev` with a link. */
 export const WANTED_LINES =
@@ -45,35 +42,6 @@ export interface HostSample {
   readonly load: number;
   readonly memoryBytes: number;
   readonly memoryTotalBytes: number;
-}
-
-/** The control group of a VM's own unit. Without a unit, a VM is in the group of n3xd. */
-async function groupOf(root: string, { name, pid }: VmProcess): Promise<string | undefined> {
-  // A process that has ended has no other counters either.
-  const text = await readFile(`${root}/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-  const group = /^0::(.*)$/m.exec(text)?.[1] ?? '';
-  if (!group.endsWith(`/microvm@${name}.service`) || !isListable(group)) return undefined;
-  for (const mount of [`${root}/sys/fs/cgroup`, `${root}/sys/fs/cgroup/unified`]) {
-    if (await exists(`${mount}${group}/cpu.stat`)) return `${mount}${group}`;
-  }
-  return undefined;
-}
-
-/** Chooses the files for a process. `root` is the folder with `proc` and `sys`, without the last slash. */
-export async function findSources(root: string, vm: VmProcess): Promise<Sources> {
-  const process = `${root}/proc/${vm.pid}`;
-  const group = await groupOf(root, vm);
-  const hasMemory = group !== undefined && (await exists(`${group}/memory.stat`));
-  const { interfaces = [], macs = [] } = vm.runner === undefined ? {} : await readRunner(vm.runner);
-  return {
-    ...vm,
-    cpu: group === undefined ? `${process}/stat` : `${group}/cpu.stat`,
-    memory: hasMemory ? `${group}/memory.stat` : `${process}/status`,
-    // Not the group's `io.stat`. It is off by default, and lists the same bytes for each layer of LVM, LUKS or RAID.
-    disk: `${process}/io`,
-    // A runner lists its macvtaps last, and only their MACs.
-    links: interfaces.map((name, at) => ({ name, isTap: at < interfaces.length - macs.length })),
-  };
 }
 
 /** The files of the host itself. */

@@ -3,11 +3,20 @@
  * Reading each file from Node would take too much of the loop, and so would a new child process for each list. A thread
  * would take too much memory.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { execPiped } from '../drivers/exec.ts';
 
-/** After each list it prints the exit code of grep. It ends with its input, so it never outlives n3xd. */
-const SCRIPT = 'set -f; while read -r files; do LC_ALL=C grep -asHE -e "$1" -- /dev/null $files; echo "=$?"; done';
+/**
+ * It reads a pattern and a list, a line each. After each list it prints the exit code of grep. dd joins the many small writes
+ * of grep, because each would wake n3xd. The script ends with its input, so it never outlives n3xd.
+ */
+const SCRIPT = `set -f; while read -r wanted && read -r files; do
+{ LC_ALL=C grep -asHE -e "$wanted" -- /dev/null $files; echo "=$?"; } | dd obs=1024k 2>/dev/null || echo "=$?"; done`;
+/** Characters that are parsed in one turn of the event loop. */
+const SLICE_LENGTH = 16_384;
+/** Characters at the end of an answer that hold the exit code. */
+const TAIL_LENGTH = 8;
 /** Time limit in ms for one list. */
 const READ_MS = 10_000;
 
@@ -21,43 +30,49 @@ export function isListable(path: string): boolean {
 
 /** One reading shell. It starts with the first list. */
 export class KernelFiles {
-  readonly #pattern: string;
   #shell: ReturnType<typeof execPiped> | undefined;
 
-  /** `pattern` is an extended regular expression for the wanted lines. */
-  constructor(pattern: string) {
-    this.#pattern = pattern;
+  /**
+   * Reads the lines that match `pattern`, an extended regular expression. Call it only after the last call has ended.
+   * Rejects with `N3X_DRIVER`.
+   */
+  async read(pattern: string, paths: readonly string[]): Promise<Lines> {
+    const text = await this.#ask(`${pattern}\n${paths.join(' ')}\n`);
+    const lines = new Map<string, string>();
+    for (let at = 0; at < text.length; ) {
+      await nextTurn();
+      at = parseSlice(text, at, lines);
+    }
+    return lines;
   }
 
-  /** Reads the files. Call it only after the last call has ended. Rejects with `N3X_DRIVER`. */
-  read(paths: readonly string[]): Promise<Lines> {
+  /** The output of grep. */
+  #ask(request: string): Promise<string> {
     const shell = this.#shell ?? this.#start();
     return new Promise((resolve, reject) => {
-      const lines = new Map<string, string>();
-      let rest = '';
+      let text = '';
+      let tail = '\n';
       const finish = (problem?: string): void => {
         clearTimeout(timer);
         shell.stdout.off('data', take);
         shell.off('close', ended);
-        if (problem === undefined) resolve(lines);
+        if (problem === undefined) resolve(text.slice(0, text.lastIndexOf('=')));
         else {
           this.close();
           reject(new N3xError('N3X_DRIVER', `cannot read the counters of the kernel: ${problem}`));
         }
       };
       const take = (chunk: string): void => {
-        const whole = (rest + chunk).split('\n');
-        rest = whole.pop() ?? '';
-        for (const line of whole) {
-          if (line.startsWith('=')) finish(problemOf(Number(line.slice(1))));
-          else add(lines, line);
-        }
+        text += chunk;
+        tail = (tail + chunk.slice(-TAIL_LENGTH)).slice(-TAIL_LENGTH);
+        const code = /\n=(\d+)\n$/.exec(tail)?.[1];
+        if (code !== undefined) finish(problemOf(Number(code)));
       };
       const ended = (): void => finish('the reading process has ended');
       const timer = setTimeout(finish, READ_MS, `no answer within ${READ_MS / 1000} s`);
       shell.stdout.on('data', take);
       shell.once('close', ended);
-      shell.stdin.write(`${paths.join(' ')}\n`);
+      shell.stdin.write(request);
     });
   }
 
@@ -68,7 +83,7 @@ export class KernelFiles {
   }
 
   #start(): ReturnType<typeof execPiped> {
-    const shell = execPiped(['/bin/sh', '-c', SCRIPT, 'n3x-usage', this.#pattern]);
+    const shell = execPiped(['/bin/sh', '-c', SCRIPT, 'n3x-usage']);
     const forget = (): void => {
       if (this.#shell === shell) this.#shell = undefined;
     };
@@ -82,14 +97,21 @@ export class KernelFiles {
   }
 }
 
-function add(lines: Map<string, string>, line: string): void {
-  const colon = line.indexOf(':');
-  const path = line.slice(0, colon);
-  lines.set(path, `${lines.get(path) ?? ''}\n${line.slice(colon + 1)}`);
+/** Adds some lines of the form `path:text`. Returns where the next line begins. */
+function parseSlice(text: string, from: number, lines: Map<string, string>): number {
+  let at = from;
+  while (at < text.length && at < from + SLICE_LENGTH) {
+    const colon = text.indexOf(':', at);
+    const end = text.indexOf('\n', at);
+    const path = text.slice(at, colon);
+    lines.set(path, `${lines.get(path) ?? ''}\n${text.slice(colon + 1, end)}`);
+    at = end + 1;
+  }
+  return at;
 }
 
 /** grep exits with 2 when a file is missing. That is normal, because a VM may end at any time. */
 function problemOf(code: number): string | undefined {
   if (code <= 2) return undefined;
-  return code === 127 ? 'grep is not in the PATH of n3xd' : `grep ended with code ${code}`;
+  return code === 127 ? 'grep or dd is not in the PATH of n3xd' : `grep ended with code ${code}`;
 }

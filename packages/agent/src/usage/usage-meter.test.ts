@@ -10,7 +10,7 @@ const link = (name: string, received: number, sent: number) =>
   `  ${name}: ${received} 1 0 0 0 0 0 0 ${sent} 1 0 0 0 0 0 0\n`;
 const stat = (ticks: number) => `11 (a) b: c) S 1 1 1 0 -1 0 0 0 0 0 ${ticks} 50 7 7 20 0 1 0 99\n`;
 
-t.test('counters come from the unit of a VM, or from its process', async (t) => {
+function folder() {
   const root = mkdtempSync(join(tmpdir(), 'n3x-usage-'));
   const write = (files: Record<string, string>): void => {
     for (const [path, text] of Object.entries(files)) {
@@ -18,6 +18,11 @@ t.test('counters come from the unit of a VM, or from its process', async (t) => 
       writeFileSync(join(root, path), text);
     }
   };
+  return { root, write };
+}
+
+t.test('counters come from the unit of a VM, or from its process', async (t) => {
+  const { root, write } = folder();
   write({
     'proc/stat': 'cpu  100 0 100 700 100 0 0 0 90 0\ncpu0 1\ncpu1 1\nintr 5\n',
     'proc/meminfo': 'MemTotal:   1000 kB\nMemFree:  1 kB\nMemAvailable:   400 kB\n',
@@ -77,6 +82,41 @@ t.test('counters come from the unit of a VM, or from its process', async (t) => 
   t.equal(vmRates(twoSeconds, web)?.perSecond.networkSentBytes, null, 'a counter that went back has no rate');
   t.equal(vmRates(twoSeconds, { ...web, uid: 'new' }), undefined, 'an earlier VM of that name does not count');
 });
+
+t.test(
+  'each of many VMs gets its own counters, also with older control groups and any path of its runner',
+  async (t) => {
+    const { root, write } = folder();
+    const vms = Array.from({ length: 300 }, (_, at) => {
+      return { name: `vm${at}`, uid: 'a', pid: at + 1, runner: `${root}/${at === 7 ? 'odd: runner' : 'runner'}${at}` };
+    });
+    write({ 'proc/net/dev': vms.map(({ name, pid }) => link(name, pid, 0)).join('') });
+    for (const { name, pid, runner } of vms) {
+      const group = `/system.slice/microvm@${name}.service`;
+      write({
+        [`proc/${pid}/cgroup`]: `4:memory:/\n0::${group}\n`,
+        [`proc/${pid}/status`]: `VmRSS: ${pid} kB\n`,
+        [`sys/fs/cgroup/unified${group}/cpu.stat`]: `usage_usec ${pid}000000\n`,
+        [`${runner.slice(root.length)}/share/microvm/tap-interfaces`]: `${name}\n`,
+      });
+    }
+    const meter = new UsageMeter(() => vms, root);
+    t.teardown(() => {
+      meter.close();
+      rmSync(root, { recursive: true });
+    });
+    const samples = [...(await meter.sample()).vms.values()];
+    t.same(
+      samples.map(({ name, memoryBytes, total }) => [
+        name,
+        memoryBytes / 1024,
+        total.cpuSeconds,
+        total.networkSentBytes,
+      ]),
+      vms.map(({ name, pid }) => [name, pid, pid, pid]),
+    );
+  },
+);
 
 t.test('it reads the real kernel, also after it has let go', async (t) => {
   const meter = new UsageMeter(() => [{ name: 'me', uid: 'a', pid: process.pid, runner: undefined }]);

@@ -1,7 +1,6 @@
 /** Measures the usage of this host and its VMs on request. It keeps and runs nothing while nobody asks. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import {
-  findSources,
   type HostSample,
   hostFiles,
   hostSample,
@@ -13,6 +12,7 @@ import {
   WANTED_LINES,
 } from './counters.ts';
 import { KernelFiles } from './kernel-files.ts';
+import { findSources, SLICE } from './sources.ts';
 
 /** Time in ms for which a sample answers further requests. It is also the shortest base of a rate. */
 const FRESH_MS = 500;
@@ -20,8 +20,6 @@ const FRESH_MS = 500;
 const RECENT_MS = 12_000;
 /** Time in ms after the last request until it lets go of everything. Longer than the usual time between scrapes. */
 const LINGER_MS = 150_000;
-/** VMs per turn of the event loop. */
-const SLICE = 50;
 
 /** All counters at one moment. */
 export interface Sample {
@@ -44,7 +42,7 @@ export interface HostMeter {
 export class UsageMeter implements HostMeter {
   readonly #processes: () => Iterable<VmProcess>;
   readonly #root: string;
-  readonly #files = new KernelFiles(WANTED_LINES);
+  readonly #files = new KernelFiles();
   #sources = new Map<number, Sources>();
   #before: Sample | undefined;
   #last: Sample | undefined;
@@ -87,16 +85,19 @@ export class UsageMeter implements HostMeter {
     this.#linger = setTimeout(() => this.close(), LINGER_MS).unref();
     const paths = hostFiles(this.#root);
     const all = new Map<number, Sources>();
+    const unknown: VmProcess[] = [];
     for (const vm of this.#processes()) {
       const known = this.#sources.get(vm.pid);
-      const sources = known?.uid === vm.uid && known.runner === vm.runner ? known : await findSources(this.#root, vm);
-      all.set(vm.pid, sources);
-      paths.push(sources.cpu, sources.memory, sources.disk);
+      if (known?.uid === vm.uid && known.runner === vm.runner) all.set(vm.pid, known);
+      else unknown.push(vm);
     }
+    if (unknown.length > 0) {
+      for (const found of await findSources(this.#root, unknown, this.#files)) all.set(found.pid, found);
+    }
+    for (const { cpu, memory, disk } of all.values()) paths.push(cpu, memory, disk);
     this.#sources = all;
-    const lines = await this.#files.read(paths);
+    const lines = await this.#files.read(WANTED_LINES, paths);
     const atMs = performance.now();
-    await nextTurn();
     const traffic = trafficOf(this.#root, lines);
     const vms = new Map<string, VmSample>();
     let count = 0;
