@@ -62,6 +62,27 @@ t.test('a host that is back has the time of one lease to get a new one', (t) => 
   t.end();
 });
 
+t.test('a reachable host without a lease keeps a VM that it gets anew for the time of one lease', (t) => {
+  const { cluster, keeper } = lab();
+  const planned = (nowMs: number): string[] => {
+    keeper.clock(nowMs);
+    return keeper.plan(cluster.state, 1).map(({ key }) => key);
+  };
+  t.same(planned(6_310), ['failover/2/web']);
+  cluster.create('next');
+  cluster.assign('next', 2);
+  t.same(planned(6_320), ['failover/2/web'], 'what it had before does not wait');
+  t.same(planned(12_629), ['failover/2/web']);
+  t.same(planned(12_630).sort(), ['failover/2/next', 'failover/2/web']);
+  renew(keeper, cluster, 13_000);
+  t.equal(planned(19_310).length, 2, 'after a renewal, only the lease counts');
+  cluster.create('last');
+  cluster.assign('last', 2);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  t.equal(planned(19_320).length, 3, 'nothing waits for an unreachable host');
+  t.end();
+});
+
 t.test('a new leader lets every lease run out that another may have granted', (t) => {
   const { cluster, keeper } = lab();
   renew(keeper, cluster, 1_000);

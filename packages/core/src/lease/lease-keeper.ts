@@ -54,6 +54,8 @@ export class LeaseKeeper {
   readonly #renewedMs = new Map<NodeId, number>();
   /** For each host, when it last was unreachable after the end of its lease. */
   readonly #awayMs = new Map<NodeId, number>();
+  /** For each host whose lease has ended: the applied index at that time, and when each later assignment was seen. */
+  readonly #ended = new Map<NodeId, { readonly index: LogIndex; readonly seenMs: Map<LogIndex, number> }>();
   /** When this leader learned of each restart, by the index of its promise. Null until the clock is read again. */
   readonly #restarts = new Map<LogIndex, number | null>();
 
@@ -71,6 +73,7 @@ export class LeaseKeeper {
     this.#proving = null;
     this.#renewedMs.clear();
     this.#awayMs.clear();
+    this.#ended.clear();
     this.#restarts.clear();
   }
 
@@ -117,6 +120,7 @@ export class LeaseKeeper {
       if (host === undefined || host.membership === 'leaving' || host.membership === 'lost') continue;
       if (isLosing(to, inFlight)) continue;
       this.#renewedMs.set(to, receivedMs);
+      this.#ended.delete(to);
       const { bootId, sequence } = message;
       // The grant names the end of the log, so the host applies everything proposed before it first.
       const [holdMs, renewMs] = [holderLimitMs(timing), renewEveryMs(timing)];
@@ -139,11 +143,13 @@ export class LeaseKeeper {
     for (const { id, drain, restarting, reachable } of state.hosts()) {
       const endsMs = this.endsMs(state, id);
       if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;
+      const fresh = this.#freshEpochs(state, id);
       if (!reachable) this.#awayMs.set(id, this.#nowMs);
       else if (this.#hasJustReturned(state, id)) continue;
       for (const vm of state.vmsOnHost(id)) {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
+        if (reachable && fresh.has(assignment.epoch)) continue;
         // An operator who evacuates a lost host does not want its VMs to wait for it.
         const graceSeconds = drain?.mode === 'evacuate' ? 0 : (spec.hostLossGraceSeconds ?? 0);
         if (this.#nowMs < endsMs + graceSeconds * 1000) continue;
@@ -161,6 +167,22 @@ export class LeaseKeeper {
   #hasJustReturned(state: ClusterState, hostId: NodeId): boolean {
     const awayMs = this.#awayMs.get(hostId);
     return awayMs !== undefined && this.#nowMs < awayMs + leaderLimitMs(leaseTimingOf(state.cluster?.settings));
+  }
+
+  /**
+   * The assignments that a host got after the end of its lease, less than the time of one lease ago. A host that is heard
+   * but cannot hear counts as reachable, so it gets its VMs back at once. Taking them again at once would fill the log.
+   */
+  #freshEpochs(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
+    const { index, seenMs: before } = this.#ended.get(hostId) ?? { index: state.index, seenMs: undefined };
+    const seenMs = new Map<LogIndex, number>();
+    for (const { assignment } of state.vmsOnHost(hostId)) {
+      const epoch = assignment?.epoch ?? 0;
+      if (epoch > index) seenMs.set(epoch, before?.get(epoch) ?? this.#nowMs);
+    }
+    this.#ended.set(hostId, { index, seenMs });
+    const limitMs = leaderLimitMs(leaseTimingOf(state.cluster?.settings));
+    return new Set([...seenMs].flatMap(([epoch, sinceMs]) => (this.#nowMs < sinceMs + limitMs ? [epoch] : [])));
   }
 
   /**
