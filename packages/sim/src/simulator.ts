@@ -49,7 +49,7 @@ import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
 import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
-import { poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
+import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -148,7 +148,7 @@ class Run {
     this.#once = new VmOnce(trustsLeases);
     this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
-    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs);
+    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -166,6 +166,7 @@ class Run {
         this.#nemesis.plan([timed], this.#workAtMs);
       },
       () => this.#world.hosts,
+      () => this.#world.timeline.nowMs,
     );
     const voters = options.workload.voters ?? votersOf(options.hosts);
     const cluster = {
@@ -184,7 +185,8 @@ class Run {
       codec: profile.codec ?? 'reference',
       ...{ cluster, clusterId: '5'.repeat(32), formats: profile.upgradesFrom ?? COMMAND_FORMATS },
       stateCodec: this.#stateCodec,
-      snapshots: (host) => poolsOf(options.workload, host),
+      snapshots: (host) => poolsOf(options.workload, seed, host),
+      clocksAgree: clocksAgree(options.workload, this.#random.fork('wall clocks')),
       observer: new Observers([
         this.#trace,
         this.#checkers,

@@ -4,6 +4,7 @@ import type { WorldObserver } from '../world/observer.ts';
 import { DataHistory } from './data-history.ts';
 import { whyDataNotSettled } from './data-settled.ts';
 import { FailoverTimes } from './failover-time.ts';
+import { FailoverRules } from './failovers.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 import { ReplicaRules } from './replicas.ts';
 import { type DataWorld, SnapshotRules } from './snapshots.ts';
@@ -14,22 +15,25 @@ export class DataRules {
   readonly #view: DataWorld;
   readonly #snapshots: SnapshotRules;
   readonly #replicas: ReplicaRules;
+  readonly #failovers: FailoverRules;
   readonly #leavers = new Set<number>();
 
-  constructor(view: Pick<DataWorld, 'state' | 'hosts'>, nowMs: () => number) {
+  /** Without `isLeaseTrusted`, clocks are so wrong that a VM may outlive its lease. */
+  constructor(view: Pick<DataWorld, 'state' | 'hosts'>, nowMs: () => number, isLeaseTrusted: boolean) {
     this.#view = { ...view, history: new DataHistory(nowMs), hasLeft: (hostId) => this.#leavers.has(hostId) };
     this.#snapshots = new SnapshotRules(this.#view);
-    this.#replicas = new ReplicaRules(this.#view);
+    this.#failovers = new FailoverRules(this.#view.history, isLeaseTrusted);
+    this.#replicas = new ReplicaRules(this.#view, this.#failovers);
   }
 
   /** They must see the world's events in this order. */
   get observers(): readonly WorldObserver[] {
-    return [this.#snapshots, this.#replicas, this.#view.history];
+    return [this.#snapshots, this.#replicas, this.#failovers, this.#view.history];
   }
 
   /** How often the run has reached what the rules are about. */
   get counts(): Readonly<Record<string, number>> {
-    return { ...this.#snapshots.counts, ...this.#replicas.counts };
+    return { ...this.#snapshots.counts, ...this.#replicas.counts, ...this.#failovers.counts };
   }
 
   /** An entry was applied. */
@@ -42,6 +46,7 @@ export class DataRules {
     if (command?.type === 'hostRemove') this.#leavers.delete(state.hostByName(command.name)?.id ?? 0);
     this.#snapshots.applied(state, changes, command);
     this.#replicas.applied(state, changes, proposal);
+    if (applied?.result.ok === false) this.#replicas.refused(state, applied.proposal);
   }
 
   /** The first reason why snapshots and replicas have not settled. Undefined when they have. */

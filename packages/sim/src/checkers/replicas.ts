@@ -1,6 +1,6 @@
 /**
- * S5 for replicas. A VM fails over to its newest replica, and automatically only within its limit of loss. The volumes that
- * a failover or a restore replaces stay until a user deletes them. A VM that had a replica keeps one.
+ * S5 for replicas. The volumes that a failover or a restore replaces stay until a user deletes them. A VM that had a
+ * replica keeps one. `failovers.ts` judges each failover.
  *
  * `snapshots.ts` checks that holders really have their snapshots, and `volume-data.ts` that a VM starts with the data of
  * the snapshot that the log names.
@@ -12,12 +12,11 @@ import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { lineOf } from '@n3x/core/model/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
+import type { FailoverRules, Usable } from './failovers.ts';
 import type { DataWorld } from './snapshots.ts';
 import { VOLUME_DATA } from './volume-data.ts';
 
 /** Names of the rules. */
-export const REPLICA_NEWEST = 'S5 replica-newest';
-export const REPLICA_LOSS = 'S5 replica-loss';
 export const REPLICA_REMAINS = 'S5 replica-remains';
 export const REPLACED_KEPT = 'S5 replaced-kept';
 
@@ -52,8 +51,7 @@ const OTHER_DATA: ReadonlySet<Command['type']> = new Set([
 ]);
 
 /** A replica, as the log knows it. */
-interface Known {
-  readonly id: string;
+interface Known extends Usable {
   readonly holders: readonly number[];
   /** False while each holder says that it does not find it. */
   readonly isFound: boolean;
@@ -61,23 +59,17 @@ interface Known {
 
 /** Watches replicas and failovers with data. */
 export class ReplicaRules implements WorldObserver {
-  readonly counts = { failoversByThemselves: 0, failoversByHand: 0, failoversInARow: 0, restores: 0, copiesByBase: 0 };
+  readonly counts = { restores: 0, copiesByBase: 0 };
   readonly #view: DataWorld;
+  readonly #failovers: FailoverRules;
   /** The replicas of each VM before the entry, by its uid. */
   #known = new Map<string, readonly Known[]>();
   /** Replaced volumes that no user has deleted. */
   readonly #replaced = new Set<string>();
-  /** The least and the greatest error of any wall clock so far, in ms. */
-  #errors = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY] as [number, number];
 
-  constructor(view: DataWorld) {
+  constructor(view: DataWorld, failovers: FailoverRules) {
     this.#view = view;
-  }
-
-  /** Clocks may jump between any two inputs. */
-  settled(host: ObservedHost): void {
-    const error = host.clock.wallMs - this.#view.history.nowMs();
-    this.#errors = [Math.min(this.#errors[0], error), Math.max(this.#errors[1], error)];
+    this.#failovers = failovers;
   }
 
   volume(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
@@ -101,7 +93,7 @@ export class ReplicaRules implements WorldObserver {
       if (!isReplaced || command?.type === 'volumeAttach') continue;
       this.#replaces(state, before, vm);
       if (command?.type === 'volumeRestore' || command?.type === 'vmRestore') this.counts.restores += 1;
-      else this.#failedOver(before, vm, proposal);
+      else this.#failovers.failedOver(state, before, vm, this.#usable(vm), proposal);
     }
     for (const uid of this.#replaced) {
       const stored = state.table('volume').get(uid);
@@ -110,6 +102,14 @@ export class ReplicaRules implements WorldObserver {
       throw new Violation(REPLACED_KEPT, `the log gives up the replaced volume ${uid}, which a guest has written to`);
     }
     if (changes.length > 0) this.#checkRemains(state, command);
+  }
+
+  /** The command of an entry was refused. */
+  refused(state: ClusterState, proposal: Proposal): void {
+    const { command } = proposal;
+    if (command.type !== 'vmUseReplica') return;
+    const vm = state.vm(command.name);
+    if (vm !== undefined) this.#failovers.refused(state, vm, command.snapshot, this.#usable(vm), proposal);
   }
 
   /** Each new volume gets the data of the one whose place it takes. */
@@ -128,31 +128,9 @@ export class ReplicaRules implements WorldObserver {
     }
   }
 
-  #failedOver(before: Vm, vm: Vm, { command, atMs }: Proposal): void {
-    const { history } = this.#view;
-    const used = new Set(vmVolumes(vm).map(({ origin }) => (origin?.type === 'snapshot' ? origin.snapshot : 'none')));
-    const [id = 'none'] = used;
-    const newest = this.#known.get(vm.uid)?.find(({ isFound }) => isFound)?.id ?? 'none';
-    if (used.size > 1 || id !== newest) {
-      const message = `VM ${vm.name} fails over to ${[...used].join(' and ')}, but its newest replica is ${newest}`;
-      throw new Violation(REPLICA_NEWEST, message);
-    }
-    const isAccepted = command.type === 'vmUseReplica' && command.acceptLoss === true;
-    this.counts[isAccepted ? 'failoversByHand' : 'failoversByThemselves'] += 1;
-    if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;
-    const takenMs = history.taken(id)?.atMs ?? 0;
-    const writtenMs = Math.max(...vmVolumes(before).map(({ uid }) => history.newest(uid)?.atMs ?? 0));
-    const limitMs = (before.spec.maxLossSeconds ?? 0) * 1_000;
-    if (isAccepted || writtenMs <= takenMs) return;
-    // The cluster can judge only by its wall clocks, so each doubt about them counts for it.
-    const [leastError, mostError] = this.#errors;
-    const ageMs = Math.max(atMs - mostError, writtenMs - (mostError - leastError)) - takenMs;
-    if (ageMs <= limitMs + 1) return;
-    const age = `${(ageMs / 1_000).toFixed(1)} s old`;
-    throw new Violation(
-      REPLICA_LOSS,
-      `VM ${vm.name} fails over to ${id}, which is ${age}, but may lose ${limitMs / 1_000} s`,
-    );
+  /** The replicas that a VM could use before the entry, the newest first. */
+  #usable({ uid }: Vm): Usable[] {
+    return this.#known.get(uid)?.filter(({ isFound }) => isFound) ?? [];
   }
 
   #checkRemains(state: ClusterState, command: Command | undefined): void {
@@ -161,6 +139,7 @@ export class ReplicaRules implements WorldObserver {
     for (const vm of state.vms()) {
       const replicas = replicasOf(state, vm).map((snapshot) => ({
         id: snapshot.id,
+        askedMs: snapshot.atMs,
         holders: otherHolders(state, vm, snapshot).map(({ hostId }) => hostId),
         isFound: otherHolders(state, vm, snapshot).some(({ missing }) => missing !== true),
       }));

@@ -11,6 +11,7 @@ import { CONVERGENCE } from '../checkers/convergence.ts';
 import { DURABLE_PROMISES } from '../checkers/durable-promises.ts';
 import { ELECTION_SAFETY } from '../checkers/election-safety.ts';
 import { FAILS_OVER } from '../checkers/failover-time.ts';
+import { REPLICA_FENCED, REPLICA_LOSS, REPLICA_NEWEST } from '../checkers/failovers.ts';
 import { FULL_DISK } from '../checkers/full-disk.ts';
 import { CLUSTER_ADDRESS, GUEST_NETWORKS } from '../checkers/guest-networks.ts';
 import { GUEST_ADDRESS, GUEST_REACH } from '../checkers/guest-reach.ts';
@@ -23,7 +24,7 @@ import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
 import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts';
-import { REPLACED_KEPT, REPLICA_LOSS, REPLICA_NEWEST, REPLICA_REMAINS } from '../checkers/replicas.ts';
+import { REPLACED_KEPT, REPLICA_REMAINS } from '../checkers/replicas.ts';
 import { RESTART_POLICY } from '../checkers/restarts.ts';
 import {
   ROLLOUT_LIMIT,
@@ -94,6 +95,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [SNAPSHOT_KEPT]: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
   [REPLICA_NEWEST]: 'a VM fails over to the newest replica that the log knows',
   [REPLICA_LOSS]: 'a VM that fails over automatically loses no more than its limit',
+  [REPLICA_FENCED]: 'a VM fails over with its data only after its process has ended',
   [REPLICA_REMAINS]: 'a VM that had a replica always has one',
   [REPLACED_KEPT]: 'a volume that a failover or a restore has replaced stays until a user deletes it',
   [INVARIANTS]: 'capacity, allocation and bookkeeping hold at every index',

@@ -21,6 +21,7 @@ t.test('a soak is summed up by rule and by profile', async (t) => {
   const summary = summarise(RESULTS, 10, 2_000, 'time');
   t.match(summary, {
     ...{ seeds: 4, wanted: 10, end: 'time', passed: 1, virtualMs: 240_000 },
+    counts: { faults: 12, entries: 80 },
     rules: [
       { rule: 'S1 log-matching', seeds: [3, 4] },
       { rule: 'L1 convergence', seeds: [2] },

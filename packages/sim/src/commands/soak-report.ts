@@ -38,6 +38,8 @@ export interface SoakSummary {
     readonly virtualMs: number;
     readonly realMs: number;
   })[];
+  /** The sum of each count over all seeds. */
+  readonly counts: Readonly<Record<string, number>>;
   readonly violated: readonly SoakResult[];
 }
 
@@ -48,6 +50,7 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
   const byProfile = Map.groupBy(results, ({ profile }) => profile);
   const sum = (of: readonly SoakResult[], figure: (result: SoakResult) => number): number =>
     of.reduce((total, result) => total + figure(result), 0);
+  const names = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))];
   return {
     ...{ seeds: results.length, wanted, end, passed: results.length - violated.length, realMs: Math.round(realMs) },
     virtualMs: sum(results, ({ virtualMs }) => virtualMs),
@@ -65,6 +68,7 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
         vmCopiesAtOnce: count('vmCopiesAtOnce'),
       };
     }),
+    counts: Object.fromEntries(names.map((name) => [name, sum(results, ({ counts }) => counts[name] ?? 0)])),
     violated,
   };
 }

@@ -189,6 +189,11 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'The replica was too old. Look at when it was taken, and at how long the guest ran afterwards.',
     shows: ['clients', 'applies'],
   },
+  'S5 replica-fenced': {
+    promise: 'A VM fails over with its data only after its process has ended.',
+    broken: 'The VM still ran on its old host. Look at when that host last renewed its lease.',
+    shows: ['clients', 'applies'],
+  },
   'S5 replica-remains': {
     promise: 'A VM that had a replica has one until its holders are removed or a user gives it up.',
     broken: 'The last replica was deleted. Look at whether a newer one was whole on another host.',

@@ -9,6 +9,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
+import { Outages } from './outages.ts';
 
 /** Chances in permille. */
 export interface AimedRates {
@@ -26,10 +27,8 @@ export interface AimedRates {
   readonly answer?: number;
   /** A host fails briefly, is cut off or runs out of room during a step of a snapshot, a copy or a restore. */
   readonly step?: number;
-  /** A host is away for longer than a lease, right after its guest has written. Some replicas are made in between. */
-  readonly writer?: number;
-  /** The same, right after it has restored a volume. */
-  readonly restored?: number;
+  /** Hosts of VMs with replicas are away for longer than a lease, and replicas fall behind. */
+  readonly outages?: true;
 }
 
 /** Maximum time in ms from the message to the failure, and from the failure to the restart. */
@@ -39,12 +38,9 @@ const DOWN_MS = 400;
 const CUT_OFF_MS = [300, 2_500] as const;
 /** Time in ms between a leader's wake-up and the recovery of the network. */
 const AWAKE_MS = 200;
-/** In ms: maximum time from the start of a step to its fault, and duration of that fault and of a long absence. */
+/** In ms: maximum time from the start of a step to its fault, and duration of that fault. */
 const STEP_MS = 300;
 const BRIEF_MS = [300, 4_000] as const;
-const AWAY_MS = [8_000, 16_000] as const;
-/** Least number of fetched snapshots between two absences of writers. */
-const FETCHES = 7;
 
 /** Aims faults at hosts while it is switched on. */
 export class AimedFaults implements WorldObserver {
@@ -52,20 +48,22 @@ export class AimedFaults implements WorldObserver {
   readonly #rates: AimedRates;
   readonly #later: (delayMs: number, fault: Fault) => void;
   readonly #names: () => readonly { readonly id: NodeId; readonly name: string }[];
+  readonly #outages: Outages | undefined;
   #isOn = false;
-  #fetches = 0;
 
-  /** `later` schedules a fault, and `names` lists all hosts. */
+  /** `later` schedules a fault, `names` lists all hosts, and `nowMs` is the true time. */
   constructor(
     random: Random,
     rates: AimedRates,
     later: (delayMs: number, fault: Fault) => void,
     names: () => readonly { readonly id: NodeId; readonly name: string }[],
+    nowMs: () => number,
   ) {
     this.#random = random;
     this.#rates = rates;
     this.#later = later;
     this.#names = names;
+    this.#outages = rates.outages && new Outages(random.fork('outages'), nowMs, later);
   }
 
   /** Switches the aiming on or off. */
@@ -98,21 +96,23 @@ export class AimedFaults implements WorldObserver {
     this.#later(0, { type: 'crash', host: 'leader', downMs: 1 + this.#random.below(DOWN_MS) });
   }
 
-  snapshot(host: ObservedHost, { type }: SnapshotEvent): void {
-    if (type === 'fetched') this.#fetches += 1;
-    if (type !== 'incremental') this.#disturb(host, this.#rates.step, BRIEF_MS, 4);
+  snapshot(host: ObservedHost, { type, id }: SnapshotEvent): void {
+    if (!this.#isOn) return;
+    if (type === 'fetched') this.#outages?.fetched(host, id);
+    if (type !== 'incremental') this.#disturb(host);
   }
 
   volume(host: ObservedHost, _uid: string, event: VolumeEvent): void {
-    const mayLeave = event === 'written' && this.#fetches >= FETCHES;
-    if (mayLeave && this.#disturb(host, this.#rates.writer, AWAY_MS, 3)) this.#fetches = 0;
-    if (event === 'restored') this.#disturb(host, this.#rates.restored, AWAY_MS, 3);
-    if (event === 'restored' || event === 'copied') this.#disturb(host, this.#rates.step, BRIEF_MS, 4);
+    if (!this.#isOn) return;
+    if (event === 'written') this.#outages?.written(host);
+    if (event === 'restored') this.#outages?.restored(host);
+    if (event === 'restored' || event === 'copied') this.#disturb(host);
   }
 
-  /** Draws one of the first `kinds` faults of its list. Returns whether the chance has hit. */
-  #disturb({ name: host }: ObservedHost, rate = 0, [least, most]: readonly [number, number], kinds: number): boolean {
-    if (!this.#isOn || rate === 0 || this.#random.below(1_000) >= rate) return false;
+  #disturb({ name: host }: ObservedHost): void {
+    const { step = 0 } = this.#rates;
+    if (step === 0 || this.#random.below(1_000) >= step) return;
+    const [least, most] = BRIEF_MS;
     const forMs = least + this.#random.below(most - least);
     const faults: readonly Fault[] = [
       { type: 'power', host, downMs: forMs },
@@ -120,9 +120,8 @@ export class AimedFaults implements WorldObserver {
       { type: 'isolate', host, forMs },
       { type: 'full-driver', host, forMs },
     ];
-    const fault = faults[this.#random.below(kinds)];
+    const fault = faults[this.#random.below(faults.length)];
     if (fault !== undefined) this.#later(this.#random.below(STEP_MS), fault);
-    return true;
   }
 
   #powerOff(host: ObservedHost, rate: number): void {

@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts';
 
 /** Settings in which VMs with replicas lose their hosts. */
-const REPLICAS = { workload: 'replicas', profile: 'calm', hosts: 5, durationMs: 40_000 } as const;
+const REPLICAS = { workload: 'replicas', profile: 'calm', hosts: 5, durationMs: 30_000 } as const;
 
 /** The planted bugs of replicas. */
 export const REPLICA_MUTATIONS: readonly Mutation[] = [
@@ -65,6 +65,54 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     rewrites: [
       { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },
       { find: '!isFenced(spec) || spec.maxLossSeconds === undefined)', replace: '!isFenced(spec))' },
+    ],
+  },
+  {
+    ...{ name: 'any-named-replica-used', summary: 'a failover uses the replica that it names, even an older one' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'const { snapshot } = replica;\n  if (snapshot.id !== command.snapshot) {',
+        replace: `const named = snapshotsOf(tx.state, vmVolumes(vm)[0], 'replica').find(({ id }) => id === command.snapshot);
+  const isReplica = named?.holders.some(({ hostId, missing }) => hostId !== dataHostId(vm) && missing !== true);
+  const snapshot = isReplica && named.parts.length === vmVolumes(vm).length ? named : replica.snapshot;
+  if (snapshot.id !== command.snapshot) {`,
+      },
+    ],
+  },
+  {
+    ...{ name: 'max-loss-ignored', summary: 'a VM fails over automatically, however old its replica is' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'const choice = chooseFailover(state, vm, wallMs);',
+        replace: 'const choice = chooseFailover(state, vm, wallMs, { acceptLoss: true });',
+        file: 'control/snapshots',
+      },
+      {
+        find: 'snapshot: choice.replica.snapshot.id }',
+        replace: 'snapshot: choice.replica.snapshot.id, acceptLoss: true }',
+      },
+    ],
+  },
+  {
+    ...{ name: 'failover-within-lease', summary: 'a VM fails over with its data as soon as its host is unreachable' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'if (isFenced(vm.spec)) return `it may still',
+        replace: 'if (isFenced(vm.spec)) return undefined;\n  if (false) return `it may still',
+      },
+    ],
+  },
+  {
+    ...{ name: 'max-loss-not-applied', summary: 'only the leader looks at the limit of loss, and the log does not' },
+    ...{ budget: 40, ...REPLICAS },
+    rewrites: [
+      {
+        find: 'tx.atMs, { acceptLoss, host: asked }',
+        replace: 'tx.atMs, { acceptLoss: acceptLoss || vm.spec.maxLossSeconds !== undefined, host: asked }',
+      },
     ],
   },
 ];

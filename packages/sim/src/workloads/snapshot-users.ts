@@ -12,19 +12,33 @@ import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
+import { FailoverRequests } from './failover-requests.ts';
 import type { Workload } from './operation.ts';
 
 const NAMES = ['data', 'log', 'old'] as const;
 /** Maximum number of volumes without a VM, and of users' snapshots. Beyond that, one is deleted. */
 const KEPT = 5;
 
+/** Prefix of the request ids of these users. */
+export const SNAPSHOT_USER = 'snapshot-user';
+
 /** How the VMs fail over, by their number: automatically, when a user asks, or after their host was removed. */
-const FAILOVERS: readonly Partial<VmSpecInput>[] = [
-  { failover: 'restart', maxLossSeconds: 15 },
-  { failover: 'restart', maxLossSeconds: 24 },
-  { failover: 'restart' },
-  { failover: 'stay' },
-];
+const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial<VmSpecInput>[]>> = {
+  snapshots: [{ failover: 'restart' }, { failover: 'stay' }, { failover: 'restart' }, { failover: 'stay' }],
+  replicas: [
+    { failover: 'restart', maxLossSeconds: 24 },
+    { failover: 'restart', maxLossSeconds: 15 },
+    // Its replica often passes the limit while it waits.
+    { failover: 'restart', maxLossSeconds: 15, hostLossGraceSeconds: 3 },
+    { failover: 'restart', maxLossSeconds: 15 },
+    { failover: 'restart' },
+    { failover: 'restart' },
+    { failover: 'restart' },
+    { failover: 'stay' },
+  ],
+};
+/** No user asks for a failover of these VMs, so it shows when the leader leaves them waiting. */
+const UNATTENDED: readonly string[] = ['db-0', 'db-1'];
 
 /** What a user looks at for one request. */
 interface View {
@@ -59,6 +73,8 @@ function whenStill(wish: Wish): Wish {
       ? wish(view)
       : { type: 'vmSetPower', name: view.vm.name, power: 'stopped' };
 }
+
+const idle: Wish = () => undefined;
 
 const start: Wish = ({ vm }) =>
   vm.power === 'stopped' ? { type: 'vmSetPower', name: vm.name, power: 'running' } : undefined;
@@ -128,6 +144,12 @@ const drain: Wish = ({ state, pick, random }) => {
   );
 };
 
+/** Replicas need hosts, so a drain does not last. */
+const undrain: Wish = ({ state }) => {
+  const host = [...state.hosts()].find(({ drain }) => drain !== undefined);
+  return host && { type: 'hostUndrain', name: host.name };
+};
+
 /** A host leaves as soon as its drain has ended, unless the cluster is small. */
 const leave: Wish = ({ state }) => {
   const hosts = [...state.hosts()];
@@ -139,22 +161,6 @@ const leave: Wish = ({ state }) => {
 const tidy: Wish = ({ state, vm, stored, random }) => {
   if (state.table('volume').size > KEPT) return stored && { type: 'volumeDelete', uid: stored.uid };
   return random.below(4) === 0 ? { type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 } : undefined;
-};
-
-/** Usually only when the VM's host is away. The user may name an older replica. */
-const failOver: Wish = ({ state, vm, volume, pick, random }) => {
-  if (volume === undefined) return undefined;
-  if (state.host(volume.place?.hostId ?? 0)?.reachable === true && random.below(10) > 0) return undefined;
-  const replicas = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'replica');
-  const snapshot = pick(replicas)?.id;
-  if (snapshot === undefined) return undefined;
-  const host = random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
-  const accepts = random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
-  return {
-    ...{ type: 'vmUseReplica', name: vm.name, snapshot },
-    ...(host === undefined ? {} : { host }),
-    ...(accepts ? { acceptLoss: true } : {}),
-  };
 };
 
 /** Each request as often as its weight says. */
@@ -182,50 +188,79 @@ const WISHES: Readonly<Record<NonNullable<Workload['data']>, readonly Wish[]>> =
   ),
   replicas: weighted(
     ...([
-      [start, 24],
-      [replicate, 14],
-      [failOver, 24],
-      [take, 2],
-      [drop, 1],
-      [restore, 2],
+      [idle, 100],
+      [start, 60],
+      [replicate, 4],
+      [take, 3],
+      [drop, 2],
+      [restore, 3],
     ] as const),
     ...([
-      [grow, 1],
+      [grow, 2],
       [rewire, 1],
-      [move, 2],
+      [move, 3],
       [drain, 1],
+      [undrain, 12],
       [leave, 2],
-      [tidy, 1],
+      [tidy, 2],
     ] as const),
   ),
 };
 
-function create(name: string, number: number, uid: string, about: Workload['data'], random: Random): Command {
+function create(name: string, uid: string, failover: Partial<VmSpecInput> | undefined, random: Random): Command {
   const volumes = NAMES.slice(0, 1 + random.below(2)).map((name) => ({ name, sizeMib: 64 }));
-  const failover = FAILOVERS[about === 'replicas' ? number : 2 + (number % 2)];
   const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline', volumes }, ...failover });
   return { type: 'vmCreate', name, uid, spec, power: 'running' };
 }
 
-/** What the pools of a host can do in a workload. One host can only copy. */
-export function poolsOf({ data }: Workload, host: string): PoolAbilities['snapshots'] | undefined {
+/** Asks for replicas of the VMs that no user has decided about yet. */
+function protect(vms: readonly Vm[], random: Random): Command[] {
+  return vms.flatMap((vm): Command[] => {
+    const [volume] = vmVolumes(vm);
+    if (volume === undefined || vmVolumes(vm).some(({ protection }) => protection !== undefined)) return [];
+    const changes = { replicateSeconds: 5, replicas: random.below(4) === 0 ? 1 : 2 };
+    return [{ type: 'volumeSet', uid: volume.uid, changes }];
+  });
+}
+
+/**
+ * Whether the wall clocks of a run agree. The age of a replica is known only then, so most runs with replicas need that.
+ */
+export function clocksAgree({ data }: Workload, random: Random): boolean {
+  return data === 'replicas' && random.below(8) > 0;
+}
+
+/** What the pools of a host can do in a workload. One host can only copy, but with replicas only for every fourth seed. */
+export function poolsOf({ data }: Workload, seed: number, host: string): PoolAbilities['snapshots'] | undefined {
   if (data === undefined) return undefined;
-  return host === (data === 'snapshots' ? 'n3' : 'n5') ? 'copy' : 'instant';
+  return (data === 'snapshots' ? host === 'n3' : host === 'n5' && seed % 4 === 0) ? 'copy' : 'instant';
 }
 
 /** The users of a workload about snapshots or replicas. */
-export function snapshotUsers(world: World, random: Random, trace: Trace, about: Workload['data']): Asker<Command> {
+export function snapshotUsers(
+  world: World,
+  random: Random,
+  trace: Trace,
+  about: Workload['data'] = 'snapshots',
+): Asker<Command> {
   let made = 0;
+  const failovers = new FailoverRequests(random);
+  const wish = (state: ClusterState, pick: Pick): Command[] => {
+    const number = random.below(FAILOVERS[about].length);
+    const vm = state.vm(`db-${number}`);
+    if (vm === undefined) return [create(`db-${number}`, `d${++made}`, FAILOVERS[about][number], random)];
+    const [volume, stored] = [pick(vmVolumes(vm)), pick([...state.table('volume').all()])];
+    const command = pick(WISHES[about])?.({ state, vm, volume, stored, pick, random });
+    return command === undefined ? [] : [command];
+  };
   return new Asker(world, random, trace, {
-    ...{ name: 'snapshot-user', pauseMs: 200 },
+    ...{ name: SNAPSHOT_USER, pauseMs: 200 },
     choose: (state, _through, pick) => {
-      const number = random.below(FAILOVERS.length);
-      const name = `db-${number}`;
-      const vm = state.vm(name);
-      if (vm === undefined) return [create(name, number, `d${++made}`, about, random)];
-      const [volume, stored] = [pick(vmVolumes(vm)), pick([...state.table('volume').all()])];
-      const command = pick(WISHES[about ?? 'snapshots'])?.({ state, vm, volume, stored, pick, random });
-      return command === undefined ? [] : [command];
+      if (about === 'snapshots') return wish(state, pick);
+      if (made === 0) return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++made}`, spec, random));
+      const vms = [...state.vms()];
+      const attended = vms.filter(({ name }) => !UNATTENDED.includes(name));
+      return [...protect(vms, random), ...wish(state, pick), ...failovers.next(state, attended, pick)];
     },
     text: ({ type, ...fields }) => {
       const words = Object.entries(fields).flatMap(([key, value]) =>

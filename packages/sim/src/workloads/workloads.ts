@@ -377,7 +377,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   replicas: {
     ...{ name: 'replicas', summary: 'VMs with replicas whose hosts fail, sometimes two in a row' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', next: vmRead },
-    aims: { step: 20, writer: 200, restored: 250 },
+    aims: { step: 10, outages: true },
   },
   'replica-returns': {
     ...{ name: 'replica-returns', summary: 'VMs with replicas whose hosts are removed, and return with their disks' },

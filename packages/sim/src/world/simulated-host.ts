@@ -86,7 +86,9 @@ export class SimulatedHost implements ObservedHost {
       (input) => parts.tampering.input?.(this, input),
     );
     const clocks = random.fork('clock');
-    this.clock = new HostClock(timeline, 1_000 + clocks.below(10_000_000), WALL_START_MS + clocks.below(2_000));
+    const bootMs = 1_000 + clocks.below(10_000_000);
+    const offsetMs = parts.clocksAgree ? clocks.below(500) - bootMs : clocks.below(2_000);
+    this.clock = new HostClock(timeline, bootMs, WALL_START_MS + offsetMs);
     this.disk = new SimulatedDisk({ clock: timeline, random: random.fork('disk'), latency: this.#latency });
     this.volumes = new SimulatedVolumes(
       timeline,

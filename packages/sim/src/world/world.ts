@@ -40,6 +40,8 @@ export interface WorldOptions {
   readonly formats?: FormatRange;
   /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
   readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
+  /** Whether the wall clocks begin less than a second apart. By default they differ by hours. */
+  readonly clocksAgree?: boolean;
   /** See the network's option. */
   readonly codec: 'wire' | 'reference';
   readonly stateCodec: StateCodec;
@@ -235,6 +237,7 @@ export class World {
       ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
       ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation },
       snapshots: this.#options.snapshots?.(name),
+      clocksAgree: this.#options.clocksAgree === true,
       read: (reader, sourceId, what, base) => this.#read(reader, sourceId, what, base),
     });
   }

@@ -1,0 +1,58 @@
+/**
+ * Users who ask for failovers with data, often at a bad moment: while the VM may still run, with an older replica,
+ * without accepting the loss, or long after they have looked at the cluster.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { lineOf } from '@n3x/core/model/volume';
+import type { Pick } from './asker.ts';
+
+/** Maximum number of turns for which a user holds a request back. */
+const HELD_TURNS = 50;
+
+function hasLostHost(state: ClusterState, vm: Vm): boolean {
+  return state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable !== true;
+}
+
+/** Draws the requests of these users. */
+export class FailoverRequests {
+  readonly #random: Random;
+  /** Requests that were decided and not yet sent, by the turn in which they are sent. */
+  readonly #held = new Map<number, Command>();
+  #turn = 0;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  /** The requests of the next turn. They concern only `vms`. */
+  next(state: ClusterState, vms: readonly Vm[], pick: Pick): Command[] {
+    const turn = ++this.#turn;
+    const late = this.#held.get(turn);
+    this.#held.delete(turn);
+    const vm = pick(this.#random.below(8) === 0 ? vms : vms.filter((one) => hasLostHost(state, one)));
+    const command = vm && this.#request(state, vm, pick);
+    const isHeld = command !== undefined && this.#random.below(4) === 0;
+    if (isHeld) this.#held.set(turn + 1 + this.#random.below(HELD_TURNS), command);
+    return [late, isHeld ? undefined : command].filter((one) => one !== undefined);
+  }
+
+  /** It names any snapshot that was made as a replica of the VM, also one that no other host has. */
+  #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
+    const lines = vmVolumes(vm).map(lineOf);
+    const rounds = [...state.table('snapshot').all()].filter(
+      ({ purpose, parts }) => purpose === 'replica' && parts.some(({ line }) => lines.includes(line)),
+    );
+    const snapshot = pick(rounds)?.id;
+    if (snapshot === undefined) return undefined;
+    const host = this.#random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
+    const accepts = this.#random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
+    return {
+      ...{ type: 'vmUseReplica', name: vm.name, snapshot },
+      ...(host === undefined ? {} : { host }),
+      ...(accepts ? { acceptLoss: true } : {}),
+    };
+  }
+}
