@@ -10,6 +10,7 @@ t.test('snapshots are taken, restored and expired, and follow their volumes', as
 });
 
 t.test('VMs continue from their replicas', async (t) => {
-  holds(t, 'replicas', ['calm', 'calm', 'default'], { fetchesByBase: 20, failoversByThemselves: 1 }, 30_000);
+  const least = { fetchesByBase: 20, failoversByThemselves: 1, failoversByHand: 1, refusedWhileRunning: 1 };
+  holds(t, 'replicas', ['calm', 'calm', 'default'], least, 30_000);
   holds(t, 'replica-returns', ['calm'], { reinstalled: 1 }, 30_000);
 });

@@ -61,7 +61,7 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'no-limit-means-any-loss', summary: 'a VM without a limit of loss fails over automatically' },
-    ...{ budget: 150, ...REPLICAS },
+    ...{ budget: 40, ...REPLICAS },
     rewrites: [
       { find: 'loss > (vm.spec.maxLossSeconds ?? 0) * 1000', replace: 'loss > (vm.spec.maxLossSeconds ?? 1e9) * 1000' },
       { find: '!isFenced(spec) || spec.maxLossSeconds === undefined)', replace: '!isFenced(spec))' },
@@ -101,7 +101,12 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     rewrites: [
       {
         find: 'if (isFenced(vm.spec)) return `it may still',
-        replace: 'if (isFenced(vm.spec)) return undefined;\n  if (false) return `it may still',
+        replace: 'if (isFenced(vm.spec)) return;\n  if (!host) return `it may still',
+      },
+      {
+        find: "if (assignment !== null || power !== 'running' ||",
+        replace: "if (power !== 'running' ||",
+        file: 'control/snapshots',
       },
     ],
   },

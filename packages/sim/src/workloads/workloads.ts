@@ -375,7 +375,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'snapshots', aims: { step: 40 }, next: vmRead },
   },
   replicas: {
-    ...{ name: 'replicas', summary: 'VMs with replicas whose hosts fail, sometimes two in a row' },
+    ...{ name: 'replicas', summary: 'VMs whose hosts fail while their replicas fall behind' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', next: vmRead },
     aims: { step: 10, outages: true },
   },
