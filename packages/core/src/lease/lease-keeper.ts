@@ -171,7 +171,7 @@ export class LeaseKeeper {
 
   /**
    * The assignments that a host got after the end of its lease, less than the time of one lease ago. A host that is heard
-   * but cannot hear counts as reachable, so it gets its VMs back at once. Taking them again at once would fill the log.
+   * but cannot hear counts as reachable, so it immediately gets its VMs back. Taking them each time would fill the log.
    */
   #freshEpochs(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
     const { index, seenMs: before } = this.#ended.get(hostId) ?? { index: state.index, seenMs: undefined };

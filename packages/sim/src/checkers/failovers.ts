@@ -61,7 +61,7 @@ export class FailoverRules implements WorldObserver {
     else if (hosts.delete(host) && hosts.size === 0) this.#running.delete(uid);
   }
 
-  /** The VM `before` has become `vm` by a failover. `replicas` are the ones that it had, the newest first. */
+  /** The VM `before` has become `vm` by a failover. `replicas` are its replicas before that, the newest first. */
   failedOver(state: ClusterState, before: Vm, vm: Vm, replicas: readonly Usable[], proposal: Proposal): void {
     const used = new Set(vmVolumes(vm).map(({ origin }) => (origin?.type === 'snapshot' ? origin.snapshot : 'none')));
     const [newest] = replicas;

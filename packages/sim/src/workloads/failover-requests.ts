@@ -39,7 +39,7 @@ export class FailoverRequests {
     return [late, isHeld ? undefined : command].filter((one) => one !== undefined);
   }
 
-  /** It names any snapshot that was made as a replica of the VM, also one that no other host has. */
+  /** It names any snapshot that was made as a replica of the VM, even if no other host has it. */
   #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
     const lines = vmVolumes(vm).map(lineOf);
     const rounds = [...state.table('snapshot').all()].filter(

@@ -45,7 +45,7 @@ export interface HostParts<Host> {
   readonly onViolation: (violation: Violation) => void;
   /** What its pools can do. Without it, the host knows no snapshots. */
   readonly snapshots: PoolAbilities['snapshots'] | undefined;
-  /** Whether its wall clock begins less than a second from those of the other hosts. */
+  /** Whether its wall clock begins less than a second from the other wall clocks. */
   readonly clocksAgree: boolean;
   /** Reads a volume of another machine, or one in its snapshot, on behalf of this one. */
   readonly read: (reader: Host, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined) => Source;
