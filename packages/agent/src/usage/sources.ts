@@ -42,7 +42,7 @@ function groupsOf(root: string, { name, pid }: VmProcess, lines: Lines): string[
 export async function findSources(root: string, vms: readonly VmProcess[], files: KernelFiles): Promise<Sources[]> {
   const paths: string[] = [];
   for (const vm of vms) paths.push(`${root}/proc/${vm.pid}/cgroup`, ...linkFiles(vm));
-  // Starting the shell needs a turn of its own.
+  // Starting the shell takes a whole turn.
   await nextTurn();
   const lines = await files.read('.', paths);
   await nextTurn();
