@@ -62,6 +62,8 @@ export type { RunOptions, RunResult };
 /** Virtual time in ms for the setup of a cluster, per host. */
 const SETUP_MS_PER_HOST = 30_000;
 const SECOND_MS = 1_000;
+/** Factor for the latency of disks while a cluster with replicas settles. */
+const RESTING_DISK = 0.01;
 
 /** Log compaction settings. The seed chooses one. */
 const COMPACTIONS: readonly HostLoopOptions[] = [
@@ -356,8 +358,9 @@ class Run {
     this.#changes = membership.changes;
     this.#aimed.on = false;
     this.#nemesis.relent();
-    // Replicas never stop adding entries. Over slow links, the hosts would never all have the last one at the same time.
+    // Replicas never stop adding entries. With slow links or disks, the hosts would never all have the last one.
     if (workload.data !== undefined) world.network.setProfile(PROFILES['calm']?.links ?? profile.links);
+    if (workload.data === 'replicas') for (const host of world.hosts) host.slowDisk(RESTING_DISK);
     for (const host of world.hosts)
       host.driver.setProfile({ ...profile.driver, failPermille: 0, hangPermille: 0, exitPermille: 0, illPermille: 0 });
     const relentedAt = world.timeline.nowMs;

@@ -263,7 +263,7 @@ export class SimulatedVolumes {
       const copy = goesOn ? before : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
       if (copy.content !== content) copy.content = TORN;
       copy.attempt = attempt;
-      copy.parts = isIncremental ? COPY_PARTS : copy.parts + 1;
+      copy.parts = isIncremental ? COPY_PARTS : Math.min(COPY_PARTS, copy.parts + 1);
       copies.set(uid, copy);
       if (copy.parts >= COPY_PARTS) {
         if (isIncremental) this.#onData(uid, 'based', copy.content);
