@@ -1,10 +1,11 @@
 /** Restores and grows the volumes of a host, and reports how that went. Pure. */
 import { inForce } from '../machine/in-force.ts';
+import { snapshotsOf } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { VolumeCommand } from '../machine/volume/commands.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
-import { holds } from '../model/snapshot.ts';
-import { madeAt } from '../model/volume.ts';
+import { holds, isPending } from '../model/snapshot.ts';
+import { madeAt, type VmVolume } from '../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../ports/volumes.ts';
 import { type ActionFailure, failureText } from './backoff.ts';
 import { isBeforeRecovery } from './lost-future.ts';
@@ -21,6 +22,13 @@ export interface ChangeInput {
   readonly observed: ReadonlyMap<string, ObservedVolume>;
   /** Why the last action on a volume failed. */
   readonly failure?: (uid: string) => ActionFailure | undefined;
+}
+
+/** Whether a snapshot with an earlier size is still to be taken. It must not be larger than the log says. */
+function hasSmallerPending(state: ClusterState, volume: VmVolume): boolean {
+  return snapshotsOf(state, volume).some(
+    (one) => isPending(one) && one.parts.some(({ uid, sizeMib }) => uid === volume.uid && sizeMib < volume.sizeMib),
+  );
 }
 
 /** The actions to offer, and the reports to propose. */
@@ -55,6 +63,7 @@ export function reconcileChanges({ state, hostId, observed, failure }: ChangeInp
       if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
       continue;
     }
+    if (has < volume.sizeMib && hasSmallerPending(state, volume)) continue;
     const { sizeMib, growing } = volume;
     if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
     const problem = has < sizeMib ? newProblem(uid, volume.problem) : undefined;

@@ -1,6 +1,7 @@
 /** Snapshots that users take, restore and delete, and those of a schedule. */
 import t from 'tap';
 import { snapshotHold } from '../../host/snapshots.ts';
+import { reconcileChanges } from '../../host/volume-changes.ts';
 import { volumeHold } from '../../host/volume-gate.ts';
 import { moveSnapshotStep } from './before-move.ts';
 import { DataCluster, said } from './test-cluster.ts';
@@ -177,6 +178,26 @@ t.test('a moving VM runs until the target has a snapshot, and its own snapshots 
   lab.idle.clear();
   lab.settle();
   t.same([lab.all()[0]?.holders, lab.snapshots.get(1)?.size], [[{ hostId: 2, host: 'n2' }], 0]);
+});
+
+t.test('a volume grows only after an earlier snapshot was taken, so that has the size in the log', async (t) => {
+  const lab = new DataCluster();
+  const image = {
+    uid: lab.uid(),
+    pool: 'default',
+    epoch: 0,
+    usedBytes: 0,
+    sizeMib: 100,
+    mark: { cluster: '', host: '' },
+  };
+  const actions = () =>
+    reconcileChanges({ state: lab.state, hostId: 1, observed: new Map([[image.uid, image]]) }).actions;
+  t.equal(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), 'ok');
+  t.equal(said(lab.apply({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 300 })), 'ok');
+  t.same(actions(), []);
+  lab.settle();
+  t.match(actions(), [{ type: 'grow' }]);
+  t.equal(lab.volumes.get(1)?.get(lab.uid())?.sizeMib, 300);
 });
 
 t.test('a volume grows while its VM runs, within its pool and its quota', async (t) => {
