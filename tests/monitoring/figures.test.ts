@@ -49,11 +49,17 @@ t.test('each host tells of itself, and only the leader of the cluster', async (t
   for (const { uid } of [...(n1.loop?.state.vms() ?? [])].flatMap(({ volumes }) => volumes ?? [])) {
     cluster.send({ type: 'volumeSet', uid, changes: { replicateSeconds: 60, snapshotSeconds: 60 } });
   }
-  cluster.run(30);
+  cluster.send({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  cluster.run(1);
+  const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+  cluster.send({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  cluster.run(29);
   const ofData = await figures('n1');
   const of = (metric: string): number | undefined => ofData[`vm_${metric}{project=default,vm=db-n1}`];
   t.same([of('replica_interval_seconds'), of('snapshots_failing')], [60, 0]);
   t.equal(Math.round((of('replica_age_seconds') ?? 0) / 10), 3, 'the replica is from half a minute ago');
+  t.same([Math.round((of('backup_age_seconds') ?? 0) / 10), of('backup_failing')], [3, 0]);
+  t.notOk('vm_backup_failing{project=default,vm=a}' in ofData, 'no schedule takes a VM without volumes');
 
   const names = async (name: string): Promise<Set<string>> => {
     const exporter = cluster.exporter(cluster.host(name), {

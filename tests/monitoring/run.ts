@@ -14,7 +14,7 @@ const USAGE = `usage: node tests/monitoring/run.ts VERB
   rules               test the thresholds of the alerts with promtool
   quiet               no alert fires in an hour of simulated load
   trial [--speed N]   every alert fires on real daemons, N times sooner than usual (default: 10); needs root
-  trial --only-data   only the alerts for replicas and snapshots`;
+  trial --only-data   only the alerts for replicas, snapshots and backups`;
 
 function need(program: string, debian: string): void {
   if (spawnSync(program, ['--version']).error !== undefined)

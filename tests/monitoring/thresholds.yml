@@ -48,6 +48,10 @@ tests:
       - { series: 'n3x_vm_replica_age_seconds{job="fine",vm="a"}', values: 240x40 }
       - { series: 'n3x_vm_snapshots_failing{job="bad",vm="a"}', values: 1x15 0 }
       - { series: 'n3x_vm_snapshots_failing{job="fine",vm="a"}', values: 1x13 0 }
+      - { series: 'n3x_vm_backup_failing{job="bad",vm="a"}', values: 1x36 0 }
+      - { series: 'n3x_vm_backup_age_seconds{job="bad",vm="b"}', values: 108001x40 }
+      - { series: 'n3x_vm_backup_failing{job="fine",vm="a"}', values: 1x32 0 }
+      - { series: 'n3x_vm_backup_age_seconds{job="fine",vm="b"}', values: 108000x40 }
     promql_expr_test:
       - expr: count by (job, alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 40m
@@ -64,3 +68,4 @@ tests:
           - { labels: '{job="bad",alertname="N3xPoolFilling"}', value: 2 }
           - { labels: '{job="bad",alertname="N3xReplicaLate"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xSnapshotsFailing"}', value: 1 }
+          - { labels: '{job="bad",alertname="N3xBackupsFailing"}', value: 2 }

@@ -1,16 +1,17 @@
-/** The part of the trial about replicas and snapshots. Each of their alerts fires for a real fault, and ends with it. */
+/** The part of the trial about replicas, snapshots and backups. Each of their alerts fires for a real fault, and ends with it. */
 import { spawnSync } from 'node:child_process';
-import { rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
+import { keyFile } from '../e2e/backup-tools.ts';
 import { type Cluster, type Host, until } from '../e2e/cluster.ts';
 import { type AlertWatch, ctl, GUEST, PATIENCE_MS, say } from './trial-steps.ts';
 
 /** The pool that takes instant snapshots. Only n1 and n2 have it, so no other host can take over a replica. */
 export const DATA_POOL = 'instant';
 
-const [LATE, FAILING] = ['N3xReplicaLate', 'N3xSnapshotsFailing'];
+const [LATE, FAILING, BACKUPS] = ['N3xReplicaLate', 'N3xSnapshotsFailing', 'N3xBackupsFailing'];
 
 /** Prints the lines in which the command of a runbook names the cause. Throws if it names none. */
 async function diagnose(host: Host, line: string, cause: RegExp): Promise<void> {
@@ -42,11 +43,24 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   await until('shop has a replica', PATIENCE_MS, async () => {
     return (await n1.json<VmView>(['vm', 'show', 'shop'])).replicas?.newest ?? false;
   });
-  // Longer than either alert needs.
+  const repository = join(cluster.directory, 'repository');
+  await ctl(n1, `backup target add vault ${repository} --key-file ${await keyFile(cluster.directory)}`);
+  await ctl(n1, 'backup schedule add nightly --at 02:30 --keep 7d');
+  say('its backup fails, because the repository is gone');
+  await rename(repository, `${repository}.away`);
+  await n1.call(['backup', 'now', 'shop'], { timeoutMs: PATIENCE_MS });
+  // Longer than the alerts for replicas and snapshots need.
   await sleep(Math.max(90_000 + 600_000 / speed, 15_000 + 900_000 / speed));
   await noneFired(alerts, [LATE, FAILING]);
 
-  say('no alert has fired for it; n2 dies with the replica');
+  await alerts.are('firing', [BACKUPS]);
+  await diagnose(n1, 'vm show shop', /Backup failed/);
+  say('the repository is back');
+  await rename(`${repository}.away`, repository);
+  await ctl(n1, 'backup now shop');
+  await alerts.are('silent', [BACKUPS]);
+
+  say('no other alert has fired for it; n2 dies with the replica');
   await n2.kill('SIGKILL');
   await alerts.are('firing', [LATE]);
   await diagnose(n1, 'vm show shop', /n2.*unreachable/);
@@ -62,5 +76,6 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   say('the pool has room again');
   await rm(join(dataPath, 'filler'));
   await alerts.are('silent', [LATE, FAILING]);
+  await ctl(n1, 'backup schedule remove nightly');
   await ctl(n1, 'vm stop shop --wait');
 }

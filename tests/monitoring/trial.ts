@@ -23,8 +23,8 @@ const VARIABLES: Readonly<Record<string, string>> = {
   __rate_interval: '1m',
 };
 
-/** The metrics of replicas and snapshots. */
-const OF_DATA = /replica|snapshot|volume_copy/;
+/** The metrics of replicas, snapshots and backups. */
+const OF_DATA = /replica|snapshot|backup|volume_copy/;
 
 /**
  * Forms three servers and an agent, each with a small pool. The first get one of `dataPaths` too. Returns the
@@ -140,7 +140,7 @@ async function otherAlerts(cluster: Cluster, alerts: AlertWatch): Promise<void> 
   say(`all ${ALERTS.length} alerts have fired`);
 }
 
-/** Runs the trial. `speed` divides the times of the alerts. `onlyData` leaves out all but replicas and snapshots. */
+/** Runs the trial. `speed` divides the times of the alerts. `onlyData` leaves out all but replicas, snapshots and backups. */
 export async function trial(speed: number, onlyData: boolean): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const cluster = await Cluster.create(3);

@@ -134,3 +134,13 @@ groups:
           summary: "Scheduled snapshots of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
           description: One of its volumes gets no new snapshots.
           runbook: docs/operations/alerts.md#n3xsnapshotsfailing
+
+      - alert: N3xBackupsFailing
+        expr: n3x_vm_backup_failing > 0 or n3x_vm_backup_age_seconds > 30 * 3600
+        for: 35m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Scheduled backups of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
+          description: All tries have failed, or it has had no good backup for 30 hours.
+          runbook: docs/operations/alerts.md#n3xbackupsfailing

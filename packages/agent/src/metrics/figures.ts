@@ -1,6 +1,8 @@
 /** Reads the figures of a member from its state and its meter. Nothing is kept between scrapes. */
+import { selects, withoutBackupSinceMs } from '@n3x/core/machine/backup/due';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
+import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { moveCauseSchema } from '@n3x/core/model/move';
 import { type Vm, vmPhaseSchema, vmVolumes } from '@n3x/core/model/vm';
@@ -150,6 +152,19 @@ function failingOf(state: ClusterState, vm: Vm): number | undefined {
   return scheduled.filter((volume) => scheduleProblem(state, { volume, vm }) !== undefined).length;
 }
 
+/** Seconds without a good backup by the latest of a VM's schedules, and whether the last try failed. Undefined without one. */
+function backupOf(
+  all: readonly BackupSchedule[],
+  vm: Vm,
+  wallMs: number,
+): { age: number; failing: number } | undefined {
+  const schedules = all.filter((schedule) => selects(schedule, vm));
+  if (schedules.length === 0) return undefined;
+  const sinceMs = Math.min(...schedules.map((schedule) => withoutBackupSinceMs(schedule, vm)));
+  const failing = schedules.some(({ settings }) => settings.target === vm.backups?.failure?.target);
+  return { age: Math.max(0, wallMs - sinceMs) / 1000, failing: Number(failing) };
+}
+
 /** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
 export function* vmFigures(
   { hostId, loop, meter }: MeteredMember,
@@ -157,6 +172,7 @@ export function* vmFigures(
   usage: ReadonlyMap<string, VmSample> | undefined,
   wallMs: number,
 ): Families {
+  const schedules = [...loop.state.table('backupschedule').all()];
   const rows = [...loop.state.vmsOnHost(hostId)]
     .filter(({ name }) => sees(name))
     .map((vm) => {
@@ -166,6 +182,7 @@ export function* vmFigures(
         vm,
         used,
         replica: replicaOf(loop.state, vm, wallMs),
+        backup: backupOf(schedules, vm, wallMs),
         project: projectOf(vm.name),
         name: localName(vm.name),
       };
@@ -179,6 +196,8 @@ export function* vmFigures(
   yield ['n3x_vm_replica_age_seconds', each(({ replica }) => replica?.age)];
   yield ['n3x_vm_replica_interval_seconds', each(({ replica }) => replica?.interval)];
   yield ['n3x_vm_snapshots_failing', each(({ vm }) => failingOf(loop.state, vm))];
+  yield ['n3x_vm_backup_age_seconds', each(({ backup }) => backup?.age)];
+  yield ['n3x_vm_backup_failing', each(({ backup }) => backup?.failing)];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
   yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];

@@ -42,12 +42,16 @@ export function isDue(schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: n
   return (last.goodAtMs ?? 0) < last.triedAtMs && last.tries < TRIES_MAX && nowMs - last.triedAtMs >= RETRY_MS;
 }
 
+/** The time since which a schedule has made no good backup of a VM, in ms since 1970. */
+export function withoutBackupSinceMs(schedule: BackupSchedule, vm: Vm): number {
+  return Math.max(scheduledOf(vm, schedule.name).goodAtMs ?? 0, schedule.createdAtMs, vm.createdAtMs);
+}
+
 /** Whether a VM's backup is overdue, and no event has said so yet. */
 export function isNewlyOverdue(schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
   if (!selects(schedule, vm)) return false;
-  const { goodAtMs = 0, overdue } = scheduledOf(vm, schedule.name);
-  const sinceMs = Math.max(goodAtMs, schedule.createdAtMs, vm.createdAtMs);
-  return overdue !== true && nowMs - sinceMs > OVERDUE_HOURS * 3_600_000;
+  const { overdue } = scheduledOf(vm, schedule.name);
+  return overdue !== true && nowMs - withoutBackupSinceMs(schedule, vm) > OVERDUE_HOURS * 3_600_000;
 }
 
 /** Jobs whose host has left the cluster, or has long been unreachable. */
