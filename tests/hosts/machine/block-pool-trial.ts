@@ -153,12 +153,17 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async full() {
-    if (isZfs) await tool('zfs', 'create', '-o', 'quota=32m', '-o', 'volmode=dev', 'tank/small');
+    if (isZfs) await tool('zfs', 'create', '-o', 'volmode=dev', 'tank/small');
     else await tool('lvcreate', '--type', 'thin-pool', '--size', '32m', '--name', 'small', 'lab-vg');
     const [small, from, to] = [driver(exec, 'small'), await directory(), await directory()];
     await small.create(from, 64 * MIB);
-    await writeFile(await small.open(from), randomBytes(31 * MIB), { flag: 'r+', flush: true });
-    if (isZfs) await tool('zpool', 'sync');
+    await writeFile(await small.open(from), randomBytes((isZfs ? 4 : 31) * MIB), { flag: 'r+', flush: true });
+    if (isZfs) {
+      // ZFS writes very slowly near a quota, so the quota comes afterwards.
+      await tool('zpool', 'sync');
+      const used = Number(await tool('zfs', 'list', '-H', '-p', '-o', 'used', 'tank/small'));
+      await tool('zfs', 'set', `quota=${Math.ceil(used / 0.97)}`, 'tank/small');
+    }
     assert.equal((await small.room()).freeBytes, 0);
     await assert.rejects(small.snapshot([{ from, to }]), { reason: 'DiskFull', message: /9\d % full/ });
     await small.remove(from);

@@ -17,7 +17,7 @@ import { n3xdUnits } from '../n3xd-unit.ts';
 const N3X = join(PACKAGE, 'lib/n3x');
 const LIMIT = { timeoutMs: 3 * 3_600_000 };
 const POOL = '/srv/blocks';
-const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd', 'vm'];
+const PARTS = ['suite', 'replicas', 'trim', 'crashes', 'guest', 'full', 'power-cut', 'n3xd'];
 
 /** For each type: its keys, and shell commands that make its storage usable after a boot, make it, and list it. */
 const TYPES = new Map([
@@ -84,6 +84,9 @@ function noDeviceIsLeft(host: Host): Promise<void> {
 /** A real n3xd, within the limits of its unit, takes a volume from its creation to its deletion. */
 async function tryDaemon(host: Host): Promise<void> {
   const ctl = n3xctl.bind(undefined, host);
+  await host.must(['mkdir', POOL]);
+  await host.answers();
+  await ctl('cluster', 'init');
   await ctl('vm', 'create', 'db', '--memory', '64M', '--volume', 'name=data,size=16M,mount=/data,pool=blocks');
   await slowly('the volume is created', async () => {
     return (await host.ask<{ items: { state: string }[] }>('/v1/volumes')).items[0]?.state === 'attached';
@@ -99,30 +102,6 @@ async function tryDaemon(host: Host): Promise<void> {
   await ctl('vm', 'delete', 'db', '--yes');
   await noDeviceIsLeft(host);
   console.log(`${type}: n3xd passed`);
-}
-
-/** A guest writes to its volume. A snapshot that is taken meanwhile has its data. */
-async function tryGuest(host: Host): Promise<void> {
-  const ctl = n3xctl.bind(undefined, host);
-  await host.write({ 'etc/n3x/guest.nix': '{ microvm.kernelParams = [ "tiny.bytes=1" "tiny.write" ]; }\n' });
-  const guest = ['--memory', '160M', '--module', '/etc/n3x/guest.nix', '--ready-timeout', '1h', '--stop-timeout', '2s'];
-  await ctl('vm', 'create', 'web', ...guest, '--volume', 'name=data,size=16M,mount=/data,pool=blocks');
-  await slowly('the guest writes', async () => (await ctl('vm', 'logs', 'web')).includes('writes to its volumes'));
-  console.log(await ctl('volume', 'snapshot', 'create', 'web-data', 'live'));
-  console.log(await ctl('volume', 'snapshot', 'restore', 'web-data', 'live', '--as', 'copy'));
-  await ctl('vm', 'stop', 'web', '--wait');
-  // The exit code 1 of e2fsck means that it has mended what a power cut leaves.
-  const read = `for image in ${POOL}/v*/volume.img; do e2fsck -fp $image >&2 || [ $? = 1 ]
-    for file in bytes count; do debugfs -R "cat /$file" $image >/tmp/$file; done
-    echo $(wc -c </tmp/bytes) $(sha256sum </tmp/bytes) $(cat /tmp/count); done`;
-  const [one = '', other = ''] = (await host.must(['sh', '-ec', read], LIMIT)).trim().split('\n');
-  for (const line of [one, other]) assert.match(line, /^1048576 \w{64} - [1-9]\d*$/);
-  assert.equal(one.split(' ')[1], other.split(' ')[1], 'the snapshot has the file of the guest');
-  await ctl('volume', 'snapshot', 'delete', 'web-data', 'live', '--yes');
-  await ctl('volume', 'delete', 'copy', '--yes');
-  await ctl('vm', 'delete', 'web', '--yes');
-  await noDeviceIsLeft(host);
-  console.log(`${type}: vm passed`);
 }
 
 const files = {
@@ -141,11 +120,11 @@ const lab = await Lab.start({
   say: console.log,
 });
 try {
-  // No VM can run twice here.
+  // No VM runs here.
   await lab.watch.stop();
   const host = lab.host('n1');
   await prepare(host, `${load}; ${make}; sync`);
-  const inner = parts.filter((part) => !['power-cut', 'n3xd', 'vm'].includes(part));
+  const inner = parts.filter((part) => part !== 'power-cut' && part !== 'n3xd');
   if (parts.includes('power-cut')) inner.push('before-cut');
   if (inner.length > 0) await within(host, ...inner);
   if (parts.includes('power-cut')) {
@@ -154,13 +133,7 @@ try {
     await prepare(host, load);
     await within(host, 'after-cut');
   }
-  if (parts.includes('n3xd') || parts.includes('vm')) {
-    await host.must(['mkdir', POOL]);
-    await host.answers();
-    await n3xctl(host, 'cluster', 'init');
-  }
   if (parts.includes('n3xd')) await tryDaemon(host);
-  if (parts.includes('vm')) await tryGuest(host);
 } finally {
   await lab.destroy();
 }

@@ -34,6 +34,8 @@ export class TestZfs {
   mode = 'dev';
   /** Volumes that began with another mode than their own. ZFS shows their partitions, and then replaces their device. */
   readonly replaced: string[] = [];
+  /** Volumes for which udev has made no link, as happens during an import. */
+  readonly unlinked = new Set<string>();
   #clock = 0;
 
   readonly exec: Exec = async ([, verb = '', ...words], { output }) => {
@@ -41,7 +43,8 @@ export class TestZfs {
     if (this.changesLeft <= 0) throw new Error('died');
     try {
       if (verb === 'list') return { ...result, stdout: words.includes('-t') ? this.#list() : this.#state() };
-      if (verb === 'send') output?.write(this.#send(words));
+      if (verb === 'trigger') this.unlinked.clear();
+      else if (verb === 'send') output?.write(this.#send(words));
       else this.#change(verb, words);
       return result;
     } catch (error) {

@@ -162,7 +162,7 @@ async function poolOn(zfs: TestZfs): Promise<{ pool: DevicePool; from: string; t
   const store = new ZfsStore(ROOT, zfs.exec);
   store.path = (name) => {
     const path = `${ROOT}/${name}`;
-    if (!zfs.entries.some((one) => one.path === path)) return join(home, 'missing');
+    if (zfs.unlinked.has(path) || !zfs.entries.some((one) => one.path === path)) return join(home, 'missing');
     return zfs.takesFlush(path) ? join(home, 'device') : '/dev/null';
   };
   return { pool: new DevicePool(store), from: await mkdtemp(join(home, 'a')), to: await mkdtemp(join(home, 'b')) };
@@ -193,4 +193,13 @@ t.test('a dataset must pass on the mode of its devices', async (t) => {
   await t.rejects(pool.clone({ from, to }), { reason: 'Unsupported', message });
   t.same(zfs.replaced, []);
   await t.resolves(pool.open(from), 'its volumes still work');
+});
+
+t.test('a volume that udev has missed gets its link', async (t) => {
+  const zfs = new TestZfs();
+  const { pool, from } = await poolOn(zfs);
+  await pool.create(from, BLOCK * BLOCKS);
+  for (const { path } of zfs.entries) zfs.unlinked.add(path);
+  await pool.open(from);
+  t.equal(zfs.unlinked.size, 0);
 });

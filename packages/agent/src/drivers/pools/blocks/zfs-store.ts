@@ -21,6 +21,8 @@ import { ZfsRanges } from './zfs-ranges.ts';
 
 /** The kernel makes no devices for a guest's partitions or for snapshots, and zfs-auto-snapshot leaves the volume alone. */
 const PROPERTIES = ['volmode=dev', 'snapdev=hidden', 'com.sun:auto-snapshot=false'].flatMap((one) => ['-o', one]);
+/** Lets udev look at all volumes again. Without its link, n3x cannot tell the device of a volume. */
+const RELINK = ['udevadm', 'trigger', '--action=change', '--subsystem-match=block', '--sysname-match=zd*'] as const;
 /** Ends the name of a snapshot that exists only while n3x reads it. */
 const PASSING = '_now';
 /** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
@@ -110,7 +112,12 @@ export class ZfsStore implements DeviceStore {
   }
 
   async activate(name: string): Promise<void> {
-    await this.#changing((all) => this.#volume(all, name));
+    const isOld = await this.#changing(async (all) => {
+      const path = await this.#volume(all, name);
+      return all.some((one) => one.path === path);
+    });
+    // udev makes no link when it cannot open a device, as during the import of a pool. It does not try again.
+    if (isOld) await runTool(this.#exec, RELINK);
   }
 
   grow(name: string, bytes: number): Promise<void> {
