@@ -5,7 +5,7 @@ import { PoolMeter } from './pool-meter.ts';
 const GIB = 2 ** 30;
 
 t.test('a pool of block devices has the space of its storage, and not that of its directory', async (t) => {
-  const stdout = `filesystem\t${GIB}\t0\n`;
+  const stdout = `filesystem\t${GIB}\t0\tdev\n`;
   const exec: Exec = async () => ({ code: 0, signal: null, stdout, stderr: '', timedOut: false });
   const logged: string[] = [];
   const path = import.meta.dirname;
