@@ -203,6 +203,20 @@ t.test('a leader without a successor gives up, and keeps its office later', asyn
   t.equal(world.leader.id, 1);
 });
 
+t.test('an idle leader notices a dead host, however long a tick is', async (t) => {
+  for (const tickMs of [50, 501, 1_000]) {
+    const world = new TestWorld({ tickMs });
+    world.run(30_000);
+    for (const id of [2, 3]) {
+      world.join(id);
+      world.run(30_000);
+    }
+    world.host(3).connected = false;
+    world.run(10_000);
+    t.equal(world.leader.loop.state.host(3)?.reachable, false, `${tickMs} ms`);
+  }
+});
+
 t.test('a VM is placed, built, started, reported; and removed when deleted', async (t) => {
   const world = threeHosts();
   for (const host of world.hosts.values()) host.observe([]);

@@ -65,7 +65,10 @@ export class LeaderControl {
   /** Call this on every tick. Things that depend on time are checked every few ticks. */
   tick(): void {
     this.#ticks++;
-    if (this.#ticks >= this.#options.controlTicks) this.#dirty = true;
+    const { controlTicks, tickMs } = this.#options;
+    // With long ticks, the pause between two runs must not look like a suspension.
+    const isLate = (this.#ticks + 1) * tickMs > CONTROL_OPTIONS.backWithinMs / 2;
+    if (this.#ticks >= controlTicks || isLate) this.#dirty = true;
   }
 
   /** Call this when this host stops being leader. */
