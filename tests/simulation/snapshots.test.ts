@@ -11,6 +11,6 @@ t.test('snapshots are taken, restored and expired, and follow their volumes', as
 
 t.test('VMs continue from their replicas', async (t) => {
   const least = { fetchesByBase: 20, failoversByThemselves: 1, failoversByHand: 1, refusedWhileRunning: 1 };
-  holds(t, 'replicas', ['calm', 'calm', 'slow-disks'], least, 30_000);
+  holds(t, 'replicas', ['calm', 'calm', 'default', 'slow-disks'], least, 30_000);
   holds(t, 'replica-returns', ['calm'], { reinstalled: 1 }, 30_000);
 });
