@@ -1,7 +1,7 @@
 {
   description = "n3x: a control plane for NixOS hosts and their microVMs";
 
-  inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
+  inputs.nixpkgs.url = "github:nixos/nixpkgs/nixos-unstable";
 
   outputs =
     { self, nixpkgs }:

@@ -20,6 +20,8 @@
 }:
 let
   inherit (linuxPackages_latest) kernel;
+  # Before NixOS 26.11, the platform names the image.
+  image = kernel.target or stdenv.hostPlatform.linux-kernel.target;
 in
 mkShell {
   packages = [
@@ -37,7 +39,7 @@ mkShell {
     xfsprogs
   ];
   # Read by examples/tiny-guest. Busybox is not on PATH, where its applets would hide the usual tools.
-  N3X_GUEST_KERNEL = "${kernel}/${stdenv.hostPlatform.linux-kernel.target}";
+  N3X_GUEST_KERNEL = "${kernel}/${image}";
   N3X_GUEST_MODULES = "${lib.getOutput "modules" kernel}/lib/modules/${kernel.modDirVersion}";
   N3X_GUEST_AGENT = "${qemu_kvm.ga}/bin/qemu-ga";
   N3X_GUEST_BUSYBOX = "${pkgsStatic.busybox}/bin/busybox";

@@ -116,7 +116,10 @@ let
         if config.boot.loader.grub.efiSupport then pkgs.grub2_efi else pkgs.grub2
       )
       ++ cfg.extraPackages;
-      environment = lib.optionalAttrs config.nix.enable { NIX_REMOTE = "daemon"; };
+      environment =
+        # The Nix daemon fetches no flakes. Its client does, and n3xd starts that.
+        lib.mapAttrs (_: mkDefault) config.networking.proxy.envVars
+        // lib.optionalAttrs config.nix.enable { NIX_REMOTE = "daemon"; };
       runDir = dirOf (cfg.settings.api.socket or "/run/n3x/n3xd.sock");
       shell = pkgs.runtimeShell;
     })

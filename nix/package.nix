@@ -6,9 +6,9 @@
   callPackage,
   makeWrapper,
   nodejs_24 ? throw "n3x is built with Node 24, and this nixpkgs has none: set services.n3x.package to the package of n3x's own flake",
-  nodejs ? nodejs_24,
 }:
 let
+  nodejs = nodejs_24;
   platform = {
     cpu = stdenvNoCC.hostPlatform.node.arch;
     os = stdenvNoCC.hostPlatform.node.platform;
@@ -54,6 +54,9 @@ stdenvNoCC.mkDerivation {
   };
 
   nativeBuildInputs = [ makeWrapper ];
+
+  # Passes the attributes in a file. `installPhase` is longer than the 128 KiB that Linux allows for a variable.
+  __structuredAttrs = true;
 
   # No folder above the sources may be called node_modules, because Node does not strip types below one.
   installPhase = ''

@@ -7,6 +7,8 @@
   boot ? { },
   # Whether the host's firewall uses nftables.
   nftables ? false,
+  # The variables that NixOS derives from `networking.proxy`.
+  proxy ? { },
   # Types that an older nixpkgs does not have.
   missingTypes ? [ ],
 }:
@@ -82,7 +84,7 @@ let
       services.drbd = tree;
       services.lvm = tree;
       services.udev.packages = list;
-      # The module reads one of these, and sets others.
+      # The module reads some of these, and sets others.
       networking = {
         dhcpcd = tree;
         firewall = {
@@ -94,6 +96,7 @@ let
           extraForwardRules = lib.mkOption { default = ""; };
         };
         networkmanager.unmanaged = list;
+        proxy.envVars = lib.mkOption { default = proxy; };
         useNetworkd = lib.mkEnableOption "networkd";
         nftables.enable = lib.mkEnableOption "nftables";
       };

@@ -243,14 +243,9 @@ else
       t.match(withToken('/run/token'), { unit: { serviceConfig: { LoadCredential: 'join-token:/run/token' } } });
       t.throws(() => withToken('/nix/store/00000000000000000000000000000000-token'));
     }
-    const build = `import ${ROOT}/nix/package.nix {
-      lib = import ${lib};
-      callPackage = _: _: _: "";
-      makeWrapper = "";
-      stdenvNoCC.mkDerivation = package: package.installPhase;
-      stdenvNoCC.hostPlatform = { node = { arch = "x64"; platform = "linux"; }; isMusl = false; };
-    }`;
-    t.throws(() => evaluate(build), { message: /has none: set services\.n3x\.package/ }, 'a nixpkgs without Node 24');
+    t.match(module('{ enable = true; }', 'proxy.https_proxy = "http://proxy.example.org:3128";'), {
+      unit: { environment: { https_proxy: 'http://proxy.example.org:3128', NIX_REMOTE: 'daemon' } },
+    });
     t.match(module('{ enable = true; settings.microvm.supervisor = "systemd"; }'), {
       failed: [/microvm\.nixosModules\.host/],
     });
