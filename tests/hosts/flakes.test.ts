@@ -56,8 +56,7 @@ await t.test("a flake in root's Git repository is built", async (t) => {
   t.equal(built.code, 0, built.said);
 });
 
-await t.test('the user has its own password for a private source, and its lock file stays with root', async (t) => {
-  // Only references to other machines are locked. This one is a web server on the host itself.
+await t.test('the user has its own password for a private source, and the written flake stays with root', async (t) => {
   const server = `require('http').createServer(({ headers }, answer) => {
     if (headers.authorization === 'Basic ' + btoa('n3x:word')) require('fs').createReadStream('/srv/guest.tar.gz').pipe(answer);
     else answer.writeHead(401).end();
@@ -81,6 +80,6 @@ await t.test('the user has its own password for a private source, and its lock f
     return status.phase === 'running';
   });
   const definition = '/var/lib/microvms/locked/definition';
-  const owners = await n1.must(['stat', '-c', '%U', definition, `${definition}/flake.lock`]);
+  const owners = await n1.must(['stat', '-c', '%U', definition, `${definition}/flake.nix`]);
   t.equal(owners, 'root\nroot\n');
 });

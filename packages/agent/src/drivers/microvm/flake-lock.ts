@@ -4,34 +4,18 @@ import { z } from 'zod';
 
 const attributesSchema = z.looseObject({
   type: z.string(),
-  owner: z.string().optional(),
-  repo: z.string().optional(),
   host: z.string().optional(),
-  url: z.string().optional(),
-  path: z.string().optional(),
   dir: z.string().optional(),
-  ref: z.string().optional(),
   rev: z.string().optional(),
   revCount: z.int().optional(),
-  submodules: z.boolean().optional(),
-  lfs: z.boolean().optional(),
-  shallow: z.boolean().optional(),
   narHash: z.string().optional(),
   lastModified: z.int().optional(),
 });
 type Attributes = z.infer<typeof attributesSchema>;
 
-/** Version 7 of flake.lock. Covers only the direct inputs of the flake. */
+/** Version 7 of flake.lock. */
 const lockFileSchema = z.looseObject({
-  root: z.string(),
-  nodes: z.record(
-    z.string(),
-    z.looseObject({
-      locked: attributesSchema.optional(),
-      // An input that follows another one has a list.
-      inputs: z.record(z.string(), z.union([z.string(), z.array(z.string())])).optional(),
-    }),
-  ),
+  nodes: z.record(z.string(), z.looseObject({ locked: attributesSchema.optional() })),
 });
 
 /** `nix flake metadata --json`, as every version prints it. */
@@ -70,6 +54,42 @@ export function readMetadata(ref: string, printed: string): LockedFlake | undefi
   return pin.success ? { pin: pin.data, source: path, inputs: inputsOf(locks) } : undefined;
 }
 
+/**
+ * Like {@link readMetadata}, for an input of a flake that n3x writes. Its `stored` is the same text on every host, and
+ * has a `dir` if the flake is not at the top of its source.
+ */
+export function readInput(ref: string, printed: string): Pin | undefined {
+  const metadata = metadataSchema.safeParse(parseJson(printed));
+  if (!metadata.success) return undefined;
+  const { path, url, locked } = metadata.data;
+  const isDirectory = locked.type === 'path';
+  // The time of a directory differs between hosts, so only a time in the reference counts.
+  const stated = parameter(ref, 'lastModified');
+  const lastModified = !isDirectory ? locked.lastModified : stated === undefined ? undefined : Number(stated);
+  const top = storedRef(path, { ...locked, lastModified });
+  const stored = top === undefined ? undefined : `${top}${query({ dir: locked.dir ?? parameter(url, 'dir') }, true)}`;
+  const address = isDirectory ? undefined : readMetadata(ref, printed)?.pin.locked;
+  return pinSchema.safeParse({
+    ref,
+    ...(address === undefined ? {} : { locked: address }),
+    ...(stored === undefined ? {} : { stored }),
+  }).data;
+}
+
+/** The value of a parameter of a reference. */
+export function parameter(ref: string, name: string): string | undefined {
+  const at = ref.indexOf('?');
+  return at < 0 ? undefined : (new URLSearchParams(ref.slice(at)).get(name) ?? undefined);
+}
+
+/** A `path:` reference without its time. Older versions of Nix refuse a time that the directory does not have. */
+export function withoutTime(ref: string): string {
+  const [address = '', parameters] = ref.split('?', 2);
+  if (!ref.startsWith('path:') || parameters === undefined) return ref;
+  const rest = parameters.split('&').filter((one) => !one.startsWith('lastModified='));
+  return rest.length === 0 ? address : `${address}?${rest.join('&')}`;
+}
+
 /** The inputs in a lock file, in the form of {@link LockedFlake.inputs}. */
 export function lockedInputs(text: string): string {
   const file = lockFileSchema.safeParse(parseJson(text));
@@ -88,57 +108,9 @@ export function storedSource({ stored }: Pick<Pin, 'stored'>): string | undefine
   return stored?.slice('path:'.length).split('?', 1)[0];
 }
 
-/** The locked inputs of a flake. `refs` are the references of its inputs, by name. */
-export function readLockFile(text: string, refs: Readonly<Record<string, string>>): Pin[] {
-  const file = lockFileSchema.safeParse(parseJson(text));
-  if (!file.success) return [];
-  const { nodes, root } = file.data;
-  const inputs = nodes[root]?.inputs ?? {};
-  const pins = new Map<string, Pin>();
-  for (const [name, ref] of Object.entries(refs)) {
-    const node = inputs[name];
-    const attributes = typeof node === 'string' ? nodes[node]?.locked : undefined;
-    const locked = attributes === undefined ? undefined : lockedRef(attributes);
-    const pin = pinSchema.safeParse({ ref, locked });
-    if (locked !== undefined && pin.success) pins.set(ref, pin.data);
-  }
-  return [...pins.values()];
-}
-
-/** The locked form of a reference, or the reference itself if no locked form is known. */
-export function pinned(ref: string, pins: readonly Pin[]): string {
-  return pins.find((pin) => pin.ref === ref)?.locked ?? ref;
-}
-
 function storedRef(path: string, { narHash, lastModified, rev, revCount }: Attributes): string | undefined {
   if (narHash === undefined) return undefined;
   return `path:${path}${query({ lastModified, narHash, rev, revCount })}`;
-}
-
-/** The reference with the attributes of a locked input (nix3-flake(1), "Types"); undefined for a type without a revision. */
-function lockedRef(attributes: Attributes): string | undefined {
-  const { type, owner, repo, host, url, dir, ref, rev, narHash } = attributes;
-  switch (type) {
-    case 'github':
-    case 'gitlab':
-    case 'sourcehut':
-      if (owner === undefined || repo === undefined || rev === undefined) return undefined;
-      return `${type}:${encodeURIComponent(owner)}/${repo}/${rev}${query({ host, dir })}`;
-    case 'git':
-      if (url === undefined || rev === undefined) return undefined;
-      return `git+${url}${query({ ref, rev, dir, ...contentsOf(attributes) })}`;
-    case 'tarball':
-      if (url === undefined || narHash === undefined) return undefined;
-      return `${url}${query({ narHash, dir }, url.includes('?'))}`;
-    default:
-      return undefined;
-  }
-}
-
-/** What belongs to the source of a Git repository beside its files. */
-function contentsOf({ submodules, lfs, shallow }: Attributes): Record<string, string> {
-  const asked = Object.entries({ submodules, lfs, shallow }).filter(([, isAsked]) => isAsked === true);
-  return Object.fromEntries(asked.map(([name]) => [name, '1']));
 }
 
 function query(values: Readonly<Record<string, string | number | undefined>>, goesOn = false): string {

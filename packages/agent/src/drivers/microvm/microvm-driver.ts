@@ -40,6 +40,7 @@ import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.t
 import { readRunner } from './runner.ts';
 import type { SecretDisks } from './secrets-link.ts';
 import { Slots } from './slots.ts';
+import { SourceStore } from './source-store.ts';
 import { fetchPath, type StorePeer, serveStore } from './store-exchange.ts';
 import type { Supervisor, SupervisorKind } from './supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './systemd-supervisor.ts';
@@ -110,6 +111,7 @@ export class MicrovmDriver implements DriverPort {
   #actions: VmActions;
   #settings: BuildSettings;
   readonly #observer: Observer;
+  readonly #sources: SourceStore;
   readonly #queue = new KeyedQueue();
   readonly #abort = new AbortController();
   readonly #closing = new Promise<void>((resolve) => {
@@ -129,6 +131,7 @@ export class MicrovmDriver implements DriverPort {
   private constructor(options: MicrovmDriverOptions, layout: Layout, choice: SupervisorChoice) {
     this.#options = options;
     this.#layout = layout;
+    this.#sources = new SourceStore(options.gcrootsDir);
     this.choice = choice;
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
@@ -194,6 +197,7 @@ export class MicrovmDriver implements DriverPort {
       builder: new VmBuilder({
         layout: this.#layout,
         nix: new Nix(settings.nix),
+        sources: this.#sources,
         system: this.#options.system,
         nixpkgs: settings.nixpkgs,
         microvm: settings.microvm,
@@ -248,7 +252,7 @@ export class MicrovmDriver implements DriverPort {
         false,
       );
     }
-    const target = { ref: found.flake, attribute: name, directory: this.#layout.directory(name), lockIn: null };
+    const target = { ref: found.flake, attribute: name, directory: this.#layout.directory(name) };
     const resources = await new Nix(this.#settings.nix).resources(target, this.#abort.signal);
     return { flake: found.flake, pid: found.pid, ...resources };
   }

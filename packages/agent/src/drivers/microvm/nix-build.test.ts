@@ -47,7 +47,7 @@ t.test('a flake need not declare interfaces, and gets one line about a wrong val
   const microvm = '{ vcpu = 1; mem = "much"; volumes = [ ]; shares = [ ]; }';
   await writeFile(join(flake, 'flake.nix'), `{ outputs = _: { nixosConfigurations.x.config.microvm = ${microvm}; }; }`);
   const nix = new Nix({ binary: 'nix', extraConfig: NIX_CONFIG, buildTimeoutMs: 60_000 });
-  const target = { ref: `path:${flake}`, attribute: 'x', directory: host.directory, lockIn: null };
+  const target = { ref: `path:${flake}`, attribute: 'x', directory: host.directory };
   await t.rejects(nix.resources(target, new AbortController().signal), {
     reason: 'Unsupported',
     message: /^n3x cannot use "mem" of path:[^\n]+$/,

@@ -7,12 +7,12 @@ import { z } from 'zod';
 import { type Exec, exec, type RunOptions, type RunResult } from '../exec.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { DriverFailure } from './failure.ts';
-import { lockedInputs, readMetadata } from './flake-lock.ts';
+import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
 import { foreignRepository } from './git-owner.ts';
 import { exists, isMissing } from './layout.ts';
 import { callNix, type NixOptions } from './nix-calls.ts';
 import { classify } from './nix-failure.ts';
-import { findNixUser, lend } from './nix-user.ts';
+import { findNixUser } from './nix-user.ts';
 
 /** The build target: `<ref>#nixosConfigurations."<attribute>".config.microvm.declaredRunner`. */
 export interface BuildTarget {
@@ -23,8 +23,6 @@ export interface BuildTarget {
   readonly attribute: string;
   /** Directory for the log and for the link that roots the result. */
   readonly directory: string;
-  /** Directory of the flake, if Nix may write a lock file there. Only for flakes that n3x wrote. */
-  readonly lockIn: string | null;
   /** Whether Nix must look up cached sources again. */
   readonly refresh?: boolean;
 }
@@ -113,20 +111,44 @@ export class Nix {
   }
 
   async #make(target: ExactTarget, root: string, log: BuildLog, signal: AbortSignal): Promise<string> {
-    const call = () =>
-      this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
-        'build',
-        '--print-build-logs',
-        ...(target.lockIn === null ? ['--no-write-lock-file'] : []),
-        ...(target.refresh === true ? ['--refresh'] : []),
-        '--out-link',
-        root,
-        `${installable(target)}.declaredRunner`,
-      ]);
-    const result =
-      target.lockIn === null ? await call() : await lend(target.lockIn, await findNixUser(this.#options.user), call);
+    const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
+      'build',
+      '--print-build-logs',
+      '--no-write-lock-file',
+      ...(target.refresh === true ? ['--refresh'] : []),
+      '--out-link',
+      root,
+      `${installable(target)}.declaredRunner`,
+    ]);
     if (result.code !== 0) throw await this.#explain(target, result, signal);
     return await readlink(root);
+  }
+
+  /**
+   * Fetches an input of a flake that n3x writes, and returns what it resolves to now. The log goes to `directory`.
+   * Rejects with a `DriverFailure`.
+   */
+  async resolve(ref: string, directory: string, refresh: boolean, signal: AbortSignal): Promise<Pin> {
+    refuseRelative(ref);
+    const target = { ref, attribute: '', directory };
+    const log = await BuildLog.begin(join(directory, BUILD_LOG));
+    const flake = (...args: string[]) =>
+      this.#logged(log, target, this.#options.buildTimeoutMs, signal, ['flake', ...args]);
+    const metadata = (...args: string[]) => flake('metadata', '--json', '--no-write-lock-file', ...args);
+    try {
+      const result = await metadata(...(refresh ? ['--refresh'] : []), withoutTime(ref));
+      if (result.code !== 0) throw await this.#explain(target, result, signal);
+      const { stored, ...pin } = readInput(ref, result.stdout) ?? { ref };
+      const path = storedSource({ stored });
+      if (stored === undefined || path === undefined) return pin;
+      // A Nix that mounts sources copies them only on request.
+      if (!(await exists(path))) await flake('prefetch', pin.locked ?? withoutTime(ref));
+      // Older versions of Nix take no `dir` with `path:`.
+      const isUsable = parameter(stored, 'dir') === undefined || (await metadata(stored)).code === 0;
+      return isUsable && (await exists(path)) ? { ...pin, stored } : pin;
+    } finally {
+      await log.end();
+    }
   }
 
   /** What the target's reference resolves to now. Fetches it as well. Undefined when Nix cannot tell. */

@@ -1,8 +1,8 @@
-import { mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { findNixUser, lend } from './nix-user.ts';
+import { findNixUser } from './nix-user.ts';
 
 t.test('the user comes from the host’s database', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-user-'));
@@ -18,25 +18,4 @@ t.test('the user comes from the host’s database', async (t) => {
     retriable: true,
     message: /nix\.user is n3x, but this host has no such user: create it/,
   });
-});
-
-t.test('a lent directory returns to its owner, also after a failure', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-lend-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
-  const user = { name: 'n3x-nix', uid: 321, gid: 654, home: '/' };
-  const lock = join(directory, 'flake.lock');
-  const owners = async () => Promise.all([directory, lock].map(async (path) => (await stat(path)).uid));
-  await writeFile(lock, '{}');
-  t.same(await lend(directory, user, owners), [321, 321]);
-  await t.rejects(
-    lend(directory, user, () => Promise.reject(new Error('the build failed'))),
-    /the build failed/,
-  );
-  t.same(await owners(), [0, 0]);
-
-  await rm(lock);
-  const other = join(directory, 'other');
-  await writeFile(other, '');
-  await symlink(other, lock);
-  t.equal(await lend(directory, user, async () => (await stat(other)).uid), 0, 'a link leads nowhere');
 });

@@ -2,11 +2,9 @@
  * The user as whom Nix evaluates flakes (`nix.user`). Evaluation copies files into the store, where everyone can read
  * them. As root it could copy every file of the host.
  */
-import { lchown, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import { join } from 'node:path';
 import { DriverFailure } from './failure.ts';
-import { isMissing } from './layout.ts';
 
 /** A user of this host. */
 export interface NixUser {
@@ -32,26 +30,4 @@ export async function findNixUser(name: string | undefined, database = '/etc/pas
 /** Environment variables that differ between users. */
 export function userEnvironment({ name, home }: NixUser): Record<string, string> {
   return { HOME: home, USER: name, LOGNAME: name };
-}
-
-/** Lets the user write to a directory, and to its lock file, until `use` has ended. */
-export async function lend<T>(directory: string, user: NixUser | undefined, use: () => Promise<T>): Promise<T> {
-  if (user === undefined) return await use();
-  const own = userInfo();
-  await give(directory, user);
-  try {
-    return await use();
-  } finally {
-    await give(directory, own);
-  }
-}
-
-async function give(directory: string, { uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
-  for (const path of [directory, join(directory, 'flake.lock')]) {
-    try {
-      await lchown(path, uid, gid);
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
-  }
 }

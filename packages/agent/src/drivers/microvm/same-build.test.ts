@@ -90,24 +90,24 @@ t.test('references of an inline guest stay the same until it is rebuilt', async 
   const made = await inlineVm('web');
   if (made.spec.source.kind !== 'inline') throw new Error('it is described inline');
   const vm = { ...made, spec: { ...made.spec, source: { ...made.spec.source, nixpkgs: ref, microvm: ref } } };
-  const lockOf = async (): Promise<string> => await readFile(host.path('web', 'definition/flake.lock'), 'utf8');
+  const textOf = async (): Promise<string> => await readFile(host.path('web', 'definition/flake.nix'), 'utf8');
 
   await publish(300);
   t.same(await host.act({ type: 'build', vm }), { ok: true });
-  const [first, lock] = [builtOf(host, 'web'), await lockOf()];
+  const [first, text] = [builtOf(host, 'web'), await textOf()];
   t.match(first.pins, [{ ref, locked: /nixpkgs.tar.gz\?narHash=/ }]);
 
   await publish(301);
   const again = { ...vm, generation: 2, rebuilds: 1 };
   t.same(await host.act({ type: 'build', vm: again }), { ok: true });
   const second = builtOf(host, 'web');
-  t.not(await lockOf(), lock);
+  t.not(await textOf(), text);
   t.notSame(second.pins, first.pins, 'a rebuild uses the current references');
 
   const back = { ...vm, generation: 3, pins: first.pins, made: { ...first, runner: GONE } };
-  await publish(300);
+  server.close();
   t.same(await host.act({ type: 'build', vm: back }), { ok: true });
-  t.equal(builtOf(host, 'web').runner, first.runner, 'and gone back, what there was');
+  t.equal(builtOf(host, 'web').runner, first.runner, 'and gone back, what there was, without the server');
   await rm(path, { recursive: true });
 });
 

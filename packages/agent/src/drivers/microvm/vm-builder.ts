@@ -11,9 +11,9 @@ import type { Evaluated } from '@n3x/core/model/revision';
 import type { VmSpec } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { readBuilt } from './built-file.ts';
 import { DriverFailure } from './failure.ts';
-import { pinned, readLockFile, storedSource } from './flake-lock.ts';
+import { storedSource } from './flake-lock.ts';
+import { type ExactSources, exactSources, type SourcesContext } from './guest-sources.ts';
 import { exists, type Layout } from './layout.ts';
 import type { BuildTarget, BuiltRunner, Nix } from './nix-build.ts';
 
@@ -21,16 +21,11 @@ import type { BuildTarget, BuiltRunner, Nix } from './nix-build.ts';
 export const DEFINITION = 'definition';
 
 /** Everything that building needs. */
-export interface BuilderContext {
+export interface BuilderContext extends SourcesContext {
   readonly layout: Layout;
   readonly nix: Nix;
   readonly system: NixSystem;
-  /** Flake references for the guest flakes that n3x writes. */
-  readonly nixpkgs: string;
-  readonly microvm: string;
   readonly journal: Pick<JournalPort, 'log'>;
-  /** Fetches a store path of a VM from another host. Returns whether one had it. */
-  readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
 }
 
 /** A new or existing runner. */
@@ -103,7 +98,6 @@ export class VmBuilder {
         ref,
         attribute,
         directory,
-        lockIn: null,
         refresh: vm.rebuilds > 0,
         pin: pin ?? 'find',
       } as const;
@@ -113,41 +107,30 @@ export class VmBuilder {
       if (path !== undefined) await layout.setLink(vm.name, 'source', path);
       return made(runner, runner.pin === undefined ? [] : [runner.pin]);
     }
-    const { target, refs } = await this.#written(vm);
+    const exact = await exactSources(this.#context, vm, signal);
+    const target = await this.#written(vm, exact);
     await layout.writeFile(vm.name, 'flake', `${target.ref}\n`);
     // n3x wrote these numbers itself, and only a module could have changed them.
     const runner = await nix.build(target, source.modules.length > 0, signal);
-    const lock = target.lockIn === null ? undefined : await layout.readFile(vm.name, `${DEFINITION}/flake.lock`);
-    return made({ resources: { vcpu, memoryMib }, ...runner }, lock === undefined ? [] : readLockFile(lock, refs));
+    return made({ resources: { vcpu, memoryMib }, ...runner }, exact.pins);
   }
 
-  /** Writes the flake of an inline VM, with the references of its previous build. */
-  async #written(vm: DriverVm): Promise<{ target: BuildTarget; refs: Record<string, string> }> {
-    const { layout, system, nixpkgs, microvm } = this.#context;
-    const { pins = [], rebuilds } = vm;
-    const flake = writeFlake({
-      ...{ ...vm, system, spec: pinnedSpec(vm.spec, pins) },
-      ...{ nixpkgs: pinned(nixpkgs, pins), microvm: pinned(microvm, pins) },
-    });
+  /** Writes the flake of an inline VM, with exact references. */
+  async #written(vm: DriverVm, exact: ExactSources): Promise<BuildTarget> {
+    const { layout, system } = this.#context;
+    const { nixpkgs, microvm } = exact;
+    const flake = writeFlake({ ...vm, system, spec: exactSpec(vm.spec, exact), nixpkgs, microvm });
     if (flake.unsupported.length > 0) throw new DriverFailure('Unsupported', flake.unsupported.join('; '), false);
     await rm(layout.path(vm.name, `${DEFINITION}/modules`), { recursive: true, force: true });
-    // A lock file pins the inputs of the first build. A rebuild must resolve them again.
-    if (rebuilds > 0 && pins.length === 0 && (await readBuilt(layout, vm.name))?.rebuilds !== rebuilds) {
-      await rm(layout.path(vm.name, `${DEFINITION}/flake.lock`), { force: true });
-    }
+    // Earlier versions let Nix write a lock file.
+    await rm(layout.path(vm.name, `${DEFINITION}/flake.lock`), { force: true });
     for (const [file, text] of Object.entries(flake.files)) {
       await layout.writeFile(vm.name, `${DEFINITION}/${file}`, text);
     }
     const directory = layout.directory(vm.name);
     const definition = `${directory}/${DEFINITION}`;
     const path = definition.split('/').map(encodeURIComponent).join('/');
-    return {
-      target: {
-        ...{ ref: `path:${path}`, attribute: vm.name, directory },
-        ...{ lockIn: flake.lockable ? definition : null, refresh: rebuilds > 0 },
-      },
-      refs: refsOf(vm.spec, nixpkgs, microvm),
-    };
+    return { ref: `path:${path}`, attribute: vm.name, directory };
   }
 }
 
@@ -168,25 +151,11 @@ function lostSource(name: string, ref: string): DriverFailure {
   return new DriverFailure('SourceUnreachable', message, true);
 }
 
-/** The references in a written flake, by the names of its inputs. */
-function refsOf({ source }: VmSpec, nixpkgs: string, microvm: string): Record<string, string> {
-  if (source.kind !== 'inline') return {};
-  const refs: Record<string, string> = { nixpkgs: source.nixpkgs ?? nixpkgs, microvm: source.microvm ?? microvm };
-  for (const [at, module] of source.modules.entries()) if (module.kind === 'flake') refs[`module${at}`] = module.ref;
-  return refs;
-}
-
-function pinnedSpec(spec: VmSpec, pins: readonly Pin[]): VmSpec {
+function exactSpec(spec: VmSpec, { nixpkgs, microvm, modules: urls }: ExactSources): VmSpec {
   const { source } = spec;
-  if (source.kind !== 'inline' || pins.length === 0) return spec;
-  const { nixpkgs, microvm } = source;
-  return {
-    ...spec,
-    source: {
-      ...source,
-      modules: source.modules.map((one) => (one.kind === 'flake' ? { ...one, ref: pinned(one.ref, pins) } : one)),
-      ...(nixpkgs === undefined ? {} : { nixpkgs: pinned(nixpkgs, pins) }),
-      ...(microvm === undefined ? {} : { microvm: pinned(microvm, pins) }),
-    },
-  };
+  if (source.kind !== 'inline') return spec;
+  const modules = source.modules.map((one) =>
+    one.kind === 'flake' ? { ...one, ref: urls.get(one.ref) ?? one.ref } : one,
+  );
+  return { ...spec, source: { ...source, modules, nixpkgs, microvm } };
 }

@@ -1,0 +1,94 @@
+/**
+ * Turns the flake references of an inline VM into exact ones: `path:` references to the Nix store, with their hash. Nix
+ * needs no network for those, and the flake that n3x writes needs no lock file.
+ */
+import type { Pin } from '@n3x/core/model/built';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { DriverFailure } from './failure.ts';
+import { storedSource } from './flake-lock.ts';
+import { exists, type Layout } from './layout.ts';
+import type { Nix } from './nix-build.ts';
+import type { SourceStore } from './source-store.ts';
+
+/** Everything that finding sources needs. */
+export interface SourcesContext {
+  readonly layout: Pick<Layout, 'directory'>;
+  readonly nix: Pick<Nix, 'resolve'>;
+  readonly sources: SourceStore;
+  /** The host's `nix.nixpkgs` and `nix.microvm`. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+  /** Fetches a store path of a VM from another host. Returns whether one had it. */
+  readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
+}
+
+/** The inputs of a written flake. Equal sources have equal text, on every host and for every VM. */
+export interface ExactSources {
+  /** The `url` of the input, also if the VM names its own. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+  /** The `url` of each flake module, by its `ref` in the spec. */
+  readonly modules: ReadonlyMap<string, string>;
+  /** What to report as `built.pins`. */
+  readonly pins: Pin[];
+}
+
+/**
+ * The exact inputs of an inline VM, in this host's store and rooted. Starts no process if the VM has pins for all of
+ * them and the store has their sources. The VM's state directory must exist. Rejects with a `DriverFailure`.
+ */
+export async function exactSources(context: SourcesContext, vm: DriverVm, signal: AbortSignal): Promise<ExactSources> {
+  const { source } = vm.spec;
+  const found = new Map<string, Pin>();
+  const urlOf = async (ref: string): Promise<string> => {
+    const known = vm.pins?.find((pin) => pin.ref === ref);
+    const pin =
+      found.get(ref) ??
+      (known === undefined
+        ? await resolve(context, vm, ref, vm.rebuilds > 0, signal)
+        : await provide(context, vm, known, signal));
+    found.set(ref, pin);
+    return pin.stored ?? pin.locked ?? pin.ref;
+  };
+  const inline = source.kind === 'inline' ? source : undefined;
+  const nixpkgs = await urlOf(inline?.nixpkgs ?? context.nixpkgs);
+  const microvm = await urlOf(inline?.microvm ?? context.microvm);
+  const modules = new Map<string, string>();
+  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await urlOf(one.ref));
+  return { nixpkgs, microvm, modules, pins: [...found.values()] };
+}
+
+/** What a reference means now. */
+async function resolve(
+  { nix, layout, sources }: SourcesContext,
+  vm: Pick<DriverVm, 'name'>,
+  ref: string,
+  refresh: boolean,
+  signal: AbortSignal,
+): Promise<Pin> {
+  const pin = await nix.resolve(ref, layout.directory(vm.name), refresh, signal);
+  const path = storedSource(pin);
+  if (path !== undefined) await sources.hold(path, () => exists(path));
+  return pin;
+}
+
+/** Brings the source of a pin into the store: from another host, else from where it came. */
+async function provide(context: SourcesContext, vm: DriverVm, pin: Pin, signal: AbortSignal): Promise<Pin> {
+  const path = storedSource(pin);
+  const origin = pin.locked ?? pin.ref;
+  // Earlier versions recorded only the revision.
+  if (path === undefined) return { ...(await resolve(context, vm, origin, false, signal)), ...pin };
+  if (await context.sources.hold(path, () => context.fetchPath(vm.name, path, signal))) return pin;
+  let why: string;
+  try {
+    if (storedSource(await resolve(context, vm, origin, false, signal)) === path) return pin;
+    why = `${origin} has other content now`;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof DriverFailure) || !['FlakeNotFound', 'BuildFailed'].includes(error.reason)) throw error;
+    why = error.message;
+  }
+  const wayOut = `bring back a host that has it, or build from current sources with \`n3xctl vm update ${vm.name} --rebuild\``;
+  const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${wayOut} (${why})`;
+  throw new DriverFailure('SourceUnreachable', message, true);
+}

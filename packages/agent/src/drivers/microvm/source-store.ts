@@ -1,0 +1,42 @@
+/**
+ * The sources of guests in this host's Nix store. Each has a root in one directory, named like its store path, so the
+ * garbage collector leaves it alone.
+ */
+import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { KeyedQueue } from './keyed-queue.ts';
+import { exists } from './layout.ts';
+
+/** Directory of the roots, beside those of VMs. VM names never begin with a dot. */
+const ROOTS = '.sources';
+/** Ending of the file that marks a copy in progress. Nix unpacks in place, so a crash can leave half a source. */
+const COPYING = '.copying';
+
+/** The sources that this host holds. */
+export class SourceStore {
+  readonly #roots: string;
+  readonly #turns = new KeyedQueue();
+
+  constructor(gcrootsDir: string) {
+    this.#roots = join(gcrootsDir, ROOTS);
+  }
+
+  /**
+   * Roots a store path, and returns whether the host has it. If it is missing, `copy` may bring it, and says whether it
+   * did. A path that is there starts no process.
+   */
+  hold(path: string, copy?: () => Promise<boolean>): Promise<boolean> {
+    const root = join(this.#roots, basename(path));
+    return this.#turns.run(root, async () => {
+      await mkdir(this.#roots, { recursive: true });
+      if (!(await exists(root))) await symlink(path, root);
+      const mark = `${root}${COPYING}`;
+      if ((await exists(path)) && !(await exists(mark))) return true;
+      if (copy === undefined) return false;
+      await writeFile(mark, '');
+      const isCopied = await copy();
+      if (isCopied || !(await exists(path))) await rm(mark, { force: true });
+      return isCopied;
+    });
+  }
+}
