@@ -1,0 +1,32 @@
+# The names that an expression of the evaluation can use. Flakes are called directly, because Nix would copy their
+# folders into the store and fetch their other inputs.
+folders:
+let
+  # A flake's folder is a store path, and derivations that mention it depend on it. Here they depend on an empty file.
+  outPathOf = name: folder: toString folder + builtins.substring 0 0 (builtins.toFile "${name}-source" "");
+
+  call =
+    name: folder:
+    let
+      flake = import (folder + "/flake.nix");
+      names = flake.inputs or { } // builtins.functionArgs flake.outputs;
+      inputs = builtins.mapAttrs (
+        input: _: known.${input} or (throw "${toString folder}: the evaluation has no input '${input}'")
+      ) (removeAttrs names [ "self" ]);
+      outputs = flake.outputs (inputs // { inherit self; });
+      self = outputs // {
+        inherit inputs outputs;
+        _type = "flake";
+        outPath = outPathOf name folder;
+      };
+    in
+    self;
+
+  known = builtins.mapAttrs call folders;
+in
+known
+// {
+  inherit (known.nixpkgs) lib;
+  # The flake in a folder. Its inputs may be `nixpkgs`, `microvm` and `n3x`, whatever their URLs are.
+  callFlake = call "flake";
+}
