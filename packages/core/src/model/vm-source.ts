@@ -1,0 +1,168 @@
+/** The source of a VM's guest: a flake of the user's, or a description for which n3x writes the flake. */
+
+import { z } from 'zod';
+import { attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
+import { SSH_KEYS_MAX } from './ssh-key.ts';
+import { sshKeySchema } from './ssh-key-schema.ts';
+import { networkChoiceSchema } from './vm-address.ts';
+import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
+
+/** Hypervisors that microvm.nix supports on Linux. */
+export const hypervisorSchema = z.enum([
+  'qemu',
+  'cloud-hypervisor',
+  'firecracker',
+  'crosvm',
+  'kvmtool',
+  'stratovirt',
+  'alioth',
+]);
+
+/** Hypervisors that microvm.nix supports on Linux. */
+export type Hypervisor = z.infer<typeof hypervisorSchema>;
+
+/** A disk of the guest (`microvm.volumes`). Its image is created once, when the VM first comes to a host. */
+export const volumeSchema = z.strictObject({
+  name: nameSchema,
+  sizeMib: volumeSizeSchema,
+  /** Where the guest mounts it. Absent: the guest sees the disk but does not mount it. */
+  mountPoint: z
+    .string()
+    .regex(/^\/[^\s"'`$\\]*$/, 'a mount point is an absolute path')
+    .max(255)
+    .optional(),
+  fsType: fileSystemSchema.default('ext4'),
+  /** Pool on its host that holds the image; the default pool when absent. */
+  pool: nameSchema.optional(),
+  /** Whether it is kept when the VM is deleted. */
+  keep: z.boolean().optional(),
+  /** Uid of an existing volume without a VM to use here. Its size, file system and pool stay as they are. */
+  from: volumeUidSchema.optional(),
+});
+
+/** Most volumes of one VM. */
+export const VOLUMES_MAX = 16;
+
+/** A disk of the guest. */
+export type Volume = z.infer<typeof volumeSchema>;
+
+const interfaceName = z
+  .string()
+  .regex(/^[A-Za-z0-9._-]{1,15}$/, 'an interface name is 1 to 15 characters from A-Z a-z 0-9 . _ -');
+
+/** The network that an interface is on. Without one, n3x gives it no address. */
+const onNetwork = networkChoiceSchema.partial().shape;
+
+/** A network interface (`microvm.interfaces`). The cluster allocates its MAC, tap name and addresses. */
+export const interfaceSchema = z.discriminatedUnion('type', [
+  z.strictObject({ type: z.literal('user') }),
+  z.strictObject({
+    type: z.literal('tap'),
+    ...onNetwork,
+    /**
+     * The host routes the addresses to this tap, and nothing else is on its segment. Absent: the host only creates the
+     * tap.
+     */
+    routed: z.literal(true).optional(),
+  }),
+  z.strictObject({ type: z.literal('bridge'), bridge: interfaceName, ...onNetwork }),
+  z.strictObject({
+    type: z.literal('macvtap'),
+    link: interfaceName,
+    ...onNetwork,
+    mode: z.enum(['bridge', 'private', 'vepa', 'passthru']).default('bridge'),
+  }),
+]);
+
+/** A network interface. */
+export type Interface = z.infer<typeof interfaceSchema>;
+
+/** A port of TCP or UDP. */
+export const portSchema = z.int().min(1).max(65_535);
+
+/** A host port that is forwarded to the guest through user networking. Without `hostPort` the cluster allocates one. */
+export const forwardSchema = z.strictObject({
+  protocol: z.enum(['tcp', 'udp']).default('tcp'),
+  hostPort: portSchema.optional(),
+  guestPort: portSchema,
+});
+
+/** A host port that is forwarded to the guest. */
+export type Forward = z.infer<typeof forwardSchema>;
+
+/** A NixOS module for the guest: inline text, or an output of another flake. */
+export const guestModuleSchema = z.discriminatedUnion('kind', [
+  z.strictObject({ kind: z.literal('text'), name: z.string().min(1).max(128), text: z.string().min(1).max(65_536) }),
+  z.strictObject({ kind: z.literal('flake'), ref: flakeRefSchema, attribute: attributeSchema }),
+]);
+
+/** A NixOS module for the guest. */
+export type GuestModule = z.infer<typeof guestModuleSchema>;
+
+/** A guest defined by the user's own flake: `<ref>#nixosConfigurations.<attribute>`. */
+export const flakeSourceSchema = z.strictObject({
+  kind: z.literal('flake'),
+  ref: flakeRefSchema,
+  attribute: attributeSchema,
+  /** Addresses to reserve for it. Its own configuration must use them. */
+  networks: z.array(networkChoiceSchema).max(8).optional(),
+});
+
+/** A guest described inline. n3x writes its flake. */
+export const inlineSourceSchema = z
+  .strictObject({
+    kind: z.literal('inline'),
+    hypervisor: hypervisorSchema.default('qemu'),
+    volumes: z.array(volumeSchema).max(VOLUMES_MAX).default([]),
+    interfaces: z.array(interfaceSchema).max(8).default([]),
+    forwards: z.array(forwardSchema).max(32).default([]),
+    modules: z.array(guestModuleSchema).max(16).default([]),
+    /** Keys that may log in as root by ssh. Absent: n3x adds no ssh server to the guest. */
+    sshKeys: z.array(sshKeySchema).min(1).max(SSH_KEYS_MAX).optional(),
+    /** Flake references that override those in the host's configuration. */
+    nixpkgs: flakeRefSchema.optional(),
+    microvm: flakeRefSchema.optional(),
+  })
+  .superRefine((source, context) => {
+    for (const [position, entry] of source.interfaces.entries()) {
+      if (entry.type === 'user' || entry.network !== undefined) continue;
+      const what = entry.ipv4 ?? entry.ipv6 ?? (entry.type === 'tap' && entry.routed ? 'a routed tap' : undefined);
+      if (what === undefined) continue;
+      const message = `${what} needs a network: name the network that its address comes from`;
+      context.addIssue({ code: 'custom', path: ['interfaces', position, 'network'], message });
+    }
+    const names = source.volumes.map((volume) => volume.name);
+    if (new Set(names).size !== names.length) {
+      context.addIssue({ code: 'custom', path: ['volumes'], message: 'two volumes have the same name' });
+    }
+    const taken = source.volumes.flatMap((volume) => volume.from ?? []);
+    if (new Set(taken).size !== taken.length) {
+      context.addIssue({ code: 'custom', path: ['volumes'], message: 'two volumes have the same uid in from' });
+    }
+    const hasUser = source.interfaces.some((entry) => entry.type === 'user');
+    const mayBeLinked = source.interfaces.some(
+      (entry) => entry.type === 'tap' && entry.network !== undefined && entry.routed !== true,
+    );
+    if (source.forwards.length > 0 && !hasUser && !mayBeLinked) {
+      const message = 'forwarded ports need an interface of type user, or a network with --vxlan or --vlan';
+      context.addIssue({ code: 'custom', path: ['forwards'], message });
+    }
+    if (hasUser && !['qemu', 'kvmtool'].includes(source.hypervisor)) {
+      context.addIssue({
+        code: 'custom',
+        path: ['interfaces'],
+        message: `${source.hypervisor} has no user networking: use tap or macvtap, or switch to qemu`,
+      });
+    }
+    if (source.forwards.length > 0 && hasUser && source.hypervisor !== 'qemu') {
+      context.addIssue({ code: 'custom', path: ['forwards'], message: 'only qemu forwards ports' });
+    }
+  });
+
+/** A guest described inline. */
+export type InlineSource = z.infer<typeof inlineSourceSchema>;
+
+/** Whether the hypervisor forwards the ports of a VM. Otherwise the host's firewall does. */
+export function forwardsItself({ interfaces }: InlineSource): boolean {
+  return interfaces.some(({ type }) => type === 'user');
+}
