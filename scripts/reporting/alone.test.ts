@@ -15,9 +15,25 @@ function run(t: Test, text: string, options: Partial<AloneOptions> = {}) {
   return runAlone('file.mjs', { cwd, env: process.env, timeout: 300, ...options });
 }
 
-t.test('assertions are counted', async (t) => {
-  t.match(await run(t, PASSES), { name: 'file.mjs', passed: 2, failed: 0 });
-  t.match(await run(t, `${PASSES}t.equal(1, 2);`), { passed: 2, failed: 1, text: /should be equal/ });
+t.test('tests are counted', async (t) => {
+  t.match(await run(t, PASSES), { name: 'file.mjs', passed: 1, failed: 0 });
+  t.match(await run(t, `${PASSES}t.equal(1, 2);`), { passed: 1, failed: 1, text: /should be equal/ });
+});
+
+t.test('the processor time includes that of children', async (t) => {
+  const busy = 'while (process.cpuUsage().user < 500_000);';
+  const text = `import { execFileSync } from 'node:child_process';
+    execFileSync(process.execPath, ['-e', '${busy}']);
+    console.log('ok 1\\n1..1');`;
+  const { failed, cpuMs } = await run(t, text);
+  t.equal(failed, 0);
+  t.ok(cpuMs !== null && cpuMs >= 500, `${cpuMs} ms`);
+});
+
+t.test('a property gets the seed of the run, and prints it when it fails', async (t) => {
+  const text = `${TAP}import fc from 'fast-check';
+    t.test('wrong', async () => fc.assert(fc.property(fc.nat(), () => false), { numRuns: 5 }));`;
+  t.match(await run(t, text, { env: { ...process.env, N3X_SEED: '4711' } }), { failed: 1, text: /seed: 4711/ });
 });
 
 t.test('a file that proves nothing fails', async (t) => {

@@ -4,10 +4,10 @@
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { type FileResult, TapReader } from './tap-reader.ts';
+import { cpuMsIn, TIMED } from './cpu-time.ts';
+import { countTests, type FileResult } from './tap-reader.ts';
 
-/** Linux may share the processor among sessions first, so the session needs a low priority too. */
-const LOWEST_PRIORITY = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"';
+const SEED = new URL('seed.ts', import.meta.url).href;
 /** Part of its time limit that a file gets on top, so that tap can say which test hangs. */
 const GRACE = 0.05;
 const PLAN = /^1\.\.(\d+)/;
@@ -19,8 +19,6 @@ export interface AloneOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Time limit in seconds. `t.setTimeout` in the file replaces it. */
   readonly timeout: number;
-  /** Whether it gets the processor only while other processes wait. */
-  readonly yields?: boolean;
   /** Ends the file, which then fails. */
   readonly signal?: AbortSignal;
 }
@@ -41,14 +39,14 @@ function signalGroup(pid: number | undefined, name: NodeJS.Signals): void {
 
 /** Runs a file. It fails unless all its tests pass, its plan is complete, and its process exits with 0 in time. */
 export async function runAlone(file: string, options: AloneOptions): Promise<FileResult> {
-  const { cwd, env, timeout, yields = false, signal } = options;
+  const { cwd, env, timeout, signal } = options;
   const startedAt = performance.now();
   // Each guest has its own session. In one common session, all daemons together would get the share of one guest.
-  const child = spawn('sh', ['-c', yields ? LOWEST_PRIORITY : 'exec "$@"', 'sh', process.execPath, file], {
+  const child = spawn('sh', ['-c', TIMED, 'sh', process.execPath, '--import', SEED, file], {
     cwd,
     env: { ...env, TAP: '1', TAP_TIMEOUT: String(timeout) },
     detached: true,
-    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],
   });
   const { stdout, stderr } = child;
   if (stdout === null || stderr === null) throw new Error('no pipes');
@@ -74,7 +72,8 @@ export async function runAlone(file: string, options: AloneOptions): Promise<Fil
   signal?.addEventListener('abort', abort);
 
   const lines: string[] = [];
-  let errors = '';
+  let [errors, times] = ['', ''];
+  child.stdio[4]?.on('data', (part: Buffer) => (times += part.toString()));
   createInterface({ input: stdout }).on('line', (line) => lines.push(line));
   stderr.on('data', (part: Buffer) => (errors = `${errors}${part}`.slice(-20_000)));
   const code = await new Promise<number | string | null>((done) => {
@@ -86,24 +85,13 @@ export async function runAlone(file: string, options: AloneOptions): Promise<Fil
 
   if (code !== 0) problem ??= `ended with ${code}`;
   if (!isComplete(lines)) problem ??= 'ended before its last test';
-  const result = read(lines, `${problem === undefined ? 'ok' : 'not ok'} 1 - ${file}`);
   const text = [...lines, errors.trimEnd(), problem === undefined ? '' : `${file} ${problem}`].join('\n').trimEnd();
-  return { ...result, time: `${(performance.now() - startedAt).toFixed()}ms`, text };
+  const wallMs = Math.round(performance.now() - startedAt);
+  return { name: file, ...countTests(lines, problem === undefined), wallMs, cpuMs: cpuMsIn(times), text };
 }
 
 /** Whether the output has a plan, and as many results as the plan says. */
 function isComplete(lines: readonly string[]): boolean {
   const planned = lines.flatMap((line) => PLAN.exec(line)?.[1] ?? []).at(-1);
   return Number(planned) === lines.filter((line) => POINT.test(line)).length;
-}
-
-/** Counts the tests of a file as the subtests of the test `verdict`. */
-function read(lines: readonly string[], verdict: string): FileResult {
-  const results: FileResult[] = [];
-  const reader = new TapReader((result) => results.push(result));
-  for (const line of lines) reader.line(line === '' ? line : `    ${line}`);
-  reader.line(verdict);
-  // Output that breaks off within a diagnosis hides the verdict from the reader.
-  const name = verdict.slice(verdict.indexOf(' - ') + 3);
-  return results[0] ?? { name, passed: reader.passed, failed: Math.max(1, reader.failed), time: '', text: '' };
 }

@@ -6,6 +6,7 @@ import { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import t from 'tap';
+import './seed.ts';
 
 // tap would end the root test after such a file, and the next file would hang.
 Object.defineProperty(t, 'teardown', {

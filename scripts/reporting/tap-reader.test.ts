@@ -1,67 +1,46 @@
 import t from 'tap';
-import { type FileResult, TapReader } from './tap-reader.ts';
+import { countTests } from './tap-reader.ts';
 
-function read(text: string): { passed: number; failed: number; files: FileResult[] } {
-  const files: FileResult[] = [];
-  const reader = new TapReader((file) => files.push(file));
-  for (const line of text.split('\n')) reader.line(line);
-  return { passed: reader.passed, failed: reader.failed, files };
+function count(text: string, isOk = true): [passed: number, failed: number] {
+  const { passed, failed } = countTests(text.split('\n'), isOk);
+  return [passed, failed];
 }
 
-t.test('leaf points are counted, subtests are not', async (t) => {
-  const { passed, failed, files } = read(`TAP version 14
-1..1
-# Subtest: a.test.ts
-    # Subtest: one
-        ok 1 - x
-        # Subtest: deeper
-            ok 1 - y
-            1..1
-        ok 2 - deeper # time=1ms
-        1..2
-    ok 1 - one # time=2ms
-    ok 2 - z
-    1..2
-ok 1 - a.test.ts # time=13.6ms
-`);
-  t.same([passed, failed], [3, 0]);
-  t.match(files, [{ name: 'a.test.ts', passed: 3, failed: 0, time: '13.6ms' }]);
+const test = (...lines: string[]) => `# Subtest: x\n${lines.map((line) => `    ${line}\n`).join('')}`;
+
+t.test('a test counts once, however many assertions it has', async (t) => {
+  t.same(count(`${test('ok 1', 'ok 2', 'ok 3', '1..3')}ok 1 - x`), [1, 0]);
+  t.same(count(`${test('not ok 1', 'ok 2', 'not ok 3', '1..3')}not ok 1 - x`, false), [0, 1]);
+  t.same(count(`${test('1..0')}ok 1 - x\n${test('1..0')}ok 2 - x`), [2, 0], 'properties throw instead');
+  t.same(count(`ok 1\nok 2\n${test('ok 1', '1..1')}ok 3 - x`), [2, 0], 'those outside of tests are one more');
 });
 
-t.test('what a diagnostic quotes is not a point', async (t) => {
-  const { passed, failed } = read(`# Subtest: a.test.ts
-    not ok 1 - differs
-      ---
-      diff: |
-        ok 1 - quoted
-        not ok 2 - quoted
-      ...
-    1..1
-not ok 1 - a.test.ts # time=1ms
-`);
-  t.same([passed, failed], [0, 1]);
+t.test('a test that only groups others does not count', async (t) => {
+  const inner = ['    ok 1', '    1..1', 'ok 1 - a', '    ok 1', '    1..1', 'ok 2 - b'];
+  t.same(count(`${test(...inner, '1..2')}ok 1 - x`), [2, 0]);
+  t.same(count(`${test(...inner, 'ok 3', '1..3')}ok 1 - x`), [3, 0]);
+});
+
+t.test('what a diagnosis quotes is no result', async (t) => {
+  const quoted = ['  ---', '  diff: |', '    ok 1 - quoted', '    1..1', '  ...', 'ok 2'];
+  t.same(count(`${test('not ok 1 - differs', ...quoted, '1..2')}not ok 1 - x`), [0, 1]);
 });
 
 t.test('whatever proves nothing is a failure', async (t) => {
-  for (const [what, text] of [
-    ['a skipped point', '    ok 1 - x # SKIP later\nok 1 - a.test.ts'],
-    ['an unfinished point', '    not ok 1 - x # TODO later\nok 1 - a.test.ts'],
-    ['a file without points', 'ok 1 - a.test.ts # SKIP no tests found'],
-    ['a file that says nothing', 'ok 1 - a.test.ts'],
-    ['a failed file', 'not ok 1 - a.test.ts'],
-    ['a bail-out', '    ok 1 - x\nBail out! no'],
-  ] as const) {
-    t.equal(read(text).failed, 1, what);
+  for (const [what, text] of Object.entries({
+    'a skipped assertion': 'ok 1 - x # SKIP later',
+    'an unfinished assertion': 'not ok 1 - x # TODO later',
+    'a skipped test': `${test('1..0')}ok 1 - x # SKIP later`,
+    'a file without tests': '1..0',
+    'a file that says nothing': '',
+    'a bail-out': 'ok 1 - x\nBail out! no',
+    'a test that does not end': `ok 1\n${test('not ok 1')}`,
+  })) {
+    t.same(count(text), [0, 1], what);
   }
 });
 
-t.test('a subtest that fails as a whole counts once', async (t) => {
-  const { passed, failed } = read(`    # Subtest: plan
-        ok 1 - x
-        1..2
-    not ok 1 - plan # time=1ms
-    1..1
-not ok 1 - a.test.ts # time=1ms
-`);
-  t.same([passed, failed], [1, 1]);
+t.test('a test or a file that fails as a whole counts once', async (t) => {
+  t.same(count(`${test('ok 1', '1..2')}not ok 1 - x`, false), [0, 1]);
+  t.same(count(`${test('ok 1', '1..1')}ok 1 - x`, false), [1, 1]);
 });

@@ -1,100 +1,84 @@
-/** Reads the TAP stream of many test files. Counts the assertions and returns one result per file. */
+/** Counts the tests in the TAP output of one test file. */
 
-/** Result of one test file. */
-export interface FileResult {
-  readonly name: string;
-  /** Number of leaf assertions. A subtest counts by its content. */
+/** Numbers of tests. */
+export interface Counts {
   readonly passed: number;
   readonly failed: number;
-  /** Duration as printed by the runner, for example `12.5ms`. Empty when it printed none. */
-  readonly time: string;
-  /** The file's part of the stream, which is shown after a failure. */
+}
+
+/** Result of one test file. */
+export interface FileResult extends Counts {
+  readonly name: string;
+  readonly wallMs: number;
+  /** Processor time. Null when the process was killed. */
+  readonly cpuMs: number | null;
+  /** The file's output, which is shown after a failure. */
   readonly text: string;
 }
 
 const POINT = /^( *)(not )?ok \d+(?: - | |$)(.*)$/;
+const PLAN = /^( *)1\.\.\d/;
 const YAML_START = /^( +)---$/;
 const INDENT = 4;
 
+/** What a test, or the file, has contained so far. */
 interface Level {
-  points: number;
+  /** Its own assertions. */
+  assertions: number;
+  hasWrongAssertion: boolean;
+  /** The tests within it. */
+  passed: number;
   failed: number;
 }
 
+function emptyLevel(): Level {
+  return { assertions: 0, hasWrongAssertion: false, passed: 0, failed: 0 };
+}
+
+/** A test counts once, however many assertions it has. One that only groups other tests does not count. */
+function countsOf({ assertions, hasWrongAssertion, passed, failed }: Level, isOk: boolean): Counts {
+  if (hasWrongAssertion || (!isOk && failed === 0)) return { passed, failed: failed + 1 };
+  return { passed: assertions > 0 || passed + failed === 0 ? passed + 1 : passed, failed };
+}
+
 /**
- * Counts leaf assertions by indentation. A failed subtest whose assertions all passed (a wrong plan, a timeout) counts
- * as one failure. So do a skipped or unfinished assertion, a file without assertions, and a bail-out, because none of
- * them proves anything.
+ * Counts the tests of a file. Its assertions outside of any test are one test. `isOk`: whether the file ended as it
+ * should. A skipped or unfinished test, a bail-out and a file without tests are failures, because they prove nothing.
  */
-export class TapReader {
-  passed = 0;
-  failed = 0;
-  readonly #onFile: (result: FileResult) => void;
-  /** By depth: the assertions since the last one on the level above. */
-  #levels: Level[] = [];
-  #yamlEnd: string | undefined;
-  #lines: string[] = [];
-  #before = { passed: 0, failed: 0 };
-
-  constructor(onFile: (result: FileResult) => void) {
-    this.#onFile = onFile;
-  }
-
-  /** Processes the next line, without its newline. */
-  line(text: string): void {
-    this.#lines.push(text);
-    if (this.#yamlEnd !== undefined) {
-      if (text === this.#yamlEnd) this.#yamlEnd = undefined;
-      return;
+export function countTests(lines: readonly string[], isOk: boolean): Counts {
+  const file = emptyLevel();
+  const levels = [file];
+  const levelAt = (depth: number): Level => {
+    while (levels.length <= depth) levels.push(emptyLevel());
+    return levels[depth] ?? file;
+  };
+  let yamlEnd: string | undefined;
+  for (const line of lines) {
+    if (yamlEnd !== undefined) {
+      if (line === yamlEnd) yamlEnd = undefined;
+      continue;
     }
-    const yaml = YAML_START.exec(text);
-    if (yaml !== null) {
-      this.#yamlEnd = `${yaml[1]}...`;
-      return;
-    }
-    if (text.trimStart().startsWith('Bail out!')) this.failed += 1;
-    const point = POINT.exec(text);
-    if (point === null) return;
+    const [yaml, plan, point] = [YAML_START.exec(line), PLAN.exec(line), POINT.exec(line)];
+    if (yaml !== null) yamlEnd = `${yaml[1]}...`;
+    // Only its plan tells a test without assertions from an assertion.
+    if (plan !== null) levelAt(Math.floor((plan[1] ?? '').length / INDENT));
+    if (line.trimStart().startsWith('Bail out!')) file.hasWrongAssertion = true;
+    if (point === null) continue;
     const [, indent = '', not, rest = ''] = point;
-    this.#point(indent.length / INDENT, not === undefined, rest);
-  }
-
-  #point(depth: number, ok: boolean, rest: string): void {
-    const inside = this.#levels[depth + 1];
-    this.#levels.length = Math.min(this.#levels.length, depth + 1);
-    for (let d = this.#levels.length; d <= depth; d += 1) this.#levels.push({ points: 0, failed: 0 });
-    const level = this.#levels[depth] ?? { points: 0, failed: 0 };
-    level.points += 1;
-
-    let failed = inside?.failed ?? 0;
-    const proved = ok && !/ # (skip|todo)\b/i.test(` ${rest}`);
-    if (inside === undefined || inside.points === 0) {
-      const empty = depth === 0;
-      if (proved && !empty) this.passed += 1;
-      else failed += this.#fail();
-    } else if (!proved && failed === 0) {
-      failed += this.#fail();
+    const depth = Math.floor(indent.length / INDENT);
+    const level = levelAt(depth);
+    const [inside] = levels.splice(depth + 1);
+    const isProved = not === undefined && !/ # (skip|todo)\b/i.test(` ${rest}`);
+    if (inside === undefined) {
+      level.assertions += 1;
+      level.hasWrongAssertion ||= !isProved;
+    } else {
+      const { passed, failed } = countsOf(inside, isProved);
+      level.passed += passed;
+      level.failed += failed;
     }
-    level.failed += failed;
-    if (depth === 0) this.#endFile(rest);
   }
-
-  #fail(): 1 {
-    this.failed += 1;
-    return 1;
-  }
-
-  #endFile(rest: string): void {
-    const [name = '', ...directives] = rest.split(' # ');
-    this.#onFile({
-      name: name.trim(),
-      passed: this.passed - this.#before.passed,
-      failed: this.failed - this.#before.failed,
-      time: /time=(\S+)/.exec(directives.join(' '))?.[1] ?? '',
-      text: this.#lines.join('\n'),
-    });
-    this.#before = { passed: this.passed, failed: this.failed };
-    this.#lines = [];
-    this.#levels = [];
-  }
+  // The output may break off within a test or a diagnosis.
+  const isWhole = yamlEnd === undefined && levels.length === 1;
+  return countsOf(file, isOk && isWhole && file.assertions + file.passed + file.failed > 0);
 }

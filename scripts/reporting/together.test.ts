@@ -13,6 +13,7 @@ const FILES = {
   'hangs.ts': `${TAP}await t.test('for ever', async () => { setInterval(() => {}, 1_000); await new Promise(() => {}); });`,
   'tears.ts': `${TAP}t.teardown(() => {});`,
   'last.ts': `${TAP}await t.test('one', async (t) => { t.pass(); });`,
+  'seed.ts': `${TAP}import fc from 'fast-check';\nt.equal(fc.readConfigureGlobal().seed, 4711);`,
   'empty.ts': '',
 };
 
@@ -28,7 +29,7 @@ t.test('every file gives its own result, whatever became of the one before', asy
     const results = new Map<string, FileResult>();
     await runTogether(files, {
       cwd: directory,
-      env: process.env,
+      env: { ...process.env, N3X_SEED: '4711' },
       jobs,
       // This includes the start of a process, which takes seconds on a busy machine.
       timeout: 12,
@@ -36,14 +37,16 @@ t.test('every file gives its own result, whatever became of the one before', asy
     });
     const counts = Object.fromEntries([...results].map(([name, { passed, failed }]) => [name, [passed, failed]]));
     t.match(counts, {
-      'good.ts': [3, 0],
-      'fails.ts': [1, 1],
+      'good.ts': [2, 0],
+      'fails.ts': [0, 1],
       'throws.ts': [1, 1],
       'last.ts': [1, 0],
+      'seed.ts': [1, 0],
       'empty.ts': [0, 1],
     });
     t.ok((counts['exits.ts']?.[1] ?? 0) > 0, 'a file that ends the process fails');
     t.ok((counts['hangs.ts']?.[1] ?? 0) > 0, 'so does one that hangs');
+    t.type(results.get('good.ts')?.cpuMs, 'number');
     t.equal(results.size, files.length);
     t.match(results.get('tears.ts')?.text, /inside a test/);
     t.match(results.get('throws.ts')?.text, /cannot load/);

@@ -6,11 +6,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Writable } from 'node:stream';
-import { type FileResult, TapReader } from './tap-reader.ts';
+import { cpuMsOf } from './cpu-time.ts';
+import { countTests, type FileResult } from './tap-reader.ts';
 
 const RUNNER = new URL('several-files.ts', import.meta.url).pathname;
-/** The test that follows the last one of a file. */
-const END = /^ok \d+ - end of (\S+)/;
+/** The first and last line of the test that follows the last one of a file. */
+const BEFORE_END = /^# Subtest: end of /;
+const END = /^ok \d+ - end of /;
 
 /** How the files run. */
 export interface TogetherOptions {
@@ -21,6 +23,8 @@ export interface TogetherOptions {
   /** Time limit for a file in seconds. */
   readonly timeout: number;
   readonly onFile: (result: FileResult) => void;
+  /** No file begins after it. */
+  readonly signal?: AbortSignal;
 }
 
 /** One process, and the file that it runs now. */
@@ -28,16 +32,16 @@ class Runner {
   readonly #options: TogetherOptions;
   readonly #files: string[];
   readonly #child: ChildProcess;
-  readonly #reader: TapReader;
   #file: string | undefined;
   #startedAt = 0;
-  #output: string[] = [];
+  #cpuMsBefore = 0;
+  #lines: string[] = [];
+  #errors = '';
   #timer: NodeJS.Timeout | undefined;
 
   constructor(files: string[], options: TogetherOptions) {
     this.#files = files;
     this.#options = options;
-    this.#reader = new TapReader(options.onFile);
     const { cwd, env, timeout } = options;
     this.#child = spawn('node', ['--enable-source-maps', RUNNER], {
       cwd,
@@ -50,26 +54,27 @@ class Runner {
   async run(): Promise<void> {
     const { stdout, stderr } = this.#child;
     if (stdout === null || stderr === null) throw new Error('no pipes');
-    stderr.on('data', (part: Buffer) => this.#output.push(part.toString()));
+    stderr.on('data', (part: Buffer) => (this.#errors += part.toString()));
     const lines = createInterface({ input: stdout });
     lines.on('line', (line) => this.#line(line));
     // The process may end before it has read the name of its next file. That file fails below.
-    this.#child.stdio[3]?.on('error', (error) => this.#output.push(error.message));
+    this.#child.stdio[3]?.on('error', (error) => (this.#errors += error.message));
     const closed = once(this.#child, 'close');
     this.#next();
     const [code, signal] = (await closed) as [number | null, NodeJS.Signals | null];
     clearTimeout(this.#timer);
     if (this.#file === undefined) return;
     // Whatever its tests said, this file is not done.
-    const text = [...this.#output, `the process of ${this.#file} ended with ${code ?? signal}`].join('\n');
-    this.#options.onFile({ name: this.#file, passed: 0, failed: 1, time: this.#time(), text });
+    this.#errors += `the process of ${this.#file} ended with ${code ?? signal}`;
+    this.#report(this.#file, this.#lines, false);
   }
 
   #next(): void {
     clearTimeout(this.#timer);
-    this.#file = this.#files.shift();
+    this.#file = this.#options.signal?.aborted === true ? undefined : this.#files.shift();
     this.#startedAt = performance.now();
-    this.#output = [];
+    this.#lines = [];
+    this.#errors = '';
     const names = this.#child.stdio[3] as Writable;
     if (this.#file === undefined) {
       names.end();
@@ -79,20 +84,23 @@ class Runner {
     this.#timer = setTimeout(() => this.#child.kill('SIGKILL'), this.#options.timeout * 1_000);
   }
 
-  /** Gives the reader the tests of a file as the subtests of one test. */
   #line(text: string): void {
-    this.#output.push(text);
-    const end = END.exec(text);
-    if (end === null) {
-      this.#reader.line(text === '' ? text : `    ${text}`);
+    if (!END.test(text)) {
+      this.#lines.push(text);
       return;
     }
-    this.#reader.line(`ok 1 - ${end[1]} # time=${this.#time()}`);
+    const last = this.#lines.findLastIndex((line) => BEFORE_END.test(line));
+    if (this.#file !== undefined) this.#report(this.#file, this.#lines.slice(0, last), last >= 0);
     this.#next();
   }
 
-  #time(): string {
-    return `${(performance.now() - this.#startedAt).toFixed()}ms`;
+  #report(name: string, lines: readonly string[], isOk: boolean): void {
+    const wallMs = Math.round(performance.now() - this.#startedAt);
+    const used = cpuMsOf(this.#child.pid);
+    const cpuMs = used === null ? null : used - this.#cpuMsBefore;
+    this.#cpuMsBefore = used ?? 0;
+    const text = [...lines, this.#errors].join('\n');
+    this.#options.onFile({ name, ...countTests(lines, isOk), wallMs, cpuMs, text });
   }
 }
 
@@ -100,7 +108,7 @@ class Runner {
 export async function runTogether(files: readonly string[], options: TogetherOptions): Promise<void> {
   const left = [...files];
   const work = async (): Promise<void> => {
-    while (left.length > 0) await new Runner(left, options).run();
+    while (left.length > 0 && options.signal?.aborted !== true) await new Runner(left, options).run();
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
 }

@@ -1,4 +1,4 @@
-/** The kernel's DRBD on two machines. This takes minutes, so it runs only when it is named. */
+/** The kernel's DRBD on two machines. */
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { MirrorTrial, PATIENCE_MS, startMirrorLab } from './mirror-lab.ts';

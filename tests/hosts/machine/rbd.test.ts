@@ -1,4 +1,4 @@
-/** The kernel's RBD client on two machines, with a real Ceph. This takes minutes, so it runs only when it is named. */
+/** The kernel's RBD client on two machines, with a real Ceph. */
 import { exec } from '@n3x/agent/drivers/exec';
 import { cephRoom } from '@n3x/agent/drivers/mirrors/rbd-engine';
 import t from 'tap';

@@ -1,4 +1,4 @@
-/** Runs `trunk-trial.ts` in a machine, whose kernel has VLANs and netem. This takes minutes, so it runs only when it is named. */
+/** Runs `trunk-trial.ts` in a machine, whose kernel has VLANs and netem. */
 import t from 'tap';
 import { PACKAGE } from '../host-root.ts';
 import { Lab } from '../lab.ts';

@@ -1,4 +1,4 @@
-/** Two machines with n3xd's own service on a tagged VLAN. This takes minutes, so it runs only when it is named. */
+/** Two machines with n3xd's own service on a tagged VLAN. */
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { Lab } from '../lab.ts';

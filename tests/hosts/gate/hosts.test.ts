@@ -3,10 +3,10 @@
  * and what becomes of VMs when n3xd is restarted, stopped or hangs. Faults at random: `node tests/hosts/run.ts faults`.
  */
 import t from 'tap';
-import { until } from '../e2e/until.ts';
-import type { Host } from './host.ts';
-import { Lab } from './lab.ts';
-import { createVm } from './vm.ts';
+import { until } from '../../e2e/until.ts';
+import type { Host } from '../host.ts';
+import { Lab } from '../lab.ts';
+import { createVm } from '../vm.ts';
 
 const MOVED_MS = 120_000;
 

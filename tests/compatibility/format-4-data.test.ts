@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { Cluster, type Host, n3xd, until } from './cluster.ts';
+import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
 
-const FIXTURES = join(import.meta.dirname, '../compatibility/418e983');
+const FIXTURES = join(import.meta.dirname, '418e983');
 const CLUSTER = ['--cluster-id', '247a2e9a1daaa33bab249052f01a68dd'];
 const LISTS = {
   'vm list': ['db', 'pool-0', 'pool-1'],

@@ -7,8 +7,8 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
-import { Cluster, type Host, N3XD, until } from './cluster.ts';
-import { ReleasedBuild } from './released.ts';
+import { Cluster, type Host, N3XD, until } from '../e2e/cluster.ts';
+import { ReleasedBuild } from '../e2e/released.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 300_000;

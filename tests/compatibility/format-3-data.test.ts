@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
-import { Cluster, type Host, n3xd, until } from './cluster.ts';
+import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
 
-const FIXTURES = join(import.meta.dirname, '../compatibility/8098dbe');
+const FIXTURES = join(import.meta.dirname, '8098dbe');
 const CLUSTER = ['--cluster-id', '40ae3fd2cd9523f8c4c8cb3dcc7e2bf0'];
 
 const cluster = await Cluster.create(2);

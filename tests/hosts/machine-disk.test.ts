@@ -4,7 +4,7 @@ import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { Disk, serve } from './disk.ts';
+import { Disk, serve } from './machine/disk.ts';
 
 const BLOCK = 4096;
 

@@ -7,9 +7,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
-import { Cluster, type Host, n3xd, until } from './cluster.ts';
+import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
 
-const FIXTURES = join(import.meta.dirname, '../compatibility/66b8f75');
+const FIXTURES = join(import.meta.dirname, '66b8f75');
 const CLUSTER = ['--cluster-id', 'b9e33164bc71d4f00793ed6e88637249'];
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;

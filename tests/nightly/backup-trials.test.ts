@@ -1,5 +1,5 @@
 /**
- * The long trials of backups. They run only when they are named, as root, with mkfs.xfs, sshd and an rclone that can serve S3.
+ * The long trials of backups. They need root, mkfs.xfs, sshd and an rclone that can serve S3.
  * Every server listens on loopback. The `restic` in PATH is the one on trial.
  */
 import { spawn } from 'node:child_process';
@@ -9,8 +9,8 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
-import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from './backup-tools.ts';
-import { Cluster, run, until } from './cluster.ts';
+import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from '../e2e/backup-tools.ts';
+import { Cluster, run, until } from '../e2e/cluster.ts';
 
 async function must(program: string, args: readonly string[], env: Record<string, string> = {}): Promise<string> {
   const { code, stdout, stderr } = await run(program, args, { env, timeoutMs: SLOW_MS });

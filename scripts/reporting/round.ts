@@ -1,0 +1,148 @@
+/** One pass over the chosen test files, with one seed. It prints a line for each file, and stores the results. */
+import { spawnSync } from 'node:child_process';
+import { runAlone } from './alone.ts';
+import { CHECKS, runCheck } from './checks.ts';
+import { longestFirst } from './order.ts';
+import { type Job, runQueue } from './queue.ts';
+import { type FileRecord, writeResults } from './results.ts';
+import { Sandbox } from './sandbox.ts';
+import { placeOf, ROOT, type Suite, type Weight } from './suites.ts';
+import type { FileResult } from './tap-reader.ts';
+import { runTogether } from './together.ts';
+
+const N3XD = 'packages/agent/bin/n3xd.mjs';
+/** Time in ms for processes that are already ending when the last test is done. */
+const ENDING_MS = 15_000;
+
+/**
+ * How many files run at a time, and the time limit for each in seconds. All have the same priority, because a file that
+ * yields to the others reaches its time limit on a busy machine.
+ */
+const PACE: Readonly<Record<Suite, Readonly<Record<Weight | 'timeout', number>>>> = {
+  gate: { unit: 3, light: 3, heavy: 2, timeout: 900 },
+  system: { unit: 3, light: 4, heavy: 3, timeout: 900 },
+  nightly: { unit: 2, light: 2, heavy: 1, timeout: 3 * 3_600 },
+  machines: { unit: 1, light: 1, heavy: 1, timeout: 6 * 3_600 },
+};
+
+/** What a round does. */
+export interface RoundOptions {
+  readonly suite: Suite;
+  /** The arguments that selected the files. */
+  readonly selected: readonly string[];
+  readonly files: readonly string[];
+  readonly hasChecks: boolean;
+  readonly seed: number;
+}
+
+/** A pass over test files. */
+export class Round {
+  /** The results so far. */
+  readonly records: FileRecord[] = [];
+  readonly #options: RoundOptions;
+  readonly #sandbox = new Sandbox();
+  readonly #env: NodeJS.ProcessEnv;
+  readonly #stop = new AbortController();
+  readonly #startedAt = new Date().toISOString();
+  readonly #began = performance.now();
+  #ending: Promise<string> | undefined;
+
+  constructor(options: RoundOptions) {
+    this.#options = options;
+    const long = options.suite === 'nightly' ? { N3X_PROPERTY_RUNS: '1000' } : {};
+    this.#env = { ...long, ...this.#sandbox.environment, N3X_SEED: String(options.seed) };
+  }
+
+  /** Runs the checks and files. Call {@link end} afterwards. */
+  async run(): Promise<void> {
+    const { suite, hasChecks } = this.#options;
+    const files = longestFirst(await this.#possible(this.#options.files));
+    const of = (weight: Weight) => files.filter((file) => placeOf(file).weight === weight);
+    const jobs = (weight: Weight) => of(weight).map((file) => this.#job(file, weight));
+    const checks = Object.entries(hasChecks ? CHECKS : {}).map(([name, command]) => ({
+      atOnce: 2,
+      run: async () => {
+        if (!this.#stop.signal.aborted) this.#report(await runCheck(name, command, this.#env));
+      },
+    }));
+    // Node stores compiled code when a process exits, but tests usually kill n3xd.
+    if (of('heavy').length > 0) spawnSync(process.execPath, [N3XD, '--version'], { cwd: ROOT, env: this.#env });
+
+    await runQueue(checks);
+    // The few heavy files of the gate mostly wait, so they run beside the others.
+    const beside = suite === 'gate' ? runQueue(jobs('heavy')) : undefined;
+    const { unit, timeout } = PACE[suite];
+    const onFile = (result: FileResult) => this.#report(result);
+    await runTogether(of('unit'), {
+      cwd: ROOT,
+      env: this.#env,
+      jobs: unit,
+      timeout,
+      signal: this.#stop.signal,
+      onFile,
+    });
+    await runQueue([...jobs('light'), ...(beside === undefined ? jobs('heavy') : [])]);
+    await beside;
+  }
+
+  /**
+   * Removes what the tests left behind, and returns the path of the results. A leftover is a failure, unless the round
+   * `isCut` short. Only the first call counts.
+   */
+  end(isCut: boolean): Promise<string> {
+    this.#stop.abort();
+    this.#ending ??= this.#sandbox.remove(ENDING_MS).then((leftovers) => {
+      if (!isCut) for (const what of leftovers) this.fail(what);
+      return this.#store();
+    });
+    return this.#ending;
+  }
+
+  /** Counts a failure that belongs to no file. */
+  fail(name: string): void {
+    this.records.push({ name, result: 'failed', passed: 0, failed: 1, wallMs: 0, cpuMs: null });
+    console.log(`FAIL ${name}`);
+  }
+
+  #job(file: string, weight: Weight): Job {
+    const { signal } = this.#stop;
+    // A file of a slower suite may be named.
+    const timeout = Math.max(PACE[this.#options.suite].timeout, PACE[placeOf(file).suite].timeout);
+    return {
+      atOnce: PACE[this.#options.suite][weight],
+      run: async () => {
+        if (!signal.aborted) this.#report(await runAlone(file, { cwd: ROOT, env: this.#env, timeout, signal }));
+      },
+    };
+  }
+
+  /** Leaves out the tests of real hosts, with a message, if they cannot run on this machine. */
+  async #possible(files: readonly string[]): Promise<readonly string[]> {
+    const others = files.filter((file) => !file.startsWith('tests/hosts/'));
+    if (others.length === files.length) return files;
+    const { failed, text } = await runCheck('', [process.execPath, 'tests/hosts/run.ts', 'missing'], this.#env);
+    if (failed === 0) return files;
+    console.log(`left out: tests/hosts, since ${text.replaceAll('\n', '; ')}`);
+    return others;
+  }
+
+  #report({ name, passed, failed, wallMs, cpuMs, text }: FileResult): void {
+    if (this.#stop.signal.aborted && failed > 0) {
+      this.records.push({ name, result: 'stopped', passed: 0, failed: 0, wallMs, cpuMs });
+      console.log(`stopped ${name}`);
+      return;
+    }
+    this.records.push({ name, result: failed > 0 ? 'failed' : 'passed', passed, failed, wallMs, cpuMs });
+    const time = `${(wallMs / 1_000).toFixed(1)} s`;
+    if (failed === 0) console.log(`ok   ${name}: ${passed} passed, ${time}`);
+    else console.log(`${text}\nFAIL ${name}: ${passed} passed, ${failed} failed, ${time}, seed ${this.#options.seed}`);
+    // A run that is killed keeps its results too.
+    this.#store();
+  }
+
+  #store(): string {
+    const { suite, selected, seed } = this.#options;
+    const wallMs = Math.round(performance.now() - this.#began);
+    return writeResults({ suite, selected, startedAt: this.#startedAt, seed, wallMs, files: this.records });
+  }
+}
