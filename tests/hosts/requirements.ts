@@ -15,7 +15,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'nix-instantiate': 'nix-bin',
 };
 
-/** What machines need in addition. Containers do not, so `npm test` runs without. */
+/** What machines need in addition. Containers do not, so only `npm run test:machines` needs them. */
 const PROGRAMS_OF_MACHINES: Readonly<Record<string, string>> = {
   'qemu-system-x86_64': 'qemu-system-x86',
   'mkfs.ext4': 'e2fsprogs',

@@ -14,7 +14,7 @@ import { runPowerCuts } from './machine/power-cuts.ts';
 import { runTrialBoots } from './machine/trial-boots.ts';
 import { differences, unitsFromSource } from './microvm-source.ts';
 import { MICROVM_UNITS } from './microvm-units.ts';
-import { missingForGrub, missingHere } from './requirements.ts';
+import { missingHere } from './requirements.ts';
 
 const HELP = `Hosts with a real systemd, each with n3xd as a service, on a network of their own.
 
@@ -48,8 +48,7 @@ const HELP = `Hosts with a real systemd, each with n3xd as a service, on a netwo
                                  outcome was wrong
   run.ts units                   tells how the units of microvm.nix that hosts get differ from the real ones, for which
                                  MICROVM_NIX names its source and NIXPKGS_LIB the folder lib of nixpkgs; \`up\` uses those then
-  run.ts missing [--grub]        says what this machine lacks for hosts, or to test GRUB, with exit code 1; nothing and 0 when
-                                 it has it
+  run.ts missing                 says what this machine lacks for hosts, with exit code 1; nothing and 0 when it has it
 
 Needs root on a Debian machine. \`npm run hosts -- up\` installs what is missing first.
 `;
@@ -229,7 +228,7 @@ async function main([verb, ...args]: readonly string[]): Promise<void> {
       if (!(await takeDown())) throw new Misuse('there is no lab');
       return;
     case 'missing': {
-      const missing = name === '--grub' ? missingForGrub() : await missingHere();
+      const missing = await missingHere();
       for (const what of missing) say(what);
       process.exitCode = missing.length > 0 ? 1 : 0;
       return;

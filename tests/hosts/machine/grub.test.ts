@@ -10,6 +10,7 @@ import { findBootLoader } from '@n3x/agent/drivers/system/boot-loader';
 import { hostPlaces } from '@n3x/agent/drivers/system/places';
 import t from 'tap';
 import { grubMenu } from '../../nixos/grub-menu.ts';
+import { missingForGrub } from '../requirements.ts';
 import { must, run } from '../run-command.ts';
 import { bootFirmware, makeKernel, NEW_VARIABLES } from './boot.ts';
 
@@ -24,6 +25,9 @@ echo "started $parameters" >/dev/console
 case $parameters in *-new/init*) exit 1 ;; esac
 busybox poweroff -f
 `;
+
+const missing = missingForGrub();
+if (missing.length > 0) throw new Error(`GRUB cannot be tested here: ${missing.join('; ')}`);
 
 const directory = await mkdtemp(join(tmpdir(), 'n3x-grub-'));
 t.teardown(() => rm(directory, { recursive: true }));

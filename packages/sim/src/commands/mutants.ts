@@ -151,11 +151,8 @@ export async function runMutants(flags: MutantFlags, { out, err }: ProgramOutput
   return allFound(reports) ? EXIT.passed : EXIT.violated;
 }
 
-/**
- * The part of the planted bugs that every test run searches for. It never changes, so that only a code change can
- * affect the result.
- */
-export const USUAL_PART = '1/8';
+/** The part of the planted bugs that `--check` searches for by default. */
+const USUAL_PART = '1/8';
 
 /** `2/6`. Throws `N3X_INVALID`. */
 export function parsePart(check: string): readonly [part: number, parts: number] {
