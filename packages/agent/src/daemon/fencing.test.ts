@@ -1,6 +1,6 @@
 import { mkdtemp, open as openFile, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { FenceOutcome } from '@n3x/core/ports/fence';
 import t from 'tap';
 import { childEnvironment, execDetached, signalGroup } from '../drivers/exec.ts';
@@ -62,4 +62,26 @@ t.test('a new membership uses its own dead-man’s switch, and the previous one 
   await fencing.close();
   t.same(await readdir(join(base, 'run')), [], 'nothing is left');
   await rm(base, { recursive: true });
+});
+
+t.test('looking for former switches does not disturb the removal of one', async (t) => {
+  const base = await mkdtemp(join(tmpdir(), 'n3x-fencing-'));
+  t.teardown(() => rm(base, { recursive: true }));
+  const open = (name: string) => FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units'), name);
+  const said: string[] = [];
+  const journal = { log: (_: string, event: string) => void said.push(event), fatal: () => t.fail('not fatal') };
+  const fencing = new Fencing(await open('current'), 'direct', journal, () => undefined);
+  try {
+    // A name may come back after its switch was removed.
+    for (const name of ['a', 'b', 'a']) {
+      said.length = 0;
+      await open(name);
+      // As when n3xd joins a cluster just after its start.
+      while (said.length === 0) await Promise.all([fencing.endFormer(), fencing.endFormer()]);
+      t.same(said, ['fence.formerEnded']);
+      t.same(await readdir(join(base, 'run')), [basename(fencing.directory.path)], `${name} stays removed`);
+    }
+  } finally {
+    await fencing.close();
+  }
 });

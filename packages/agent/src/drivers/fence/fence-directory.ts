@@ -89,9 +89,12 @@ export class FenceDirectory {
     return directory;
   }
 
-  /** The directories of other memberships for the same VMs. */
-  async others(): Promise<FenceDirectory[]> {
-    const ids = await this.#otherIds();
+  /**
+   * Opens the directories of other memberships for the same VMs. That creates their missing parts, so `except` must have
+   * the ids of all that may be deleted meanwhile.
+   */
+  async others(except: ReadonlySet<string>): Promise<FenceDirectory[]> {
+    const ids = (await this.#otherIds()).filter((id) => !except.has(id));
     return await Promise.all(ids.map((id) => FenceDirectory.#make(this.#pathOf(id), id, this.#places)));
   }
 

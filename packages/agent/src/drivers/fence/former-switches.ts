@@ -20,8 +20,12 @@ export class FormerSwitches {
   readonly #make: (directory: FenceDirectory) => DeadMansSwitch;
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #abort = new AbortController();
-  /** By their ids. */
+  /** Those that are not removed yet, by their ids. */
   readonly #ending = new Map<string, Promise<void>>();
+  /** Settles when the last search for them is over. */
+  #searching: Promise<unknown> = Promise.resolve();
+  /** It gets their records. An earlier one may be removed by then. */
+  #current: FenceDirectory | undefined;
 
   constructor(make: (directory: FenceDirectory) => DeadMansSwitch, journal: Pick<JournalPort, 'log'>) {
     this.#make = make;
@@ -30,9 +34,20 @@ export class FormerSwitches {
 
   /** Ends all except `current`, each at its deadline. Rejects with the system's error when it cannot list them. */
   async endOthers(current: FenceDirectory): Promise<void> {
-    for (const directory of await current.others()) {
-      if (this.#ending.has(directory.id)) continue;
-      const ended = this.#end(directory, current).catch((error: unknown) => this.#tellTrouble(directory, error));
+    this.#current = current;
+    // One search at a time, or one could open a directory that the other has begun to end.
+    const search = this.#searching.then(() => this.#search(current));
+    this.#searching = Promise.allSettled([search]);
+    await search;
+  }
+
+  async #search(current: FenceDirectory): Promise<void> {
+    for (const directory of await current.others(new Set(this.#ending.keys()))) {
+      // A new membership may have begun meanwhile.
+      if (directory.id === this.#current?.id) continue;
+      const ended = this.#end(directory)
+        .catch((error: unknown) => this.#tellTrouble(directory, error))
+        .finally(() => this.#ending.delete(directory.id));
       this.#ending.set(directory.id, ended);
     }
   }
@@ -40,17 +55,18 @@ export class FormerSwitches {
   /** Stops waiting for them. Their watchdogs continue. */
   async close(): Promise<void> {
     this.#abort.abort();
+    await this.#searching;
     await Promise.all(this.#ending.values());
   }
 
-  async #end(directory: FenceDirectory, current: FenceDirectory): Promise<void> {
+  async #end(directory: FenceDirectory): Promise<void> {
     const { signal } = this.#abort;
     // Without a deadline, it was never armed or has lost its files. Then no VM may run under it.
     const deadline = Number((await directory.read('deadline')) ?? 0);
     const deadlineMs = deadline * 10;
     while (!signal.aborted) {
       if (await hasFired(directory, deadline)) {
-        await current.inheritEnded(directory);
+        await this.#current?.inheritEnded(directory);
         await directory.delete();
         this.#journal.log(deadline === 0 ? 'debug' : 'info', 'fence.formerEnded', { id: directory.id, deadlineMs });
         return;
