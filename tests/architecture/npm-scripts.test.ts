@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import t from 'tap';
 
@@ -24,12 +25,21 @@ t.test('a killed npm leaves no cluster, lab or test behind', async (t) => {
   mkdirSync(join(directory, 'scripts'));
   // Stands for the long-running program.
   writeFileSync(join(directory, 'scripts/with-setup.sh'), 'echo "pid $$"\nexec sleep 120\n');
-  for (const name of ['start', 'hosts', 'test']) {
-    const npm = spawn('npm', ['run', '-s', name], { cwd: directory, stdio: ['ignore', 'pipe', 'inherit'] });
-    const pid = await new Promise<number>((resolve) => {
-      npm.stdout.on('data', (text: Buffer) => resolve(Number(/pid (\d+)/.exec(text.toString())?.[1])));
-    });
+  const answers = join(directory, 'answers.cjs');
+  writeFileSync(answers, "process.on('SIGUSR2', () => console.log('listens'));");
+  const env = {
+    ...process.env,
+    NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(answers)}`,
+  };
+  for (const name of ['start', 'hosts', 'test', 'test:system', 'test:nightly', 'test:machines']) {
+    const npm = spawn('npm', ['run', '-s', name], { cwd: directory, env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const lines = createInterface({ input: npm.stdout })[Symbol.asyncIterator]();
+    const pid = Number(/pid (\d+)/.exec((await lines.next()).value)?.[1]);
     t.ok(isAlive(pid), `${name} runs`);
+    // npm starts the script first, and then listens for signals. One that comes in between ends only npm. Both happen
+    // in one turn of its event loop, so an answer from a later turn shows that it listens.
+    npm.kill('SIGUSR2');
+    t.equal((await lines.next()).value, 'listens');
     const exited = new Promise((resolve) => npm.once('exit', resolve));
     npm.kill('SIGTERM');
     await exited;
