@@ -23,7 +23,8 @@ for await (const file of createInterface({ input: new Socket({ fd: 3 }) })) {
       throw error;
     });
   }
-  // A file may have changed this for itself.
+  // A file may have changed these for itself.
   t.jobs = 1;
+  t.setTimeout(0);
   await t.test(`end of ${file}`, async () => undefined);
 }

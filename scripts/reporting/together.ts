@@ -42,10 +42,11 @@ class Runner {
   constructor(files: string[], options: TogetherOptions) {
     this.#files = files;
     this.#options = options;
-    const { cwd, env, timeout } = options;
+    const { cwd, env } = options;
     this.#child = spawn('node', ['--enable-source-maps', RUNNER], {
       cwd,
-      env: { ...env, TAP_TIMEOUT: String(timeout) },
+      // tap's limit would be for all files together.
+      env: { ...env, TAP_TIMEOUT: '0' },
       stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     });
   }
