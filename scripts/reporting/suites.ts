@@ -43,7 +43,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/lab': ['system', 'heavy'],
   'tests/nightly': ['nightly', 'heavy'],
   'tests/nightly/simulation': ['nightly', 'light'],
-  'tests/simulation': ['gate', 'light'],
+  'tests/simulation/gate': ['gate', 'light'],
 };
 
 /** The suite and weight of a file, by its path from the root. A file in another place counts as a system test. */

@@ -8,7 +8,7 @@ import { simulate } from '@n3x/sim/simulator';
 import t from 'tap';
 
 const PROGRAM = join(import.meta.dirname, '../../packages/sim/bin/n3x-sim.mjs');
-/** Every workload once, and every kind of trouble: what draws at random, and what a run could share with another. */
+/** These are compared line by line, also with the trace file of n3x-sim. `same-traces.test.ts` has all workloads. */
 const RUNS = [
   ['hostile', 'mixed'],
   ['lossy', 'writes'],

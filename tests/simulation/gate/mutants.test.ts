@@ -1,15 +1,8 @@
-/** Every planted bug still fits the sources, and three of them are found. The nightly suite searches for all. */
+/** Every planted bug still fits the sources. The nightly suite searches for them. */
 import { stripTypeScriptTypes } from 'node:module';
-import { chooseMutants } from '@n3x/sim/commands/mutants';
 import { MUTATIONS } from '@n3x/sim/mutations/mutants';
 import { rewritten } from '@n3x/sim/mutations/rewrite';
 import t from 'tap';
-import { finds } from './finds.ts';
-
-t.setTimeout(30 * 60_000);
-
-/** These break the three conditions of a failover with data. */
-const ALWAYS = ['any-named-replica-used', 'max-loss-ignored', 'failover-within-lease'];
 
 t.test('there are many, each with a unique name', async (t) => {
   t.ok(MUTATIONS.length >= 45, `${MUTATIONS.length} planted bugs`);
@@ -27,5 +20,3 @@ t.test('each edit has its one place in the sources, and leaves a program', async
     }, name);
   }
 });
-
-for (const mutation of chooseMutants(ALWAYS)) t.test(mutation.name, (t) => finds(t, mutation));

@@ -1,6 +1,6 @@
 /** Every workload once and every profile at least once, with fixed seeds. The nightly suite runs all pairs with new ones. */
 import t from 'tap';
-import { coversAll, everyWorkload, type Pair, soak } from './soak.ts';
+import { coversAll, everyWorkload, type Pair, soak } from '../soak.ts';
 
 t.setTimeout(30 * 60_000);
 
