@@ -63,10 +63,11 @@ let
 
   # Opens ports on one interface of `hostNetwork`, or on all if it has no such interface.
   names = if cfg.hostNetwork == null then { } else (import ./host-network cfg.hostNetwork).names or { };
+  hasFirewalld = config.services.firewalld.enable or false;
   openOn = role: ports: {
     networking.firewall = mkIf cfg.openFirewall (mkMerge [
       (mkIf (!names ? ${role}) ports)
-      { interfaces = lib.optionalAttrs (names ? ${role}) { ${names.${role}} = ports; }; }
+      { interfaces = lib.optionalAttrs (names ? ${role} && !hasFirewalld) { ${names.${role}} = ports; }; }
     ]);
   };
 
@@ -306,6 +307,13 @@ in
             microvm.nixosModules.host of microvm.nix, or leave the setting out.
           '';
         }
+        {
+          assertion = !(cfg.openFirewall && hasFirewalld && (names ? cluster || names ? storage));
+          message = ''
+            services.n3x.openFirewall opens ports only on the interfaces of services.n3x.hostNetwork, and NixOS cannot do
+            that with firewalld: turn openFirewall off, and open the ports in services.firewalld.zones.
+          '';
+        }
       ];
 
       environment.systemPackages = [ cfg.package ];
@@ -373,7 +381,7 @@ in
       # Only counts with `filterForward`.
       networking.firewall.extraForwardRules = ''iifname "n3-br*" accept'';
     })
-    (mkIf (!config.networking.nftables.enable && !(config.services.firewalld.enable or false)) {
+    (mkIf (!config.networking.nftables.enable && !hasFirewalld) {
       networking.firewall.interfaces."n3-br+" = {
         allowedTCPPorts = [ 53 ];
         allowedUDPPorts = [
