@@ -36,6 +36,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/compatibility': ['gate', 'heavy'],
   'tests/e2e': ['system', 'heavy'],
   'tests/e2e/gate': ['gate', 'heavy'],
+  'tests/evaluation': ['gate', 'light'],
   'tests/hosts': ['system', 'heavy'],
   'tests/hosts/gate': ['gate', 'heavy'],
   'tests/hosts/machine': ['machines', 'heavy'],

@@ -8,15 +8,12 @@ import { nixString } from './nix.ts';
 const CHECK = /^nix\/checks\/[^/]+\.nix$/;
 
 /** The files that the package and the NixOS module are made from. */
-export function moduleSources(): string[] {
-  const files = allFiles().filter((path) => /^nix\/(?!checks\/|dev-shell\.nix)/.test(path));
-  return ['flake.nix', ...files];
-}
+export const MODULE_SOURCES = allFiles().filter((path) => /^flake\.nix$|^nix\/(?!checks\/|dev-shell\.nix)/.test(path));
 
 function packageItem(system: string): Item {
   return {
     name: `package/${system}`,
-    sources: [...moduleSources(), 'pnpm-lock.yaml'],
+    sources: [...MODULE_SOURCES, 'pnpm-lock.yaml'],
     run: async (nix) => {
       const { own, checked, overlaid } = (await nix.evaluate(`{
         own = n3x.packages.${system}.default.drvPath;
@@ -37,16 +34,18 @@ function shellItem(system: string): Item {
   };
 }
 
-/** Each specialisation is a whole system. Together they need more memory than most machines have. */
-async function evaluateApart(nix: Nix, check: string): Promise<void> {
-  const { names } = (await nix.evaluate(`{
-    names = lib.mapAttrs (_: node: lib.attrNames node.specialisation) ${check}.nodes;
-    rest = (${check}.extendNixOS { module.specialisation = lib.mkForce { }; }).drvPath;
-  }`)) as { names: Record<string, string[]> };
-  for (const [node, specialisations] of Object.entries(names)) {
+/**
+ * Each specialisation is a whole system, and together they need more memory than most machines have. They differ in
+ * their units, which are the same on all architectures, so one of those is enough.
+ */
+async function evaluateApart(nix: Nix, check: string, system: string): Promise<void> {
+  await nix.evaluate(`(${check}.extendNixOS { module.specialisation = lib.mkForce { }; }).drvPath`);
+  if (system !== SYSTEMS[0]) return;
+  const names = await nix.evaluate(`lib.mapAttrs (_: node: lib.attrNames node.specialisation) ${check}.nodes`);
+  for (const [node, specialisations] of Object.entries(names as Record<string, string[]>)) {
     for (const name of specialisations) {
-      const system = `${check}.nodes.${nixString(node)}.specialisation.${nixString(name)}.configuration`;
-      await nix.evaluate(`${system}.system.build.toplevel.drvPath`);
+      const config = `${check}.nodes.${nixString(node)}.specialisation.${nixString(name)}.configuration`;
+      await nix.evaluate(`${config}.system.build.toplevel.drvPath`);
     }
   }
 }
@@ -59,9 +58,9 @@ function checkItem(file: string, system: string): Item {
   const tables = text.match(/(?<=\.\.\/\.\.\/)[\w/.-]+\.json/g) ?? [];
   return {
     name: `check/${name}/${system}`,
-    sources: ['flake.nix', file, ...tables, ...(hasModule ? [...moduleSources(), 'nix/checks/shared/'] : [])],
+    sources: ['flake.nix', file, ...tables, ...(hasModule ? [...MODULE_SOURCES, 'nix/checks/shared/'] : [])],
     run: async (nix) => {
-      if (/\bspecialisation\b/.test(text)) await evaluateApart(nix, check);
+      if (/\bspecialisation\b/.test(text)) await evaluateApart(nix, check, system);
       else await nix.evaluate(`${check}.drvPath`);
     },
   };

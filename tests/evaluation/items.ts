@@ -1,9 +1,11 @@
 /** Everything that `npm run nix:eval` evaluates. */
+import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
+import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
 
 /** Each lists its items without Nix. */
-const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems];
+const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, exampleItems];
 
 /** All items. */
 export function allItems(): Item[] {

@@ -8,6 +8,8 @@ import type { Store } from './store.ts';
 const OLDEST = { major: 2, minor: 18 };
 /** Time limit for one evaluation in ms. */
 const TIMEOUT_MS = 3_600_000;
+/** Nix collects no garbage until it has used this much memory, which is enough for one system. */
+const HEAP = '1500M';
 const OUTPUT_BYTES_MAX = 67_108_864;
 
 /** Where and with what expressions are evaluated. */
@@ -81,7 +83,8 @@ export async function evaluate(setup: Setup, expression: string, files: Files = 
     join(here, 'evaluated.nix'),
   ];
   // The settings of this machine and its user must not change the result.
-  const env = { PATH: process.env['PATH'], HOME: directory, NIX_CONF_DIR: directory, NO_COLOR: '1' };
+  const own = { PATH: process.env['PATH'], HOME: directory, NIX_CONF_DIR: directory, NO_COLOR: '1' };
+  const env = { ...own, GC_INITIAL_HEAP_SIZE: HEAP };
   const options = { env, timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX, ...(signal && { signal }) };
   return await new Promise((resolve, reject) => {
     execFile(program, args, options, (error, stdout, stderr) => {
