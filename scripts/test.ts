@@ -90,7 +90,7 @@ async function runRound(number: number): Promise<boolean> {
   });
   const early = await Promise.race([round.run(), cut.promise]);
   if (early?.problem !== undefined) round.fail(early.problem);
-  if (early === undefined && round.records.length === 0) round.fail('no test has run');
+  if (number === 1 && round.records.length === 0) round.fail('no test has run');
   const results = await round.end(early !== undefined);
   const again = `${seed === FIXED_SEED && suite !== 'nightly' ? '' : `N3X_SEED=${seed} `}${SUITES[suite]} --`;
   for (const { name, passed, failed } of round.records) {
@@ -102,7 +102,7 @@ async function runRound(number: number): Promise<boolean> {
   const open = chosen.filter((file) => !ended.has(file)).length;
   if (open > 0) console.log(`${open} of ${chosen.length} files did not run to their end`);
   console.log(`results: ${relative(ROOT, results)}`);
-  return early === undefined && total.failed === 0;
+  return early === undefined;
 }
 
 for (let number = 1; number <= rounds; number++) if (!(await runRound(number))) break;

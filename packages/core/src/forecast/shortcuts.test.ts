@@ -14,7 +14,7 @@ import { forecastDeaths, forecastHost } from './forecast.ts';
 import { snapshotOf } from './sandbox.ts';
 import { clusterWith } from './test-cluster.ts';
 
-const RUNS = { numRuns: 40, seed: 1 };
+const RUNS = { numRuns: 40 };
 const NO_PORTS = { source: { kind: 'inline' } } as const;
 const TRAITS: Partial<VmSpecInput>[] = [
   {},

@@ -232,7 +232,7 @@ t.test('whatever happens on the way, no VM runs twice, and all come to rest', (t
         if (String(on) !== String(wanted)) throw new Error(`${vm.name} runs on [${on}], not on [${wanted}]`);
       }
     }),
-    { numRuns: 60, seed: 7 },
+    { numRuns: 60 },
   );
   t.end();
 });
