@@ -10,7 +10,6 @@ const FILES = {
   'fails.ts': `${TAP}t.test('equal', async (t) => { t.pass(); t.equal(1, 2); });`,
   'throws.ts': `${TAP}t.test('before', async (t) => { t.pass(); });\nthrow new Error('cannot load');`,
   'exits.ts': `${TAP}await t.test('before', async (t) => { t.pass(); });\nprocess.exit(0);`,
-  'hangs.ts': `${TAP}await t.test('for ever', async () => { setInterval(() => {}, 1_000); await new Promise(() => {}); });`,
   'tears.ts': `${TAP}t.teardown(() => {});`,
   'last.ts': `${TAP}await t.test('one', async (t) => { t.pass(); });`,
   'seed.ts': `${TAP}import fc from 'fast-check';\nt.equal(fc.readConfigureGlobal().seed, 4711);`,
@@ -31,8 +30,7 @@ t.test('every file gives its own result, whatever became of the one before', asy
       cwd: directory,
       env: { ...process.env, N3X_SEED: '4711' },
       jobs,
-      // This includes the start of a process, which takes seconds on a busy machine.
-      timeout: 12,
+      timeout: 300,
       onFile: (result) => results.set(result.name.slice(directory.length + 1), result),
     });
     const counts = Object.fromEntries([...results].map(([name, { passed, failed }]) => [name, [passed, failed]]));
@@ -45,10 +43,19 @@ t.test('every file gives its own result, whatever became of the one before', asy
       'empty.ts': [0, 1],
     });
     t.ok((counts['exits.ts']?.[1] ?? 0) > 0, 'a file that ends the process fails');
-    t.ok((counts['hangs.ts']?.[1] ?? 0) > 0, 'so does one that hangs');
     t.type(results.get('good.ts')?.cpuMs, 'number');
     t.equal(results.size, files.length);
     t.match(results.get('tears.ts')?.text, /inside a test/);
     t.match(results.get('throws.ts')?.text, /cannot load/);
   }
+});
+
+t.test('a file that hangs is ended, and the next one gets its turn', async (t) => {
+  const directory = t.testdir({ 'hangs.mjs': 'setInterval(() => {}, 1_000); await new Promise(() => {});' });
+  const file = join(directory, 'hangs.mjs');
+  const results: FileResult[] = [];
+  const onFile = (result: FileResult) => void results.push(result);
+  await runTogether([file, file], { cwd: directory, env: process.env, jobs: 1, timeout: 2, onFile });
+  const ended = { name: file, failed: 1, text: /ended with SIGKILL/ };
+  t.match(results, [ended, ended]);
 });
