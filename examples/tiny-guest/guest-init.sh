@@ -9,12 +9,26 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs dev /dev
 say() { echo "tiny-guest: $*"; }
 
-for module in /lib/*.ko; do
-  insmod "$module" 2>/dev/null || say "the module $module does not load"
-done
-
 . /etc/tiny-guest.conf
+
+if [ "${1:-}" = on-disk ]; then
+  mount -t tmpfs run /run
+else
+  for module in /lib/*.ko; do
+    insmod "$module" 2>/dev/null || say "the module $module does not load"
+  done
+  # A volume at / gets a copy of this system, and this script begins again there.
+  for entry in $mounts; do
+    case $entry in *:/:*) ;; *) continue ;; esac
+    mkdir /disk && mount -t "${entry##*:}" "/dev/${entry%%:*}" /disk || continue
+    for path in /bin /etc /init /lib* /root /usr; do [ ! -e "$path" ] || cp -af "$path" /disk; done
+    rm -f /disk/etc/resolv.conf
+    exec switch_root /disk /init on-disk
+  done
+fi
+
 hostname "$name"
+ports=${ports:-80}
 
 # Parameters for this script in the kernel's command line.
 has() { grep -qw -- "$1" /proc/cmdline; }
@@ -26,7 +40,7 @@ for entry in $mounts; do
   device=/dev/${entry%%:*}
   rest=${entry#*:}
   mkdir -p "${rest%%:*}"
-  if mount -t "${rest#*:}" "$device" "${rest%%:*}"; then
+  if [ "${rest%%:*}:${1:-}" = /:on-disk ] || mount -t "${rest#*:}" "$device" "${rest%%:*}"; then
     boots=$(($(cat "${rest%%:*}/.boots" 2>/dev/null || echo 0) + 1))
     echo $boots >"${rest%%:*}/.boots"
     say "mounted ${rest%%:*} from $device, boot $boots of this volume"
@@ -34,6 +48,22 @@ for entry in $mounts; do
     say "cannot mount ${rest%%:*} from $device"
   fi
 done
+
+if [ -n "$settings_script" ]; then
+  [ -z "$settings" ] || { mkdir -p /etc/n3x && echo "$settings" >/etc/n3x/settings; }
+  sh -ec "$settings_script" || say "has no settings"
+  (cd /root && cat /run/n3x/vm/keys/root >>.ssh/authorized_keys) 2>/dev/null
+  # Adds networkd's files to the networks, in the form that the function static takes.
+  for file in /run/systemd/network/*.network.d/*.conf; do
+    [ ! -e "$file" ] || networks="$networks
+$(awk -F= '
+      $1 == "Destination" { routes = routes " " $2 "," }
+      $1 == "Gateway" { routes = routes $2 }
+      { all[$1] = all[$1] (all[$1] == "" ? "" : " ") $2 }
+      END { print all["MACAddress"] "|" all["Address"] "|" routes "|" all["DNS"] "|" all["MTUBytes"] "|" all["Domains"] }
+    ' "$file")"
+  done
+fi
 
 if [ -n "$secrets_script" ] && sh -ec "$secrets_script"; then
   say "has the secrets" $(ls /run/n3x/secrets)
@@ -191,7 +221,7 @@ if has tiny.write; then
       seq $written $((written + 2000)) >"$path/other.$((written % 50))"
       printf '%12d\n' $written | dd of="$path/count" conv=notrunc,fsync 2>/dev/null
     done
-    sizes=$(cat /sys/block/vd?/size)
+    sizes=$(for disk in /sys/block/vd?; do [ "$(cat "$disk/ro")" = 1 ] || cat "$disk/size"; done)
     [ "$sizes" = "${said:-}" ] || say "writes to its volumes, and has the sizes" $sizes
     said=$sizes
   done &

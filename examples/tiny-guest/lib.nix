@@ -33,6 +33,7 @@ let
     optionalAttrs = condition: attrs: if condition then attrs else { };
     mapAttrsToList = f: attrs: map (name: f name attrs.${name}) (attrNames attrs);
     nameValuePair = name: value: { inherit name value; };
+    genAttrs = names: f: listToAttrs (map (name: nameValuePair name (f name)) names);
     unique = builtins.foldl' (found: x: if elem x found then found else found ++ [ x ]) [ ];
     hasPrefix = prefix: text: builtins.substring 0 (builtins.stringLength prefix) text == prefix;
     escapeShellArg = value: "'${builtins.replaceStrings [ "'" ] [ "'\\''" ] (toString value)}'";
@@ -46,6 +47,10 @@ let
     mkForce = mkOverride 50;
     # All lines come in the order of their modules.
     mkAfter = content: content;
+    mkOrder = _: content: content;
+
+    # All programs are the machine's own.
+    makeBinPath = _: "/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
 
     nixosSystem = import ./nixos-system.nix;
     trivial.release = "0.0";

@@ -135,12 +135,11 @@
           inherit (config.networking) hostName;
           networks = config.systemd.network.networks or { };
           secretsScript = config.systemd.services.n3x-secrets.script or "";
+          settingsScript = config.systemd.services.n3x-settings.script or "";
+          settings = config.environment.etc."n3x/settings".text or "";
+          hasLogin = config.services.openssh.enable or false;
           freezeHook = config.environment.etc."n3x/freeze-hook".text or "";
-          sshKeys =
-            if config.services.openssh.enable or false then
-              config.users.users.root.openssh.authorizedKeys.keys or [ ]
-            else
-              [ ];
+          sshKeys = config.users.users.root.openssh.authorizedKeys.keys or [ ];
         };
       };
       declaredRunner = {
@@ -151,6 +150,6 @@
 
   config = {
     microvm.kernelParams = config.boot.kernelParams;
-    system.build.toplevel = config.microvm.declaredRunner.toplevel;
+    system.build.toplevel = config.microvm.runner.${config.microvm.hypervisor}.toplevel;
   };
 }

@@ -37,7 +37,13 @@ rm -rf .initrd.*
 mkdir -p $root/bin $root/etc $root/lib
 cp "$busybox" $root/bin/busybox
 cp @init@ $root/init
-cp @guestConfig@ $root/etc/tiny-guest.conf
+set -- @deviceArgs@
+{
+  cat @guestConfig@
+  printf "name='%s' vcpu=%s memory_mib=%s\n" "$name" @vcpu@ @mem@
+  echo "ports='$(echo "$*" | grep -o 'hostfwd=tcp:[^, ]*' | sed 's/.*://' | sort -nu | tr '\n' ' ' | sed 's/ $//')'"
+  case " $*" in *" user,id="*) echo user_net=yes ;; *) echo user_net=no ;; esac
+} >$root/etc/tiny-guest.conf
 chmod 755 $root/init
 # Copies a program with the libraries that its loader lists.
 add_program() {
@@ -54,7 +60,7 @@ if [ -n "$keys" ]; then
     home=$root/root
     mkdir -p "$home/.ssh"
     add_program "$dropbear" dropbear
-    cp "$keys" "$home/.ssh/authorized_keys"
+    cat "$keys" >"$home/.ssh/authorized_keys"
   else
     echo "microvm-run: no ssh server for $name: install dropbear or set N3X_GUEST_DROPBEAR" >&2
   fi
@@ -144,4 +150,4 @@ exec "$qemu" -name "$name" $machine $cpu -m @mem@M -smp @vcpu@ \
   -append "console=$console reboot=t panic=-1 quiet cryptomgr.notests $quirks"@kernelParams@ \
   -chardev stdio,id=stdio,signal=off -serial chardev:stdio \
   -chardev pipe,id=ctl,path="$name.ctl" -mon chardev=ctl,mode=readline $qmp \
-  @deviceArgs@
+  "$@"

@@ -9,11 +9,20 @@
 let
   args = {
     inherit lib config;
-    options = { };
+    # Modules ask whether microvm.nix knows an option.
+    options.microvm = declared.microvm mergeTree;
     modulesPath = throw "tiny-guest has no NixOS modules to import from modulesPath";
     pkgs = {
       inherit system lib;
       stdenv.hostPlatform = { inherit system; };
+      runtimeShell = "/bin/sh";
+      writeText =
+        name: text:
+        derivation {
+          inherit name system text;
+          builder = "/bin/sh";
+          args = [ "-c" ''printf %s "$text" >$out'' ];
+        };
     };
   }
   // specialArgs;

@@ -8,8 +8,12 @@
   microvm,
   # The options of systemd-networkd that the guest's init supports.
   networks ? { },
-  # Keys that may log in as root. Without any, no ssh server runs.
+  # Whether it has an ssh server, and keys that may log in as root beside those in its settings.
+  hasLogin ? false,
   sshKeys ? [ ],
+  # The script of the service that unpacks the VM's settings, and the settings themselves if they have no disk.
+  settingsScript ? "",
+  settings ? "",
   # The script of the service that unpacks the VM's secrets.
   secretsScript ? "",
   # The script that qemu-ga calls around a freeze.
@@ -43,17 +47,12 @@ let
   indexed = list: builtins.genList (i: (builtins.elemAt list i) // { inherit i; }) (lib.length list);
 
   forwards = lib.filter (f: f.from == "host") microvm.forwardPorts;
-  guestPorts = lib.unique (map (f: f.guest.port) (lib.filter (f: f.proto == "tcp") forwards));
 
   # The destination, and optionally a gateway.
   route = r: "${r.Destination},${r.Gateway or ""}";
 
-  # Shell variables for the guest's init.
+  # Shell variables for the guest's init. The runner adds those that differ between VMs with the same system.
   guestConfig = builtins.toFile "tiny-guest-config" ''
-    name=${lib.escapeShellArg hostName}
-    vcpu=${toString microvm.vcpu}
-    memory_mib=${toString microvm.mem}
-    ports=${lib.escapeShellArg (toString (if guestPorts == [ ] then [ 80 ] else guestPorts))}
     mounts=${
       lib.escapeShellArg (
         lib.concatMapStringsSep " " (v: "vd${letter v.i}:${toString v.mountPoint}:${v.fsType}") (
@@ -77,7 +76,8 @@ let
       )
     }
     secrets_script=${lib.escapeShellArg secretsScript}
-    user_net=${if lib.filter (i: i.type == "user") microvm.interfaces == [ ] then "no" else "yes"}
+    settings_script=${lib.escapeShellArg settingsScript}
+    settings=${lib.escapeShellArg settings}
   '';
 
   authorizedKeys = builtins.toFile "authorized-keys" (lib.concatMapStrings (key: key + "\n") sshKeys);
@@ -132,7 +132,7 @@ let
     deviceArgs = lib.escapeShellArgs (netArgs ++ volumeArgs ++ microvm.qemu.extraArgs);
     init = "${./guest-init.sh}";
     guestConfig = "${guestConfig}";
-    authorizedKeys = if sshKeys == [ ] then "" else "${authorizedKeys}";
+    authorizedKeys = lib.optionalString (hasLogin && (sshKeys != [ ] || settingsScript != "")) "${authorizedKeys}";
     freezeHook =
       if builtins.elem "tiny.agent" microvm.kernelParams then "${builtins.toFile "freeze-hook" freezeHook}" else "";
     preStart = microvm.preStart;
@@ -169,7 +169,7 @@ let
   // lib.optionalAttrs (taps != [ ]) { tap-interfaces = lib.concatMapStringsSep "\n" (i: i.id) taps; };
 
   build =
-    name: script:
+    name: buildCommand:
     derivation {
       inherit name system;
       builder = "/bin/sh";
@@ -178,12 +178,15 @@ let
         ''
           PATH=/usr/bin:/bin:/run/current-system/sw/bin
           command -v mkdir >/dev/null || { echo "tiny-guest is built with the machine's own tools: set sandbox = false" >&2; exit 1; }
-          ${script}
+          ${buildCommand}
         ''
       ];
+    }
+    // {
+      overrideAttrs = change: build name (change { inherit buildCommand; }).buildCommand;
     };
 
-  toplevel = build "tiny-guest-system-${hostName}" ''
+  toplevel = build "tiny-guest-system" ''
     mkdir -p $out
     ln -s ${./guest-init.sh} $out/init
     ln -s ${guestConfig} $out/config

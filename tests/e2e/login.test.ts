@@ -135,3 +135,20 @@ await t.test('a guest without a login says how to get one', async (t) => {
   t.match(refused, { code: 1, stdout: '' });
   t.match(refused.stderr, /vm web\nhint: n3xctl vm update web --ssh-key FILE --wait/);
 });
+
+t.test('a VM with --disk keeps a file wherever it was written, and one without starts empty', async (t) => {
+  const keeps = async (name: string, ...flags: string[]): Promise<boolean> => {
+    const made = ['vm', 'create', name, '--memory', '160M', '--ssh-key', `${key}.pub`, ...flags, ...BOOT];
+    const inside = (command: string) => n1.ctl(['vm', 'ssh', name, '-i', key, '--', command], PATIENT);
+    t.match(await n1.ctl(made, PATIENT), { code: 0 });
+    t.match(await inside('mkdir -p /opt/app && echo kept >/opt/app/file'), { code: 0 });
+    t.match(await n1.ctl(['vm', 'restart', name, ...BOOT], PATIENT), { code: 0 });
+    const { stdout } = await inside('cat /opt/app/file || echo gone');
+    t.match(stdout, /^(?:kept|gone)\n$/);
+    t.match((await n1.ctl(['vm', 'show', name])).stdout, stdout === 'kept\n' ? 'all its files last' : 'starts empty');
+    t.match(await n1.ctl(['vm', 'stop', name, ...BOOT], PATIENT), { code: 0 });
+    return stdout === 'kept\n';
+  };
+  t.equal(await keeps('lasting', '--disk', '256M'), true);
+  t.equal(await keeps('fleeting'), false);
+});

@@ -1,11 +1,12 @@
 /** Everything that `npm run nix:eval` evaluates. */
 import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
+import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
 
 /** Each lists its items without Nix. */
-const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, exampleItems];
+const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, exampleItems, guestItems];
 
 /** All items. */
 export function allItems(): Item[] {

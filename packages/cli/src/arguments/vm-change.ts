@@ -1,9 +1,11 @@
 /** The flags of `vm update`, applied to an existing spec. */
+import { formatSizeMib } from '@n3x/core/model/quantity';
 import type { PathBase } from './flake-reference.ts';
 import { parsePlacement } from './placement.ts';
 import { editedLabels, splitRemovals, type VmChangeFlags, without } from './removals.ts';
 import { UsageError } from './usage-error.ts';
 import { flakeSource, INLINE_FLAGS, inlineSource, otherFields, written } from './vm-request.ts';
+import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 
 /** A spec as the API gives it. */
 type Spec = import('@n3x/core/api/schemas').VmView['spec'];
@@ -25,13 +27,41 @@ function changedSource(spec: Spec, name: string, flags: VmChangeFlags, base: Pat
     };
   }
   if (source.kind === 'flake' || describesGuest(flags).length === 0) return source;
-  const { interfaces, ...named } = inlineSource(flags, base);
+  const { disk, ...others } = flags;
+  const { interfaces, volumes, ...named } = inlineSource(others, base);
   // Ports need an interface for them, and the VM may have one already.
   const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
   const all = flags.net === undefined && has ? source.interfaces : interfaces;
-  const { sshKeys, ...others } = source;
+  const { sshKeys, ...kept } = source;
   const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
-  return { ...others, ...login, ...named, ...(all === undefined ? {} : { interfaces: all }) };
+  const lists = { volumes: changedVolumes(name, source.volumes, disk, volumes), interfaces: all ?? source.interfaces };
+  return { ...kept, ...login, ...named, ...lists };
+}
+
+/** `--volume` replaces the other volumes, and `--disk` changes only the size of the one at `/`. */
+function changedVolumes(
+  name: string,
+  before: readonly VolumeInput[],
+  disk: string | undefined,
+  given: readonly VolumeInput[] | undefined,
+): VolumeInput[] {
+  const isRoot = ({ mountPoint }: VolumeInput) => mountPoint === DISK_MOUNT;
+  const root = before.find(isRoot);
+  const all = [...(given ?? before)];
+  if (root !== undefined && !all.some((one) => isRoot(one) || one.name === root.name)) {
+    all.splice(before.indexOf(root), 0, root);
+  }
+  if (disk === undefined) return all;
+  if (root === undefined) {
+    const size = disk === 'none' ? 'SIZE' : formatSizeMib(parseDisk(disk).sizeMib);
+    const wayOut = `stop it, and run \`n3xctl volume create ${name} root:${size}:/\``;
+    throw new UsageError(`--disk: ${name} has no disk, and an update adds no volume: ${wayOut}`);
+  }
+  if (disk === 'none') {
+    const wayOut = `stop ${name}, and run \`n3xctl volume detach ${name}/${root.name}\``;
+    throw new UsageError(`--disk: an update removes no volume: ${wayOut}`);
+  }
+  return all.map((one) => (isRoot(one) ? { ...one, sizeMib: parseDisk(disk).sizeMib } : one));
 }
 
 /**

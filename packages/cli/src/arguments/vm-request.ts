@@ -15,7 +15,7 @@ import { nameInProject } from './project-name.ts';
 import { parseSshKeys } from './ssh-keys.ts';
 import { UsageError } from './usage-error.ts';
 import { withDefaults } from './vm-defaults.ts';
-import { type AskedVolume, parseSize, parseVolume, type VolumeInput } from './volume.ts';
+import { type AskedVolume, parseDisk, parseSize, parseVolume, type VolumeInput } from './volume.ts';
 
 /** Flags of `vm create` that say what is asked for, as written. */
 export interface VmCreateFlags extends PlacementFlags, HealthFlags {
@@ -23,6 +23,7 @@ export interface VmCreateFlags extends PlacementFlags, HealthFlags {
   readonly vcpu?: string;
   readonly memory?: string;
   readonly hypervisor?: string;
+  readonly disk?: string;
   readonly volume?: readonly string[];
   readonly net?: readonly string[];
   readonly forward?: readonly string[];
@@ -51,6 +52,7 @@ type SpecInput = VmCreateRequest['spec'];
 /** Flags that describe a guest inline, by the name of their value. */
 export const INLINE_FLAGS = [
   'hypervisor',
+  'disk',
   'volume',
   'net',
   'forward',
@@ -101,7 +103,10 @@ export function inlineSource(
 ): InlineSource {
   const interfaces = flags.net === undefined ? undefined : interfacesOf(flags.net, flags.forward);
   const forwards = flags.forward?.map(parseForward);
-  const volumes = flags.volume?.map((text) => volumeInput(parseVolume(text), found));
+  const volumes = withDisk(
+    flags.disk,
+    flags.volume?.map((text) => volumeInput(parseVolume(text), found)),
+  );
   const reference = (flag: string, ref: string) => {
     if (ref.includes('#')) throw new UsageError(`${flag}: "${ref}" has an attribute; name only the flake`);
     return absoluteFlake(flag, ref, base);
@@ -124,6 +129,17 @@ export function inlineSource(
     ...(flags.microvm === undefined ? {} : { microvm: reference('--microvm', flags.microvm) }),
     ...(flags.sshKey === undefined ? {} : { sshKeys: parseSshKeys(flags.sshKey, base) }),
   };
+}
+
+/** The volumes with the one of `--disk` in front. */
+function withDisk(text: string | undefined, volumes: VolumeInput[] | undefined): VolumeInput[] | undefined {
+  if (text === undefined) return volumes;
+  const disk = parseDisk(text);
+  const twin = volumes?.find(({ name, mountPoint }) => name === disk.name || mountPoint === disk.mountPoint);
+  if (twin === undefined) return [disk, ...(volumes ?? [])];
+  throw new UsageError(
+    `--disk is the volume ${disk.name} at /, so it cannot go with --volume ${twin.name}: leave one out`,
+  );
 }
 
 /** The values of `--net`: interfaces, or the one word that says that there are none. */

@@ -19,6 +19,19 @@ export function parseSize(flag: string, text: string): number {
   return size.mib;
 }
 
+/** The mount point of the volume that `--disk` makes. */
+export const DISK_MOUNT = '/';
+/** The least for `--disk`, in MiB. A smaller number most likely lacks its unit. */
+const DISK_MIB_MIN = 256;
+
+/** Reads `--disk SIZE`: the volume that holds all files of a guest. Throws `UsageError`. */
+export function parseDisk(text: string): VolumeInput {
+  const sizeMib = parseSize('--disk', text);
+  if (sizeMib >= DISK_MIB_MIN) return { name: 'root', sizeMib, mountPoint: DISK_MOUNT };
+  const hint = /^\d+$/.test(text) ? `; a number without a unit counts MiB, so did you mean ${text}G?` : '';
+  throw new UsageError(`--disk: "${text}" is too small for a guest: the least is ${DISK_MIB_MIN}M${hint}`);
+}
+
 /** Reads a mount point. Throws `UsageError`; `flag` is named in it. */
 export function parseMountPoint(flag: string, text: string): string {
   if (text.startsWith('/')) return text;

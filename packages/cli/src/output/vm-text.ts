@@ -6,7 +6,7 @@ import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { backupFields, lastBackupCell } from './backup-text.ts';
-import { keysText } from './guest-text.ts';
+import { filesText, keysText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
@@ -135,6 +135,8 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
       `Volume ${volume.name}`,
       `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)} ${volume.fsType}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
     ]),
+    ['Files', filesText(source)],
+    ...(vm.stateVersion === undefined ? [] : [['State version', vm.stateVersion] as const]),
     ...source.modules.map((module): readonly [string, string] => [
       'Module',
       module.kind === 'flake' ? `${module.ref}#${module.attribute}` : printable(module.name),

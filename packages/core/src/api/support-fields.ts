@@ -10,7 +10,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   state phase power reason message summary note severity cause step membership role removed verdict uncovered overQuota
   failover strategy policy hypervisor mode protocol fsType mountPoint shape bridge link system features kernel firewall shaping
   version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway vxlan exclude dns macs mac family
-  interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner maxUnavailable offline
+  interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner stateVersion built.template maxUnavailable offline
   purpose consistency snapshot line backend mirror engine snapshots by keep hosts
   labels.* ownLabels.* requireLabels.* pools.path
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names

@@ -1,185 +1,72 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { machineIdOf } from '../model/machine-id.ts';
-import { type Allocation, hypervisorSchema, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { hypervisorSchema, vmSpecSchema } from '../model/vm.ts';
 import { type FlakeInput, findUnsupported, writeFlake } from './flake-writer.ts';
+import { testGuest } from './test-guests.ts';
 
-function flakeInput(spec: VmSpecInput, name = 'web'): FlakeInput {
-  const parsed = vmSpecSchema.parse(spec);
-  const { source } = parsed;
-  const interfaces = source.kind === 'inline' ? source.interfaces : [];
-  const forwards = source.kind === 'inline' ? source.forwards : [];
-  const allocation: Allocation = {
-    cid: 42,
-    macs: interfaces.map((_, index) => `02:00:00:00:00:0${index}`),
-    interfaceNames: interfaces.map((_, index) => `n3x42x${index}`),
-    hostPorts: forwards.map((forward, index) => forward.hostPort ?? 20_000 + index),
-  };
-  return {
-    name,
-    uid: 'uid-1',
-    spec: parsed,
-    allocation,
-    system: 'x86_64-linux',
-    nixpkgs: 'github:NixOS/nixpkgs/nixos-unstable',
-    microvm: 'github:microvm-nix/microvm.nix',
-  };
-}
+const KEY = `ssh-ed25519 ${'A'.repeat(68)} me "and" $you`;
+const textOf = (input: FlakeInput): string => writeFlake(input).files['flake.nix'] ?? '';
 
-t.test('a flake reads like one that a person wrote', async (t) => {
-  const { files, unsupported, lockable } = writeFlake(
-    flakeInput({
-      vcpu: 2,
-      memoryMib: 1024,
-      source: {
-        kind: 'inline',
-        interfaces: [{ type: 'user' }, { type: 'macvtap', link: 'eth0' }],
-        forwards: [{ guestPort: 80, hostPort: 8080 }],
-        volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }],
-        modules: [
-          { kind: 'text', name: 'my module.nix', text: '{ }' },
-          { kind: 'flake', ref: 'github:me/modules', attribute: 'web' },
-          { kind: 'flake', ref: 'github:me/modules', attribute: 'lib.modules.db' },
-        ],
-      },
-    }),
-  );
+t.test('a flake has its inputs, its modules in their order, and the options of its VM', async (t) => {
+  const source = {
+    interfaces: [{ type: 'user' as const }, { type: 'macvtap' as const, link: 'eth0' }],
+    forwards: [{ guestPort: 80, hostPort: 8080 }],
+    volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }],
+    modules: [
+      { kind: 'text' as const, name: 'my module.nix', text: '{ }' },
+      { kind: 'flake' as const, ref: 'github:me/modules', attribute: 'web' },
+      { kind: 'flake' as const, ref: 'github:me/modules', attribute: 'lib.modules.db' },
+    ],
+  };
+  const { files, unsupported } = writeFlake(testGuest('web', source, { vcpu: 2, memoryMib: 1024 }));
   t.same(unsupported, []);
-  t.equal(lockable, true);
-  t.same(Object.keys(files), ['modules/0-my-module.nix', 'modules/agent.nix', 'flake.nix']);
-  t.equal(
-    files['flake.nix'],
-    `# Written by n3x for the microVM web. Changes here are lost at its next build.
-{
-  inputs = {
-    nixpkgs = {
-      url = "github:NixOS/nixpkgs/nixos-unstable";
-    };
-    microvm = {
-      url = "github:microvm-nix/microvm.nix";
-      inputs = {
-        nixpkgs = {
-          follows = "nixpkgs";
-        };
-      };
-    };
-    module1 = {
-      url = "github:me/modules";
-    };
-    module2 = {
-      url = "github:me/modules";
-    };
-  };
-
-  outputs = inputs: {
-    nixosConfigurations.web = inputs.nixpkgs.lib.nixosSystem {
-      system = "x86_64-linux";
-      modules = [
-        inputs.microvm.nixosModules.microvm
-        {
-          networking = {
-            hostName = "web";
-          };
-          microvm = {
-            hypervisor = "qemu";
-            vcpu = 2;
-            mem = 1024;
-            interfaces = [
-              {
-                type = "user";
-                id = "n3x42x0";
-                mac = "02:00:00:00:00:00";
-              }
-              {
-                type = "macvtap";
-                id = "n3x42x1";
-                mac = "02:00:00:00:00:01";
-                macvtap = {
-                  link = "eth0";
-                  mode = "bridge";
-                };
-              }
-            ];
-            forwardPorts = [
-              {
-                from = "host";
-                proto = "tcp";
-                host = {
-                  port = 8080;
-                };
-                guest = {
-                  port = 80;
-                };
-              }
-            ];
-            volumes = [
-              {
-                image = "data.img";
-                size = 64;
-                autoCreate = false;
-                mountPoint = "/data";
-                fsType = "ext4";
-                serial = "data";
-              }
-            ];
-            vsock = {
-              cid = 42;
-            };
-            kernelParams = [
-              "n3x.name=web"
-              "n3x.uid=uid-1"
-            ];
-          };
-        }
-        ({ lib, ... }: {
-          fileSystems."/data".device = lib.mkOverride 90 "/dev/disk/by-label/data";
-        })
-        ({ config, lib, ... }: {
-          microvm.declaredRunner = lib.mkDefault (
-            let runner = config.microvm.runner.\${config.microvm.hypervisor}; in
-            if config.microvm.systemSymlink then runner else runner.overrideAttrs (before: {
-              buildCommand = before.buildCommand + ''
-                ln -s \${builtins.unsafeDiscardStringContext config.system.build.toplevel} $out/share/microvm/system
-              '';
-            })
-          );
-        })
-        ({ options, ... }: {
-          config =
-            if options ? networking && options.networking ? firewall then
-              {
-                networking = {
-                  firewall = {
-                    allowedTCPPorts = [
-                      80
-                    ];
-                    allowedUDPPorts = [ ];
-                  };
-                };
-              }
-            else
-              { };
-        })
-        ./modules/0-my-module.nix
-        inputs.module1.nixosModules.web
-        inputs.module2.lib.modules.db
-        ({ lib, ... }: {
-          fileSystems."/data".autoResize = lib.mkOverride 1200 true;
-          services.fstrim.enable = lib.mkOverride 1200 true;
-        })
-        ./modules/agent.nix
-      ];
-    };
-  };
-}
-`,
-  );
+  const modules = ['defaults', 'identity', 'runner', 'settings', '0-my-module', 'agent', 'user-ids'];
+  t.same(Object.keys(files), ['n3x-settings', ...modules.map((name) => `modules/${name}.nix`), 'flake.nix']);
+  const flat = (files['flake.nix'] ?? '').replace(/\s+/g, ' ');
+  for (const part of [
+    'nixpkgs = { url = "github:NixOS/nixpkgs/nixos-unstable"; };',
+    'microvm = { url = "github:microvm-nix/microvm.nix"; inputs = { nixpkgs = { follows = "nixpkgs"; }; }; };',
+    'module2 = { url = "github:me/modules"; };',
+    './modules/0-my-module.nix inputs.module1.nixosModules.web inputs.module2.lib.modules.db',
+    'fileSystems."/data".autoResize = lib.mkOverride 1200 true;',
+    '(import ./modules/user-ids.nix [ "/data" ])',
+    'nixosConfigurations.web = guest',
+    'networking = { hostName = "web"; }; microvm = { hypervisor = "qemu"; vcpu = 2; mem = 1024;',
+    '{ type = "macvtap"; id = "n3x42x1"; mac = "02:00:00:00:2a:01"; macvtap = { link = "eth0"; mode = "bridge"; }; }',
+    '{ from = "host"; proto = "tcp"; host = { port = 8080; }; guest = { port = 80; }; }',
+    '{ image = "data.img"; size = 64; autoCreate = false; mountPoint = "/data"; fsType = "ext4"; serial = "data"; }',
+    'vsock = { cid = 45; }; kernelParams = [ "n3x.name=web" "n3x.uid=uid-42" ];',
+  ]) {
+    t.ok(flat.includes(part), part);
+  }
 });
 
-t.test('directories of this host are not locked', async (t) => {
-  const input = flakeInput({ source: { kind: 'inline' } });
-  t.equal(writeFlake({ ...input, microvm: 'path:/srv/microvm' }).lockable, false);
-  t.equal(writeFlake({ ...input, nixpkgs: '/srv/nixpkgs' }).lockable, false);
+t.test('the state version is the one of the VM, else the release', async (t) => {
+  t.match(textOf(testGuest('web')), 'system.stateVersion = lib.mkOverride 1200 lib.trivial.release;');
+  t.match(textOf({ ...testGuest('web'), stateVersion: '25.05' }), 'stateVersion = lib.mkOverride 1200 "25.05";');
+});
+
+t.test('settings are in the system only if the hypervisor has no room for their disk', async (t) => {
+  const volumes = (count: number) => Array.from({ length: count }, (_, at) => ({ name: `v${at}`, sizeMib: 1 }));
+  const taps = (count: number) => Array.from({ length: count }, () => ({ type: 'tap' as const }));
+  const isInSystem = (...args: Parameters<typeof testGuest>) => textOf(testGuest(...args)).includes('"n3x/settings"');
+  t.equal(isInSystem('web', { hypervisor: 'alioth' }), true);
+  t.equal(isInSystem('web', { hypervisor: 'stratovirt', volumes: volumes(4) }), false);
+  t.equal(isInSystem('web', { hypervisor: 'stratovirt', volumes: volumes(4) }, { secrets: ['a'] }), true);
+  t.equal(isInSystem('web', { volumes: volumes(16), interfaces: taps(3) }), false);
+  t.equal(isInSystem('web', { volumes: volumes(16), interfaces: taps(4) }), true);
+});
+
+t.test('volumes keep the ids of users where NixOS cannot', async (t) => {
+  const keepers = (...mounts: (string | undefined)[]) => {
+    const volumes = mounts.map((mountPoint, at) => {
+      return { name: `v${at}`, sizeMib: 64, mountPoint, fsType: mountPoint === '/fat' ? 'vfat' : 'ext4' } as const;
+    });
+    return /user-ids.nix (\[[^\]]*\])/.exec(textOf(testGuest('db', { volumes })))?.[1]?.replace(/\s+/g, ' ');
+  };
+  t.equal(keepers('/data', '/fat', undefined, '/run/x', '/home'), '[ "/data" "/home" ]');
+  for (const path of ['/', '/var', '/var/lib']) t.equal(keepers('/data', path), undefined, path);
+  t.equal(keepers(), undefined);
 });
 
 t.test('what a hypervisor cannot do is named', async (t) => {
@@ -207,10 +94,8 @@ t.test('names of modules become file names, whatever they are', async () => {
       fc.string({ unit: 'grapheme', minLength: 1, maxLength: 128 }),
       fc.string({ minLength: 1 }),
       (name, text) => {
-        const { files } = writeFlake(
-          flakeInput({ source: { kind: 'inline', modules: [{ kind: 'text', name, text }] } }),
-        );
-        const [file] = Object.keys(files);
+        const { files } = writeFlake(testGuest('web', { modules: [{ kind: 'text', name, text }] }));
+        const file = Object.keys(files).find((one) => one.startsWith('modules/0'));
         return file !== undefined && /^modules\/0-[A-Za-z0-9_-]*\.nix$/.test(file) && files[file] === text;
       },
     ),
@@ -221,10 +106,10 @@ t.test(
   'a file system is mounted by the label that it bears, and by its place where another has the same',
   async (t) => {
     const source = (...names: string[]) => ({
-      source: { kind: 'inline' as const, volumes: names.map((name) => ({ name, sizeMib: 1, mountPoint: `/${name}` })) },
+      volumes: names.map((name) => ({ name, sizeMib: 1, mountPoint: `/${name}` })),
     });
     const labels = (names: string[], volumes: { name: string; madeAs?: string }[]): string[] => {
-      const text = writeFlake({ ...flakeInput(source(...names)), volumes }).files['flake.nix'] ?? '';
+      const text = textOf({ ...testGuest('web', source(...names)), volumes });
       t.notMatch(text, /label = /, 'microvm.nix would warn of it');
       return names.map((name) => {
         const device = new RegExp(`fileSystems."/${name}".device = lib.mkOverride 90 "/dev/disk/by-label/(\\w+)";`);
@@ -239,10 +124,7 @@ t.test(
 
 t.test('no hypervisor is handed what it has not', async (t) => {
   for (const hypervisor of hypervisorSchema.options) {
-    const { files } = writeFlake(
-      flakeInput({ source: { kind: 'inline', hypervisor, volumes: [{ name: 'data', sizeMib: 1, fsType: 'vfat' }] } }),
-    );
-    const text = files['flake.nix'] ?? '';
+    const text = textOf(testGuest('web', { hypervisor, volumes: [{ name: 'data', sizeMib: 1, fsType: 'vfat' }] }));
     t.equal(text.includes('vsock'), hypervisor !== 'stratovirt', `${hypervisor}: vsock`);
     t.equal(
       text.includes('serial ='),
@@ -255,25 +137,16 @@ t.test('no hypervisor is handed what it has not', async (t) => {
 });
 
 t.test('a login, where somebody may log in', async (t) => {
-  const key = `ssh-ed25519 ${'A'.repeat(68)} me "and" $you`;
-  const text = (source: Omit<Extract<VmSpecInput['source'], { kind: 'inline' }>, 'kind'>) =>
-    writeFlake(flakeInput({ source: { kind: 'inline', ...source } })).files['flake.nix'] ?? '';
-  t.notMatch(text({}), /ssh/);
-  const user = text({ interfaces: [{ type: 'user' }], sshKeys: [key] });
-  t.match(user, `keys = [\n            "ssh-ed25519 ${'A'.repeat(68)} me \\"and\\" \\$you"\n          ];`);
-  t.match(user, /openFirewall = lib.mkDefault true;/, 'only its host can come in');
-  t.match(
-    text({ interfaces: [{ type: 'user' }, { type: 'tap' }], sshKeys: [key] }),
-    /openFirewall = lib.mkDefault false;/,
-  );
-  const withoutVsock = { hypervisor: 'stratovirt' as const, interfaces: [{ type: 'tap' as const }], sshKeys: [key] };
-  t.match(text(withoutVsock), /openFirewall = lib.mkDefault true;/, 'there is no other way in');
+  t.notMatch(textOf(testGuest('web')), /login/);
+  const { files } = writeFlake(testGuest('web', { sshKeys: [KEY] }));
+  t.match(files['flake.nix'], './modules/login.nix');
+  const having = Object.keys(files).filter((file) => files[file]?.includes('AAAA'));
+  t.same(having, ['n3x-settings'], 'the key is no part of the system');
 });
 
 t.test('a machine id is given to new VMs, and those that are there keep theirs', async (t) => {
-  const before = flakeInput({ source: { kind: 'inline' } });
-  t.notMatch(writeFlake(before).files['flake.nix'], /machineId/);
-  const machineId = machineIdOf('uid-1');
-  const now = writeFlake({ ...before, allocation: { ...before.allocation, machineId } }).files['flake.nix'];
-  t.match(now, `machineId = "${machineId}";`);
+  const now = testGuest('web');
+  const { machineId, ...allocation } = now.allocation;
+  t.notMatch(textOf({ ...now, allocation }), /machineId/);
+  t.match(textOf(now), `machineId = "${machineId}";`);
 });

@@ -2,27 +2,30 @@
  * Writes the flake of a VM that is described inline. It imports nixpkgs and microvm.nix, and sets microvm.nix's options
  * (nixos-modules/microvm/options.nix) from the VM's spec and allocation. Pure: text in, text out.
  *
- * Forwarded ports are opened in the guest's firewall. NixOS enables one by default, and a forwarded port behind it
- * would be unreachable.
+ * The values of one VM go only into its runner. So Nix gives VMs with the same modules and mounts the same store disk
+ * and initrd.
  */
 import { assert } from '../base/assert.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
-  type Forward,
   forwardsItself,
   type GuestModule,
+  type InlineSource,
   type VmSpec,
   type Volume,
 } from '../model/vm.ts';
 import { localName } from '../model/vm-name.ts';
 import { type AttachedVolume, fileSystemLabel } from '../model/volume.ts';
-import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
-import { sshLogin } from './login.ts';
-import { guestNetwork } from './network.ts';
+import { HYPERVISOR_SUPPORT, hasRoomForSettings } from './hypervisor-support.ts';
+import { LOGIN_MODULE } from './login.ts';
+import { routeCommands } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
-import { type LabelledMount, mountsByLabel, SYSTEM_LINK } from './runner-modules.ts';
+import { afterTapUp, type LabelledMount, mountsByLabel, RUNNER_MODULE } from './runner-modules.ts';
 import { SECRETS_MODULE } from './secrets.ts';
+import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
+import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
+import { idKeepers, USER_IDS_MODULE } from './user-ids.ts';
 import { AGENT_MODULE, growAndTrim } from './volume-care.ts';
 
 /** Everything needed to write a flake. */
@@ -38,6 +41,8 @@ export interface FlakeInput {
   /** Default flake references, for a spec that names none. */
   readonly nixpkgs: string;
   readonly microvm: string;
+  /** NixOS's `system.stateVersion`, unless a module sets it. Default: the release of nixpkgs. */
+  readonly stateVersion?: string | undefined;
 }
 
 /** A flake as files. */
@@ -48,52 +53,90 @@ export interface WrittenFlake {
    * Requests that the hypervisor or microvm.nix cannot fulfil, one per line. If there are any, the flake will not work.
    */
   readonly unsupported: readonly string[];
-  /** Whether its inputs can be locked. A directory on this host cannot, because its content may change. */
-  readonly lockable: boolean;
 }
 
 /** Serial numbers of virtio disks have at most 20 bytes (virtio 1.2, section 5.2.4). */
 const SERIAL_BYTES = 20;
 
-/** The flake of a VM with an inline source; it exports `nixosConfigurations.<name>`. */
-export function writeFlake(input: FlakeInput): WrittenFlake {
-  const { source } = input.spec;
-  assert(source.kind === 'inline', 'n3x writes flakes for inline sources only');
-  const nixpkgs = source.nixpkgs ?? input.nixpkgs;
-  const microvm = source.microvm ?? input.microvm;
-  const files: Record<string, string> = {};
+/**
+ * The flake of a VM with an inline source; it exports `nixosConfigurations.<name>`. `outputs` are further outputs. They
+ * can call `guest`, which evaluates the VM with other {@link ownOptions}.
+ */
+export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, NixValue>> = {}): WrittenFlake {
+  const source = inlineOf(input);
+  const files: Record<string, string> = { [SETTINGS_DISK]: settingsDisk(guestFiles(source, input.allocation)) };
   const inputs: Record<string, NixValue> = {
-    nixpkgs: { url: nixpkgs },
-    microvm: { url: microvm, inputs: { nixpkgs: { follows: 'nixpkgs' } } },
+    nixpkgs: { url: source.nixpkgs ?? input.nixpkgs },
+    microvm: { url: source.microvm ?? input.microvm, inputs: { nixpkgs: { follows: 'nixpkgs' } } },
   };
-  const modules: NixExpression[] = [];
-  for (const [index, module] of source.modules.entries()) {
-    modules.push(module.kind === 'text' ? textModule(index, module, files) : flakeModule(index, module, inputs));
-  }
-  if (input.spec.secrets !== undefined) {
-    files['modules/secrets.nix'] = SECRETS_MODULE;
-    modules.push(expression('./modules/secrets.nix'));
-  }
-  if (source.volumes.some(({ mountPoint }) => mountPoint !== undefined)) {
-    modules.push(growAndTrim(source.volumes));
-    if (source.hypervisor === 'qemu') {
-      files['modules/agent.nix'] = AGENT_MODULE;
-      modules.push(expression('./modules/agent.nix'));
-    }
-  }
-  if (source.forwards.length > 0) modules.unshift(openPorts(source.forwards));
-  if (source.sshKeys !== undefined) modules.unshift(sshLogin(source, source.sshKeys));
-  const { machineId } = input.allocation;
-  if (machineId !== undefined) modules.unshift(withMachineId(machineId));
-  const network = guestNetwork(input.spec, input.allocation);
-  modules.unshift(SYSTEM_LINK, ...network.modules);
+  const file = (name: string, text: string, argument?: string): NixExpression => {
+    const path = `modules/${name}.nix`;
+    files[path] = text;
+    return expression(argument === undefined ? `./${path}` : `(import ./${path} ${argument})`);
+  };
   const mounts = labelledMounts(source.volumes, input.volumes);
-  if (mounts.length > 0) modules.unshift(mountsByLabel(mounts));
-  const networking = { hostName: localName(input.name) };
-  const configuration = { networking, microvm: microvmOptions(input), ...network.options };
-  files['flake.nix'] = flakeText(input, inputs, configuration, modules);
-  const refs = [nixpkgs, microvm, ...source.modules.flatMap((module) => (module.kind === 'flake' ? [module.ref] : []))];
-  return { files, unsupported: findUnsupported(input.spec), lockable: !refs.some(isLocal) };
+  const isMounting = source.volumes.some(({ mountPoint }) => mountPoint !== undefined);
+  const keepers = idKeepers(source.volumes);
+  const routes = routeCommands(source, input.allocation);
+  const modules = [
+    file('defaults', DEFAULTS_MODULE, 'inputs.nixpkgs'),
+    file('identity', IDENTITY_MODULE),
+    file('runner', RUNNER_MODULE),
+    file('settings', SETTINGS_MODULE),
+    lastingOptions(input),
+    portsOfFirewalld(source),
+    ...(routes.length === 0 ? [] : [afterTapUp(routes)]),
+    ...(source.sshKeys === undefined ? [] : [file('login', LOGIN_MODULE)]),
+    ...(mounts.length === 0 ? [] : [mountsByLabel(mounts)]),
+    ...source.modules.map((module, index) =>
+      module.kind === 'text' ? file(fileName(index, module), module.text) : flakeModule(index, module, inputs),
+    ),
+    ...(input.spec.secrets === undefined ? [] : [file('secrets', SECRETS_MODULE)]),
+    ...(isMounting ? [growAndTrim(source.volumes)] : []),
+    ...(isMounting && source.hypervisor === 'qemu' ? [file('agent', AGENT_MODULE)] : []),
+    ...(keepers.length === 0 ? [] : [file('user-ids', USER_IDS_MODULE, nixValue(keepers, '          '))]),
+  ];
+  files['flake.nix'] = flakeText(input, inputs, modules, outputs);
+  return { files, unsupported: findUnsupported(input.spec) };
+}
+
+/** The source of a VM that n3x writes a flake for. */
+export function inlineOf({ spec }: Pick<FlakeInput, 'spec'>): InlineSource {
+  assert(spec.source.kind === 'inline', 'n3x writes flakes for inline sources only');
+  return spec.source;
+}
+
+/** The options that have the values of one VM, as a module. */
+export function ownOptions(input: FlakeInput): NixExpression {
+  const { machineId } = input.allocation;
+  const options = { networking: { hostName: localName(input.name) }, microvm: microvmOptions(input) };
+  // microvm.nix knows the machine id since March 2026. The check is inside `config`, which is evaluated once all options
+  // are known. Around it, the check would cause infinite recursion.
+  const id = `lib.optionalAttrs (options.microvm or { } ? machineId) { microvm.machineId = ${nixValue(machineId ?? '')}; }`;
+  return expression(`({ lib, options, ... }: {
+      config = lib.mkMerge [
+        ${nixValue(options, '        ')}${machineId === undefined ? '' : `\n        (${id})`}
+      ];
+    })`);
+}
+
+/** The state version, and the way in which the settings reach the guest. Without room for a disk, they are in its system. */
+function lastingOptions({ spec, stateVersion }: FlakeInput): NixExpression {
+  const text = `builtins.readFile ./${SETTINGS_DISK}`;
+  const disk = `(builtins.toFile "${SETTINGS_DISK}" (${text}))`;
+  // microvm.nix refuses an image that Nix knows to be a store path. The comment in the script keeps it in the store.
+  const image = `builtins.unsafeDiscardStringContext ${disk}`;
+  const settings = hasRoomForSettings(spec)
+    ? `microvm.preStart = "# Its settings are in " + ${disk};
+          microvm.volumes = lib.mkOrder 1600 [
+            { image = ${image}; size = 1; readOnly = true; autoCreate = false; mountPoint = null; }
+          ];`
+    : `environment.etc."n3x/settings".text = ${text};`;
+  const version = stateVersion === undefined ? 'lib.trivial.release' : nixValue(stateVersion);
+  return expression(`({ lib, ... }: {
+          system.stateVersion = lib.mkOverride 1200 ${version};
+          ${settings}
+        })`);
 }
 
 /**
@@ -119,11 +162,8 @@ export function findUnsupported(spec: VmSpec): string[] {
   return problems;
 }
 
-function microvmOptions({ name, uid, spec, allocation }: FlakeInput): {
-  readonly [option: string]: NixValue | undefined;
-} {
-  const { source } = spec;
-  assert(source.kind === 'inline', 'options come from an inline source');
+function microvmOptions({ name, uid, spec, allocation }: FlakeInput): NixValue {
+  const source = inlineOf({ spec });
   const { hypervisor } = source;
   const support = HYPERVISOR_SUPPORT[hypervisor];
   return {
@@ -145,8 +185,13 @@ function microvmOptions({ name, uid, spec, allocation }: FlakeInput): {
     })),
     volumes: source.volumes.map((volume) => volumeOptions(volume, support.volumeSerial)),
     vsock: support.vsock ? { cid: allocation.cid } : undefined,
-    kernelParams: [`n3x.name=${name}`, ...(/^[\w.:-]+$/.test(uid) ? [`n3x.uid=${uid}`] : [])],
+    kernelParams: [`n3x.name=${name}`, ...(isKernelWord(uid) ? [`n3x.uid=${uid}`] : [])],
   };
+}
+
+/** Whether a text needs no quotes on a kernel line or in a shell. */
+export function isKernelWord(text: string): boolean {
+  return /^[\w.:-]+$/.test(text);
 }
 
 /**
@@ -188,26 +233,24 @@ function volumeOptions(volume: Volume, serial: boolean): NixValue {
 function flakeText(
   input: FlakeInput,
   inputs: Readonly<Record<string, NixValue>>,
-  configuration: { readonly [name: string]: NixValue | undefined },
   modules: readonly NixExpression[],
+  outputs: Readonly<Record<string, NixValue>>,
 ): string {
-  const list = [
-    'inputs.microvm.nixosModules.microvm',
-    nixValue(configuration, '        '),
-    ...modules.map((m) => m.nix),
-  ];
+  const list = ['inputs.microvm.nixosModules.microvm', 'own', ...modules.map(({ nix }) => nix)];
   return `# Written by n3x for the microVM ${input.name}. Changes here are lost at its next build.
 {
   inputs = {
 ${nixBindings(inputs, '    ')}  };
 
-  outputs = inputs: {
-    nixosConfigurations.${nixName(input.name)} = inputs.nixpkgs.lib.nixosSystem {
+  outputs = inputs: let
+    guest = own: inputs.nixpkgs.lib.nixosSystem {
       system = ${nixValue(input.system)};
       modules = [
 ${list.map((item) => `        ${item}\n`).join('')}      ];
     };
-${aliasText(input.name)}  };
+  in {
+    nixosConfigurations.${nixName(input.name)} = guest ${ownOptions(input).nix};
+${aliasText(input.name)}${nixBindings(outputs, '    ')}  };
 }
 `;
 }
@@ -219,46 +262,10 @@ function aliasText(name: string): string {
   return `    nixosConfigurations.${path} = inputs.self.nixosConfigurations.${nixName(name)};\n`;
 }
 
-/**
- * Opens the forwarded ports. The check for a firewall is inside `config`, which is evaluated once all options are
- * known. Around it, the check would cause infinite recursion in the module system.
- */
-function openPorts(forwards: readonly Forward[]): NixExpression {
-  const portsOf = (protocol: Forward['protocol']): number[] => [
-    ...new Set(forwards.filter((entry) => entry.protocol === protocol).map((entry) => entry.guestPort)),
-  ];
-  const firewall = { allowedTCPPorts: portsOf('tcp'), allowedUDPPorts: portsOf('udp') };
-  const opened = nixValue({ networking: { firewall } }, '              ');
-  return expression(`({ options, ... }: {
-          config =
-            if options ? networking && options.networking ? firewall then
-              ${opened}
-            else
-              { };
-        })`);
-}
-
-/** Sets the machine id where microvm.nix knows the option, which is since March 2026. The check is as in {@link openPorts}. */
-function withMachineId(machineId: string): NixExpression {
-  return expression(`({ options, ... }: {
-          config =
-            if options ? microvm && options.microvm ? machineId then
-              { microvm.machineId = ${nixValue(machineId)}; }
-            else
-              { };
-        })`);
-}
-
-/** Writes a module into its own file, named after the module. */
-function textModule(
-  index: number,
-  module: GuestModule & { kind: 'text' },
-  files: Record<string, string>,
-): NixExpression {
-  const base = module.name.replace(/\.nix$/, '').replace(/[^A-Za-z0-9_-]+/g, '-');
-  const file = `modules/${index}-${base.slice(0, 48)}.nix`;
-  files[file] = module.text;
-  return expression(`./${file}`);
+/** The name of the file of a user's module, without its ending. */
+function fileName(index: number, { name }: GuestModule & { kind: 'text' }): string {
+  const base = name.replace(/\.nix$/, '').replace(/[^A-Za-z0-9_-]+/g, '-');
+  return `${index}-${base.slice(0, 48)}`;
 }
 
 /** `name` means `nixosModules.name` of the flake. A name with dots is the path of any output. */
@@ -277,9 +284,4 @@ function allocated<T>(values: readonly T[], index: number): T {
   const value = values[index];
   assert(value !== undefined, `the allocation has an entry for number ${index}`);
   return value;
-}
-
-/** Whether the reference is a directory on this host. */
-function isLocal(ref: string): boolean {
-  return /^(?:\/|\.|~|path:|git\+file:)/.test(ref);
 }

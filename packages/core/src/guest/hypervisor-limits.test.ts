@@ -46,10 +46,11 @@ t.test('what one should know', async (t) => {
   const x86 = { name: 'n1', facts: sampleFacts({ system: 'x86_64-linux', features: ['microvm'] }) };
   const arm = { name: 'n2', facts: sampleFacts({ system: 'aarch64-linux', features: [] }) };
   const notes = (hypervisor: Hypervisor, hosts = [x86, arm]) => hypervisorNotes(spec({ hypervisor }), hosts);
-  for (const one of ['qemu', 'cloud-hypervisor', 'crosvm'] as const) t.same(notes(one), [], one);
+  for (const one of ['qemu', 'cloud-hypervisor'] as const) t.same(notes(one), [], one);
+  t.match(notes('crosvm'), [/^guests on crosvm need NixOS's scripted initrd/]);
   for (const one of ['kvmtool', 'stratovirt', 'alioth'] as const) {
     t.match(notes(one), [/cannot ask a guest to shut down: each stop/], one);
-    t.equal(notes(one, []).length, 1, 'whatever hosts there are');
+    t.equal(notes(one, []).length, one === 'stratovirt' ? 1 : 2, 'whatever hosts there are');
   }
   t.same(notes('firecracker', [x86]), []);
   t.match(notes('firecracker'), [/shut down on n2: each stop/]);
@@ -57,7 +58,7 @@ t.test('what one should know', async (t) => {
   t.same(hypervisorNotes(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
   t.match(hypervisorNotes(spec({}, { memoryMib: 2048 }), []), [/exactly 2G.*2049M/]);
   t.same(hypervisorNotes(spec({}, { memoryMib: 2049 }), []), []);
-  t.same(hypervisorNotes(spec({ hypervisor: 'crosvm' }, { memoryMib: 2048 }), []), []);
+  t.same(hypervisorNotes(spec({ hypervisor: 'cloud-hypervisor' }, { memoryMib: 2048 }), []), []);
   const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
   t.match(hypervisorNotes(bridged, [x86, arm]), [/bridge need qemu-bridge-helper, which is missing on n2$/]);
   const helped = { name: 'n3', facts: sampleFacts({ features: ['bridge-helper'] }) };

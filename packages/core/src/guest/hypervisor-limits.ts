@@ -60,7 +60,7 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   const { source, placement } = spec;
   if (source.kind !== 'inline') return [];
   const { hypervisor, interfaces } = source;
-  const { shutdown } = HYPERVISOR_SUPPORT[hypervisor];
+  const { shutdown, scriptedInitrd } = HYPERVISOR_SUPPORT[hypervisor];
   const candidates = [...hosts].filter(
     ({ name, facts }) =>
       facts !== undefined &&
@@ -73,6 +73,11 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
     const where = shutdown.length === 0 || hard.length === candidates.length ? '' : ` on ${named(hard)}`;
     notes.push(
       `${hypervisor} cannot ask a guest to shut down${where}: each stop, update and move cuts the guest off like a power failure`,
+    );
+  }
+  if (scriptedInitrd === true) {
+    notes.push(
+      `guests on ${hypervisor} need NixOS's scripted initrd, which NixOS 26.11 plans to remove: a later --rebuild may need another hypervisor`,
     );
   }
   const bare = source.volumes.filter(({ mountPoint }) => mountPoint === undefined).map(({ name }) => name);

@@ -3,7 +3,7 @@
  * silently ignores the option. Limits of the hypervisors themselves are from their own documentation.
  */
 import type { NixSystem } from '../model/names.ts';
-import type { Hypervisor, Interface } from '../model/vm.ts';
+import type { Hypervisor, Interface, VmSpec } from '../model/vm.ts';
 
 interface Support {
   /** Network interface types that its runner supports. */
@@ -16,6 +16,8 @@ interface Support {
   readonly shutdown: readonly NixSystem[];
   /** Its runner reports that the guest has booted (sd_notify(3)). */
   readonly notify: boolean;
+  /** Its guests boot with NixOS's scripted initrd, because microvm.nix cannot use the one with systemd there. */
+  readonly scriptedInitrd?: true;
   /** Most volumes, not counting the guest's store. */
   readonly volumes?: number;
   /** Most network interfaces. */
@@ -45,11 +47,11 @@ export const HYPERVISOR_SUPPORT: Readonly<Record<Hypervisor, Support>> = {
   },
   crosvm: {
     interfaces: ['tap', 'macvtap'],
-    ...{ vsock: true, volumeSerial: true, shutdown: EVERYWHERE, notify: false },
+    ...{ vsock: true, volumeSerial: true, shutdown: EVERYWHERE, notify: false, scriptedInitrd: true },
   },
   kvmtool: {
     interfaces: ['user', 'tap', 'macvtap'],
-    ...{ vsock: true, volumeSerial: false, shutdown: [], notify: false },
+    ...{ vsock: true, volumeSerial: false, shutdown: [], notify: false, scriptedInitrd: true },
   },
   stratovirt: {
     interfaces: ['tap', 'macvtap'],
@@ -59,8 +61,17 @@ export const HYPERVISOR_SUPPORT: Readonly<Record<Hypervisor, Support>> = {
   },
   alioth: {
     interfaces: ['tap'],
-    ...{ vsock: true, volumeSerial: false, shutdown: [], notify: false },
+    ...{ vsock: true, volumeSerial: false, shutdown: [], notify: false, scriptedInitrd: true },
     // Its runner passes an option for disks that alioth does not know.
     volumes: 0,
   },
 };
+
+/** Whether the hypervisor of an inline VM takes one more disk, for the settings of its guest. */
+export function hasRoomForSettings({ source, secrets }: VmSpec): boolean {
+  if (source.kind !== 'inline') return false;
+  const { volumes: volumesMax = Number.POSITIVE_INFINITY, slots } = HYPERVISOR_SUPPORT[source.hypervisor];
+  const disks = source.volumes.length + (secrets === undefined ? 0 : 1) + 1;
+  // The guest agent's serial port takes a slot too.
+  return disks <= volumesMax && (slots === undefined || disks + source.interfaces.length + 1 <= slots.max);
+}

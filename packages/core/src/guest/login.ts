@@ -4,25 +4,37 @@
  * options are NixOS's (services.openssh, services.getty). From systemd 256 on, sshd also listens on AF_VSOCK
  * (systemd-ssh-generator(8)).
  */
-import type { VmSpec } from '../model/vm.ts';
+import type { InlineSource } from '../model/vm.ts';
 import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
-import { expression, type NixExpression, nixValue } from './nix-text.ts';
 
-type InlineSource = Extract<VmSpec['source'], { kind: 'inline' }>;
-
-/** The NixOS module that lets `keys` log in. The user's modules can override it. */
-export function sshLogin(source: InlineSource, keys: readonly string[]): NixExpression {
+/** Whether the guest's firewall lets ssh in. */
+export function opensSshPort({ sshKeys, interfaces, hypervisor }: InlineSource): boolean {
   // Only the host can connect through user networking. Other networks are not needed if there is vsock.
-  const onlyHost = source.interfaces.every(({ type }) => type === 'user');
-  const open = onlyHost || !HYPERVISOR_SUPPORT[source.hypervisor].vsock;
-  return expression(`({ lib, ... }: {
-          services.openssh = {
-            enable = lib.mkDefault true;
-            openFirewall = lib.mkDefault ${open};
-            settings.PasswordAuthentication = lib.mkDefault false;
-            settings.KbdInteractiveAuthentication = lib.mkDefault false;
-          };
-          services.getty.autologinUser = lib.mkDefault "root";
-          users.users.root.openssh.authorizedKeys.keys = ${nixValue(keys, '          ')};
-        })`);
+  const onlyHost = interfaces.every(({ type }) => type === 'user');
+  return sshKeys !== undefined && (onlyHost || !HYPERVISOR_SUPPORT[hypervisor].vsock);
 }
+
+/** The module of the login. The user's modules can override it. */
+export const LOGIN_MODULE = `# Lets the keys in this VM's settings log in as root.
+{ lib, ... }:
+{
+  services.openssh = {
+    enable = lib.mkDefault true;
+    authorizedKeysFiles = [ "/run/n3x/vm/keys/%u" ];
+    # The settings say whether the port is open.
+    openFirewall = lib.mkOverride 1200 false;
+    # A guest without a disk makes its host keys at each start, and an RSA key takes seconds.
+    hostKeys = lib.mkOverride 1200 [
+      {
+        type = "ed25519";
+        path = "/etc/ssh/ssh_host_ed25519_key";
+      }
+    ];
+    settings.PasswordAuthentication = lib.mkDefault false;
+    settings.KbdInteractiveAuthentication = lib.mkDefault false;
+  };
+  services.getty.autologinUser = lib.mkDefault "root";
+  # NixOS cannot see the keys, and would refuse users.mutableUsers = false.
+  users.allowNoPasswordLogin = lib.mkDefault true;
+}
+`;

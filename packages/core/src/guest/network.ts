@@ -1,30 +1,21 @@
 /**
- * The network configuration of a guest that is described inline. It has two parts: systemd-networkd in the guest, which
- * finds interfaces by MAC, and the runner's tap-up script on the host, which routes addresses to a tap. The options
- * belong to NixOS (systemd.network) and microvm.nix (microvm.binScripts; its tap-up creates the taps).
+ * The network of a guest that is described inline. It has two parts: files for systemd-networkd in the guest, which
+ * finds interfaces by MAC (systemd.network(5)), and commands for the runner's tap-up script on the host, which route
+ * addresses to a tap.
  *
  * A routed tap connects just the host and one guest. The host has the same link-local address on every tap, and the
  * guest has its own address without a subnet. So guests reach each other only through the host.
  */
 import { ADDRESS_BITS, FAMILIES, type Family } from '../model/ip.ts';
 import { NAME_DOMAIN } from '../model/network-limits.ts';
-import type { Allocation, VmSpec } from '../model/vm.ts';
+import type { Allocation, InlineSource } from '../model/vm.ts';
 import type { AllocatedAddress } from '../model/vm-address.ts';
-import { expression, type NixExpression, type NixValue, nixString } from './nix-text.ts';
 
 /** The host's address as a routed guest sees it. */
 const HOST_ADDRESS: Readonly<Record<Family, string>> = { ipv4: '169.254.0.1', ipv6: 'fe80::1' };
 /** The same address as configured on the tap. */
 const HOST_ON_TAP: Readonly<Record<Family, string>> = { ipv4: '169.254.0.1/32', ipv6: 'fe80::1/64' };
 const EVERYTHING: Readonly<Record<Family, string>> = { ipv4: '0.0.0.0/0', ipv6: '::/0' };
-
-/** The network configuration of a guest. */
-export interface GuestNetwork {
-  /** Options of the guest; empty when it is on no network. */
-  readonly options: { readonly [name: string]: NixValue | undefined };
-  /** Modules, for settings that need more than options. */
-  readonly modules: readonly NixExpression[];
-}
 
 interface Interface {
   readonly given: AllocatedAddress;
@@ -34,9 +25,7 @@ interface Interface {
 }
 
 /** The interfaces that are on a network. */
-function interfacesOf(spec: VmSpec, allocation: Allocation): Interface[] {
-  const { source } = spec;
-  if (source.kind !== 'inline') return [];
+function interfacesOf(source: InlineSource, allocation: Allocation): Interface[] {
   return (allocation.addresses ?? []).map((given) => {
     const asked = source.interfaces[given.position];
     return {
@@ -48,53 +37,57 @@ function interfacesOf(spec: VmSpec, allocation: Allocation): Interface[] {
   });
 }
 
-/** The network of a guest with an inline source. */
-export function guestNetwork(spec: VmSpec, allocation: Allocation): GuestNetwork {
-  const interfaces = interfacesOf(spec, allocation);
-  if (interfaces.length === 0) return { options: {}, modules: [] };
+/**
+ * The lines of networkd's files, by their paths below `/run`. The settings are in a drop-in, so that they still count
+ * when a module adds to the same network, which replaces the main file.
+ */
+export function networkFiles(source: InlineSource, allocation: Allocation): Record<string, string[]> {
   // Only one interface per IP version gets a default route, because two would conflict.
   const defaults = new Set<Family>();
-  const networks: Record<string, NixValue> = {};
-  for (const one of interfaces) networks[`10-n3x-${one.given.position}`] = unit(one, defaults);
-  const routed = interfaces.filter((one) => one.routed);
-  return {
-    options: { systemd: { network: { networks } } },
-    modules: [NETWORKD, ...(routed.length === 0 ? [] : [tapUp(routed)])],
-  };
+  const files: Record<string, string[]> = {};
+  for (const one of interfacesOf(source, allocation)) {
+    const path = `systemd/network/10-n3x-${one.given.position}.network`;
+    files[path] = ['# The settings are in the drop-in.'];
+    files[`${path}.d/n3x.conf`] = unit(one, defaults);
+  }
+  return files;
 }
 
-/** Lets networkd manage the guest's other interfaces too. A guest can override this. */
-const NETWORKD = expression('({ lib, ... }: { networking.useNetworkd = lib.mkDefault true; })');
-
 /** One networkd file. `defaults` holds the IP versions that already have a default route. */
-function unit({ given, mac, routed }: Interface, defaults: Set<Family>): NixValue {
-  const address: string[] = [];
-  const routes: NixValue[] = [];
+function unit({ given, mac, routed }: Interface, defaults: Set<Family>): string[] {
+  const addresses: string[] = [];
+  const routes: string[] = [];
   for (const family of FAMILIES) {
     const ip = given[family];
     if (ip === undefined) continue;
-    address.push(`${ip.address}/${routed ? ADDRESS_BITS[family] : ip.prefix}`);
+    addresses.push(`Address=${ip.address}/${routed ? ADDRESS_BITS[family] : ip.prefix}`);
     // An IPv6 link-local address needs no route.
-    if (routed && family === 'ipv4') routes.push({ Destination: HOST_ON_TAP.ipv4, Scope: 'link' });
+    if (routed && family === 'ipv4') routes.push('[Route]', `Destination=${HOST_ON_TAP.ipv4}`, 'Scope=link');
     const gateway = routed ? HOST_ADDRESS[family] : ip.gateway;
     if (gateway === undefined || defaults.has(family)) continue;
     defaults.add(family);
-    routes.push({ Destination: EVERYTHING[family], Gateway: gateway, GatewayOnLink: routed ? true : undefined });
+    routes.push('[Route]', `Destination=${EVERYTHING[family]}`, `Gateway=${gateway}`);
+    if (routed) routes.push('GatewayOnLink=true');
   }
-  return {
-    matchConfig: { MACAddress: mac },
-    linkConfig: given.mtu === undefined ? undefined : { MTUBytes: String(given.mtu) },
-    address,
-    routes: routes.length === 0 ? undefined : routes,
-    dns: given.dns,
+  return [
+    '[Match]',
+    `MACAddress=${mac}`,
+    ...(given.mtu === undefined ? [] : ['[Link]', `MTUBytes=${given.mtu}`]),
+    '[Network]',
+    ...addresses,
+    ...(given.dns ?? []).map((server) => `DNS=${server}`),
     // So that a name without a domain means a VM on the same network.
-    domains: given.mtu === undefined ? undefined : [`${given.network}.${NAME_DOMAIN}`],
-  };
+    ...(given.mtu === undefined ? [] : [`Domains=${given.network}.${NAME_DOMAIN}`]),
+    ...routes,
+  ];
 }
 
-/** Commands for the host, after microvm.nix's tap-up has created the taps. Their effects disappear with the tap. */
-function tapUp(interfaces: readonly Interface[]): NixExpression {
-  const lines = interfaces.flatMap(({ given, tap }) => [
+/**
+ * Commands for the host, after the taps were created. `$ip` is iproute2's program. Their effects disappear with the tap.
+ */
+export function routeCommands(source: InlineSource, allocation: Allocation): string[] {
+  const routed = interfacesOf(source, allocation).filter((one) => one.routed);
+  return routed.flatMap(({ given, tap }) => [
     `$ip link set dev ${tap} up`,
     ...FAMILIES.flatMap((family) => {
       const ip = given[family];
@@ -107,10 +100,4 @@ function tapUp(interfaces: readonly Interface[]): NixExpression {
       ];
     }),
   ]);
-  // The unit that runs this script has no iproute2 in its path.
-  const ip = `\${if pkgs ? iproute2 then "\${pkgs.iproute2}/bin/ip" else "ip"}`;
-  const text = nixString(`\n${lines.join('\n')}\n`);
-  return expression(`({ lib, pkgs, ... }: {
-          microvm.binScripts.tap-up = lib.mkAfter ("ip=${ip}" + ${text});
-        })`);
 }

@@ -1,5 +1,9 @@
 /** Modules that replace parts of microvm.nix and NixOS with the way n3x does them. */
+import { z } from 'zod';
+import { stateVersionSchema } from '../model/built.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
+import { SECRETS_DISK } from './secrets.ts';
+import { SETTINGS_DISK } from './settings.ts';
 
 /** A file system that the guest finds by its label. */
 export interface LabelledMount {
@@ -22,18 +26,64 @@ export function mountsByLabel(mounts: readonly LabelledMount[]): NixExpression {
         })`);
 }
 
-/**
- * Adds the link `share/microvm/system`, which `microvm -l` reads and without which it stops. microvm.nix leaves it out
- * for a guest with a store disk, because it would keep the guest's packages on the host. This link does not: Nix does
- * not follow it.
- */
-export const SYSTEM_LINK: NixExpression = expression(`({ config, lib, ... }: {
-          microvm.declaredRunner = lib.mkDefault (
-            let runner = config.microvm.runner.\${config.microvm.hypervisor}; in
-            if config.microvm.systemSymlink then runner else runner.overrideAttrs (before: {
-              buildCommand = before.buildCommand + ''
-                ln -s \${builtins.unsafeDiscardStringContext config.system.build.toplevel} $out/share/microvm/system
-              '';
-            })
-          );
+/** Adds commands to the runner's tap-up script. The unit that runs it has no iproute2 in its path. */
+export function afterTapUp(commands: readonly string[]): NixExpression {
+  const ip = `\${if pkgs ? iproute2 then "\${pkgs.iproute2}/bin/ip" else "ip"}`;
+  return expression(`({ lib, pkgs, ... }: {
+          microvm.binScripts.tap-up = lib.mkAfter ("ip=${ip}" + ${nixString(`\n${commands.join('\n')}\n`)});
         })`);
+}
+
+/** The file in a runner with {@link RunnerNotes}. A runner lacks it if a module replaces `microvm.declaredRunner`. */
+export const NOTES_FILE = 'share/microvm/n3x.json';
+
+/** What the evaluation of a guest has found, so that n3xd needs no second one. */
+export const runnerNotesSchema = z.object({
+  vcpu: z.int().min(1),
+  mem: z.int().min(1),
+  /** Volumes and directories of the host that it keeps data in. */
+  disks: z.int().min(0),
+  stateVersion: stateVersionSchema.optional().catch(undefined),
+  /** A shell, and a search path with coreutils and iproute2. */
+  shell: z.string(),
+  path: z.string(),
+});
+/** What the evaluation of a guest has found. */
+export type RunnerNotes = z.infer<typeof runnerNotesSchema>;
+
+/** A Nix function that counts the disks with data in `config.microvm`: all but the store, the secrets and the settings. */
+export const COUNT_DISKS = `microvm:
+    builtins.length (builtins.filter (one: builtins.match "${SECRETS_DISK}|.*-${SETTINGS_DISK}" (one.image or "") == null) microvm.volumes)
+    + builtins.length (builtins.filter (share: share.source != "/nix/store") microvm.shares)`;
+
+/**
+ * Adds the notes, and the link `share/microvm/system`, which `microvm -l` reads and without which it stops. microvm.nix
+ * leaves the link out for a guest with a store disk, because it would keep the guest's packages on the host. This link
+ * does not: Nix does not follow it.
+ */
+export const RUNNER_MODULE = `# Adds to the runner what n3x and the microvm command read from it.
+{ config, lib, pkgs, ... }:
+let
+  inherit (config) microvm;
+  host = microvm.vmHostPackages or pkgs;
+  countDisks = ${COUNT_DISKS};
+  notes = builtins.toJSON {
+    inherit (microvm) vcpu mem;
+    inherit (config.system) stateVersion;
+    disks = countDisks microvm;
+    shell = host.runtimeShell;
+    path = lib.makeBinPath [ host.coreutils host.iproute2 ];
+  };
+in
+{
+  microvm.declaredRunner = lib.mkDefault (
+    microvm.runner.\${microvm.hypervisor}.overrideAttrs (before: {
+      buildCommand = before.buildCommand + ''
+        printf '%s\\n' \${lib.escapeShellArg notes} >$out/${NOTES_FILE}
+        [ -L $out/share/microvm/system ] ||
+          ln -s \${builtins.unsafeDiscardStringContext config.system.build.toplevel} $out/share/microvm/system
+      '';
+    })
+  );
+}
+`;

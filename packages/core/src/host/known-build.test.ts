@@ -8,13 +8,13 @@ const PINS = [{ ref: 'github:NixOS/nixpkgs', locked: `github:NixOS/nixpkgs/${'a'
 const LATER = [{ ref: 'github:NixOS/nixpkgs', locked: `github:NixOS/nixpkgs/${'b'.repeat(40)}` }];
 
 /** The host's driver says what its runner was built from. */
-function tell(host: Host, pins: typeof PINS): void {
+function tell(host: Host, pins: typeof PINS, more: { stateVersion?: string } = {}): void {
   const { vms } = host.driver;
   const observe = host.driver.observe.bind(host.driver);
   host.driver.observe = () =>
     observe().map((vm) => {
       const runner = vms.get(vm.name)?.currentRunner;
-      return runner === undefined ? vm : { ...vm, built: { runner, pins } };
+      return runner === undefined ? vm : { ...vm, built: { runner, pins, ...more } };
     });
   host.driver.boot();
   host.settle();
@@ -60,5 +60,22 @@ t.test('to build anew is to look again, and to go back brings what was there', (
   tell(host, PINS);
   host.cluster.apply({ type: 'vmUpdate', name: 'web', spec: sampleSpec({ memoryMib: 300 }), rebuild: false });
   t.same(told(host), { pins: PINS });
+  t.end();
+});
+
+t.test('a rebuild drops the references of a guest, but not its state version', (t) => {
+  const host = new Host();
+  host.run();
+  host.cluster.apply({
+    type: 'vmUpdate',
+    name: 'web',
+    spec: sampleSpec({ source: { kind: 'inline' } }),
+    rebuild: false,
+  });
+  host.settle();
+  tell(host, PINS, { stateVersion: '25.05' });
+  host.cluster.apply({ type: 'vmUpdate', name: 'web', spec: host.vm().spec, rebuild: true });
+  t.same(told(host), {});
+  t.equal(driverVm(host.vm(), 1).stateVersion, '25.05');
   t.end();
 });

@@ -111,7 +111,10 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
 function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
   const generation = buildGeneration(vm);
   if (own?.built === undefined || (own.managed?.builtGeneration ?? 0) < generation) return vm.status.built;
-  return { ...own.built, generation, rebuilds: vm.revision?.rebuilds ?? 0 };
+  // The driver can only guess the state version of a user's own flake.
+  const { stateVersion: _guessed, ...ofFlake } = own.built;
+  const built = vm.spec.source.kind === 'inline' ? own.built : ofFlake;
+  return { ...built, generation, rebuilds: vm.revision?.rebuilds ?? 0 };
 }
 
 /** Whether `epoch` is from a time that was lost in a recovery of the cluster. */

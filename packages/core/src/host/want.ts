@@ -61,6 +61,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(restore === undefined
       ? {}
       : { restore: evaluated === undefined ? { runner: restore } : { runner: restore, evaluated } }),
+    ...(vm.stateVersion === undefined ? {} : { stateVersion: vm.stateVersion }),
     ...known,
   };
 }
@@ -80,11 +81,12 @@ function knownBuild(vm: Vm): Pick<DriverVm, 'made' | 'pins'> {
   const generation = buildGeneration(vm);
   const built = status.built?.generation === generation ? status.built : (revision?.built ?? status.built);
   if (built === undefined) return {};
-  const { runner, pins } = built;
+  const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
+  const { pins } = made;
   const isThis = built.generation === generation || (revision?.built !== undefined && !forwardsOldPorts(vm));
   if (isThis) {
     const evaluated = revision?.evaluated ?? status.evaluated;
-    return { pins, made: { runner, pins, ...(evaluated === undefined ? {} : { evaluated }) } };
+    return { pins, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
   }
   return built.rebuilds === (revision?.rebuilds ?? 0) ? { pins } : {};
 }

@@ -46,6 +46,9 @@ function ofFormat3(
 export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built'], since: 3, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'evaluated', 'taps'], since: 3, before: 'omit' },
+  { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'stateVersion'], since: 6, before: 'omit' },
+  { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'template'], since: 6, before: 'omit' },
+  { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
   // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.
   { command: 'vmCreate', path: ['spec', ...SSH_KEYS], since: 3, before: 'omit' },
   { command: 'vmSetCreate', path: ['template', ...SSH_KEYS], since: 3, before: 'omit' },

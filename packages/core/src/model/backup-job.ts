@@ -1,6 +1,6 @@
 /** Backup jobs: work that one host does with a repository or with an exported file. */
 import { z } from 'zod';
-import { pinSchema } from './built.ts';
+import { pinSchema, stateVersionSchema } from './built.ts';
 import { nameSchema } from './names.ts';
 import { consistencySchema } from './snapshot.ts';
 import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
@@ -14,6 +14,8 @@ const savedFields = {
   spec: vmSpecSchema,
   /** What the flake references of its build resolved to. */
   pins: z.array(pinSchema).max(32),
+  /** Its data has the formats of this release of NixOS. */
+  stateVersion: stateVersionSchema.optional(),
 };
 
 /** `vm.json`: everything but the data that a new cluster needs to create the VM again. */

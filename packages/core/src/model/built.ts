@@ -23,10 +23,20 @@ export const pinSchema = z.strictObject({
 /** A flake reference and what it resolved to. */
 export type Pin = z.infer<typeof pinSchema>;
 
+/** NixOS's `system.stateVersion`: the release whose formats of data a guest keeps. */
+export const stateVersionSchema = z.string().regex(/^\d{1,4}\.\d{1,2}$/);
+
 const fields = {
   /** Store path of the runner. */
   runner: z.string().max(512),
   pins: z.array(pinSchema).max(PINS_MAX),
+  /** Of a guest that n3x describes. Its later builds keep it. */
+  stateVersion: stateVersionSchema.optional(),
+  /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
+  template: z
+    .string()
+    .regex(/^[0-9a-f]{32}$/)
+    .optional(),
 } as const;
 
 /** A runner and the inputs it was built from. */

@@ -1,7 +1,7 @@
 /** A virtual machine: what the user requested (`spec`), what the cluster decided and what its host observed. */
 
 import { z } from 'zod';
-import { knownBuildSchema } from './built.ts';
+import { knownBuildSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
@@ -243,6 +243,8 @@ export const vmSchema = z.strictObject({
   revision: revisionSchema.optional(),
   /** Past builds, oldest first; absent when there are none. */
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
+  /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */
+  stateVersion: stateVersionSchema.optional(),
   /** Generation at which the cluster last changed its host ports. Older builds forward the old ports. */
   portsGeneration: z.int().min(1).optional(),
   /** The profile of its links, in both directions. Absent: the profile of each network. */

@@ -43,6 +43,8 @@ export interface DriverVm {
   readonly made?: Built & { readonly evaluated?: Evaluated };
   /** Flake references pinned by the previous build, for the flake that n3x writes. */
   readonly pins?: readonly Pin[];
+  /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
+  readonly stateVersion?: string;
   /** Whether its process must end when the host's dead-man's switch fires. */
   readonly fenced: boolean;
   /**

@@ -30,7 +30,7 @@ type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>
 /** Checks all that the new VM needs, and only then creates it with its job. */
 async function create(
   call: RestoreCall,
-  { volumes }: Manifest,
+  { volumes, stateVersion }: Manifest,
   spec: VmSpec,
   choices: RestoreChoices,
   rest: Pick<BackupCommand<'backupRestore'>, 'after' | 'of'>,
@@ -54,7 +54,8 @@ async function create(
   if (typeof host === 'string') throw new N3xError('N3X_REFUSED', host);
   const labels = volumes.map(({ name: own, madeAs }) => madeAs ?? own);
   const command = { type: 'backupRestore', name, uid: randomUUID(), spec, on: host.id, labels, ...rest } as const;
-  return await startJob(call, command, notesOn(state, spec).notes);
+  const kept = stateVersion === undefined ? {} : { stateVersion };
+  return await startJob(call, { ...command, ...kept }, notesOn(state, spec).notes);
 }
 
 async function manifestOf(call: RestoreCall, { target, id }: Stored): Promise<Manifest> {

@@ -1,6 +1,6 @@
 /** The log of a VM's last build, limited in size, and the previous one. */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { rename } from 'node:fs/promises';
+import { rename, stat } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
 import { isMissing } from './layout.ts';
 
@@ -28,12 +28,28 @@ export class BuildLog {
 
   /** Begins a new log. The existing one becomes `<path>.1`. */
   static async begin(path: string, limit = BUILD_LOG_LIMIT): Promise<BuildLog> {
+    await BuildLog.rotate(path);
+    return await BuildLog.append(path, limit);
+  }
+
+  /** Makes the existing log `<path>.1`. */
+  static async rotate(path: string): Promise<void> {
     try {
       await rename(path, `${path}.1`);
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
-    return new BuildLog(createWriteStream(path, { mode: 0o644 }), limit);
+  }
+
+  /** Continues a log, for a build with several steps. */
+  static async append(path: string, limit = BUILD_LOG_LIMIT): Promise<BuildLog> {
+    const found = await stat(path).catch((error: unknown) => {
+      if (!isMissing(error)) throw error;
+    });
+    const log = new BuildLog(createWriteStream(path, { mode: 0o644, flags: 'a' }), limit);
+    log.#bytes = found?.size ?? 0;
+    log.#cut = log.#bytes > limit;
+    return log;
   }
 
   /** Appends to the log. Text beyond the limit is dropped, and the log says so. */

@@ -2,6 +2,7 @@
 import { type Built, builtSchema } from '@n3x/core/model/built';
 import { z } from 'zod';
 import type { Layout } from './layout.ts';
+import { releaseOf } from './runner.ts';
 
 const FILE = 'built.json';
 
@@ -13,7 +14,10 @@ export async function readBuilt(layout: Layout, name: string): Promise<BuiltFile
   const text = await layout.readFile(name, FILE);
   if (text === undefined) return undefined;
   try {
-    return fileSchema.parse(JSON.parse(text));
+    const file = fileSchema.parse(JSON.parse(text));
+    // Earlier versions did not record the state version.
+    const stateVersion = file.built.stateVersion ?? (await releaseOf(file.built.runner));
+    return stateVersion === undefined ? file : { ...file, built: { ...file.built, stateVersion } };
   } catch {
     // A later n3xd may write more fields. Then treat the build as unknown, as if the file were missing.
     return undefined;

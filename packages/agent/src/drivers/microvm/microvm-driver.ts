@@ -203,6 +203,8 @@ export class MicrovmDriver implements DriverPort {
         microvm: settings.microvm,
         journal: this.#options.journal,
         fetchPath: (name, path, signal) => this.#fetchPath(name, path, signal),
+        buildSlot: (work, signal) => slots.run(work, signal),
+        clusterVms: () => options.member?.()?.state.vms() ?? [],
       }),
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
@@ -210,7 +212,6 @@ export class MicrovmDriver implements DriverPort {
       system: this.#options.system,
       nixpkgs: settings.nixpkgs,
       microvm: settings.microvm,
-      buildSlot: (work, signal) => slots.run(work, signal),
       buildersGone: this.#buildersGone,
     });
   }

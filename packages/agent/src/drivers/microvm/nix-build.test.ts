@@ -84,7 +84,7 @@ t.test('a build that fails says why, and keeps its log', async (t) => {
     message: /the option `microvm.memory` does not exist/,
     retriable: false,
   });
-  t.match(await host.log('broken', 'build'), /^\$ nix build [\s\S]*microvm.memory/);
+  t.match(await host.log('broken', 'build'), /^\$ nix flake metadata .*\n\$ nix build [\s\S]*microvm.memory/);
   t.equal(host.observed[0]?.currentRunner, undefined);
   t.match(await host.act({ type: 'start', vm: broken, restarts: 0 }), { ok: false, reason: 'NotBuilt' });
 

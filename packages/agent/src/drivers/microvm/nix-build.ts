@@ -1,6 +1,7 @@
 /** Builds a runner with Nix, and classifies failures. */
-import { lchown, mkdir, readFile, readlink, rm } from 'node:fs/promises';
+import { lchown, lstat, mkdir, readFile, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
@@ -10,7 +11,7 @@ import { DriverFailure } from './failure.ts';
 import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
 import { foreignRepository } from './git-owner.ts';
 import { exists, isMissing } from './layout.ts';
-import { callNix, type NixOptions } from './nix-calls.ts';
+import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 import { classify } from './nix-failure.ts';
 import { findNixUser } from './nix-user.ts';
 
@@ -40,14 +41,13 @@ interface LockedTarget {
 /** A built runner. */
 export interface BuiltRunner {
   readonly storePath: string;
-  /** A link that keeps the runner from being collected until it is removed. Absent if an earlier build was reused. */
-  readonly root?: string;
   /** The locked form of the flake's reference. */
   readonly pin?: Pin;
-  /** Absent when they were not requested. */
-  readonly resources?: Evaluated;
+  readonly resources: Evaluated;
 }
 
+/** Directory of the roots of a running build, in the VM's state directory. */
+export const ROOTS = '.build';
 const EVAL_TIMEOUT_MS = 300_000;
 const LIST_TIMEOUT_MS = 20_000;
 /** Maximum number of remembered builds. */
@@ -66,19 +66,13 @@ export class Nix {
   }
 
   /**
-   * Builds a runner and roots it. With `evaluate`, also reads its resource needs while the build runs. Rejects with a
-   * `DriverFailure`.
+   * Builds the runner of a user's flake, and roots it in {@link ROOTS}. Reads its resource needs while the build runs.
+   * Rejects with a `DriverFailure`.
    */
-  async build(target: BuildTarget, evaluate: boolean, signal: AbortSignal): Promise<BuiltRunner> {
+  async build(target: BuildTarget, signal: AbortSignal): Promise<BuiltRunner> {
     refuseRelative(target.ref);
-    const user = await findNixUser(this.#options.user);
-    // Nix must be able to write there, and to nothing else of the VM.
-    const place = join(target.directory, '.build');
-    await rm(place, { recursive: true, force: true });
-    await mkdir(place);
-    if (user !== undefined) await lchown(place, user.uid, user.gid);
-    const root = join(place, 'result');
-    const log = await BuildLog.begin(join(target.directory, BUILD_LOG));
+    const root = await this.#root(target.directory, 'result');
+    const log = await BuildLog.append(join(target.directory, BUILD_LOG));
     const asked = new AbortController();
     try {
       const found = target.pin === 'find' ? await this.#lock(target, log, signal) : undefined;
@@ -92,25 +86,71 @@ export class Nix {
         // The same source may have a different reference this time.
         return pin === undefined ? before : { ...before, pin };
       }
-      const resources = evaluate ? this.resources(exact, AbortSignal.any([signal, asked.signal])) : undefined;
+      const resources = this.resources(exact, AbortSignal.any([signal, asked.signal]));
       // If the build fails too, its error says more, so ignore this one.
-      resources?.catch(() => undefined);
+      resources.catch(() => undefined);
       const storePath = await this.#make(exact, root, log, signal);
-      const needs = await resources;
-      const built = {
-        storePath,
-        ...(pin === undefined ? {} : { pin }),
-        ...(needs === undefined ? {} : { resources: needs }),
-      };
+      const built = { storePath, ...(pin === undefined ? {} : { pin }), resources: await resources };
       if (found?.isWhole === true) this.#remember(installable(exact), built);
-      return { ...built, root };
+      return built;
     } finally {
       asked.abort();
       await log.end();
     }
   }
 
-  async #make(target: ExactTarget, root: string, log: BuildLog, signal: AbortSignal): Promise<string> {
+  /**
+   * Builds something that n3x wrote for a VM: an output of a flake, or a file with a derivation. `link` names its root.
+   * Returns its store path. Rejects with a `DriverFailure`.
+   */
+  async buildWritten(what: readonly string[], target: BuildTarget, link: string, signal: AbortSignal): Promise<string> {
+    const root = await this.#root(target.directory, link);
+    const log = await BuildLog.append(join(target.directory, BUILD_LOG));
+    try {
+      return await this.#make(target, root, log, signal, what);
+    } finally {
+      await log.end();
+    }
+  }
+
+  /** Fetches a store path from a binary cache, and roots it. Returns whether a cache had it. */
+  async substitute(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const root = await this.#root(directory, 'result');
+    const argv = [storeProgram(this.#options.binary), '--realise', path, '--add-root', root] as const;
+    // Without an uplink, Nix would otherwise try each cache for more than a minute.
+    const brief = ['--option', 'connect-timeout', '5', '--option', 'download-attempts', '1'];
+    const { code } = await this.#call(directory, [...argv, ...brief], {
+      timeoutMs: this.#options.buildTimeoutMs,
+      signal,
+    });
+    return code === 0;
+  }
+
+  /** The path for a link that roots a result. Nix may write to its directory, and to nothing else of the VM. */
+  async #root(directory: string, link: string): Promise<string> {
+    const user = await findNixUser(this.#options.user);
+    const place = join(directory, ROOTS);
+    // The user of the VM may write to its directory, and could have left a link there.
+    if (
+      !(await lstat(place).then(
+        (found) => found.isDirectory(),
+        () => false,
+      ))
+    ) {
+      await rm(place, { force: true });
+      await mkdir(place);
+    }
+    if (user !== undefined) await lchown(place, user.uid, user.gid);
+    return join(place, link);
+  }
+
+  async #make(
+    target: BuildTarget,
+    root: string,
+    log: BuildLog,
+    signal: AbortSignal,
+    what: readonly string[] = [`${installable(target)}.declaredRunner`],
+  ): Promise<string> {
     const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
       'build',
       '--print-build-logs',
@@ -118,7 +158,7 @@ export class Nix {
       ...(target.refresh === true ? ['--refresh'] : []),
       '--out-link',
       root,
-      `${installable(target)}.declaredRunner`,
+      ...what,
     ]);
     if (result.code !== 0) throw await this.#explain(target, result, signal);
     return await readlink(root);
@@ -131,7 +171,7 @@ export class Nix {
   async resolve(ref: string, directory: string, refresh: boolean, signal: AbortSignal): Promise<Pin> {
     refuseRelative(ref);
     const target = { ref, attribute: '', directory };
-    const log = await BuildLog.begin(join(directory, BUILD_LOG));
+    const log = await BuildLog.append(join(directory, BUILD_LOG));
     const flake = (...args: string[]) =>
       this.#logged(log, target, this.#options.buildTimeoutMs, signal, ['flake', ...args]);
     const metadata = (...args: string[]) => flake('metadata', '--json', '--no-write-lock-file', ...args);
@@ -262,12 +302,8 @@ export class Nix {
 /** Nix prints this when Git, or the library in its place, refuses to read a repository. There are other causes too. */
 const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
 
-/**
- * Expression that reads a configuration. Disks are volumes and shared host directories, except for the store and the secrets. A flake
- * without microvm.nix's module need not declare interfaces.
- */
-const RESOURCES =
-  'microvm: { inherit (microvm) vcpu mem; disks = builtins.length (builtins.filter (one: (one.image or "") != "n3x-secrets") microvm.volumes) + builtins.length (builtins.filter (share: share.source != "/nix/store") microvm.shares); taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }';
+/** Expression that reads a configuration. A flake without microvm.nix's module need not declare interfaces. */
+const RESOURCES = `microvm: { inherit (microvm) vcpu mem; disks = (${COUNT_DISKS}) microvm; taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }`;
 const resourcesSchema = z.object({
   vcpu: z.int().min(1),
   mem: z.int().min(1),

@@ -1,8 +1,8 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { refuseWithoutKvm } from './runner.ts';
+import { refuseWithoutKvm, releaseOf } from './runner.ts';
 
 t.test('a runner that needs KVM does not start without it, and the reason says so', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
@@ -21,4 +21,19 @@ t.test('a runner that needs KVM does not start without it, and the reason says s
   await t.rejects(start('firecracker', 'exec firecracker'), refused);
   await t.resolves(start('qemu', 'exec qemu-system-x86_64 -cpu max'), 'it emulates the processor');
   await t.resolves(start('firecracker', 'exec firecracker', [directory]), 'the device is there');
+});
+
+t.test('the runner of an earlier n3xd names its release in the link to its system', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
+  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const release = async (system: string) => {
+    const runner = await mkdtemp(join(directory, 'runner-'));
+    await mkdir(join(runner, 'share/microvm'), { recursive: true });
+    await symlink(`/nix/store/${'a'.repeat(32)}-${system}`, join(runner, 'share/microvm/system'));
+    return await releaseOf(runner);
+  };
+  t.equal(await release('nixos-system-web-25.05.20250601.1a2b3c4'), '25.05');
+  t.equal(await release('nixos-system-db-12-26.11pre-git'), '26.11');
+  t.equal(await release('tiny-guest-system'), undefined);
+  t.equal(await releaseOf(directory), undefined);
 });

@@ -1,6 +1,8 @@
 /** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
-import { readFile } from 'node:fs/promises';
+import { readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { SYSTEM_LINK } from '@n3x/core/guest/fill-template';
+import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
 import type { Forward } from '@n3x/core/model/vm';
 import { DriverFailure } from './failure.ts';
 import { findForeignProcesses } from './foreign-process.ts';
@@ -38,6 +40,30 @@ export async function readRunner(runner: string): Promise<RunnerFacts> {
     macs: macvtaps.flatMap(([, mac]) => mac?.toLowerCase() ?? []),
     pciDevices: await lines('pci-devices'),
   };
+}
+
+/** What n3x has noted in a runner of a flake that it wrote. Undefined for any other runner. */
+export async function readNotes(runner: string): Promise<RunnerNotes | undefined> {
+  try {
+    return runnerNotesSchema.safeParse(JSON.parse(await readFile(join(runner, NOTES_FILE), 'utf8'))).data;
+  } catch (error) {
+    if (isMissing(error) || error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * The release of NixOS in the name of a runner's system, as in `nixos-system-web-26.05.20260701.1a2b3c4`. A guest that
+ * sets no state version has this one.
+ */
+export async function releaseOf(runner: string): Promise<string | undefined> {
+  try {
+    const system = await readlink(join(runner, SYSTEM_LINK));
+    return /-nixos-system-[^.]*-(\d\d\.\d\d)(?!\d)/.exec(system)?.[1];
+  } catch (error) {
+    if (isMissing(error) || (error as NodeJS.ErrnoException).code === 'EINVAL') return undefined;
+    throw error;
+  }
 }
 
 /** A port of the host that a runner forwards to its guest. */

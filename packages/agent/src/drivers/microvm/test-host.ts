@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { machineIdOf } from '@n3x/core/model/machine-id';
 import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
 import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { testPort } from '../../transport/test-port.ts';
@@ -164,6 +165,7 @@ export async function inlineVm(
     macs: [`02:00:00:00:00:${cid.toString(16).padStart(2, '0').slice(-2)}`],
     interfaceNames: [`n3x-${cid}`],
     hostPorts: [await testPort()],
+    machineId: machineIdOf(`uid-${name}`),
   };
   const volumes = (options.volumes ?? []).map(({ name: volume, sizeMib }, at) => ({
     ...{ uid: `v5-${at}`, name: volume, pool: 'default', sizeMib },

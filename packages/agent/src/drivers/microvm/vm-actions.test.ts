@@ -31,7 +31,6 @@ t.test(
       volumes: { attach: async () => undefined },
       checkStateDirectory: async () => undefined,
       builder: { make: () => Promise.reject(new Error('nothing is built')) },
-      buildSlot: (work) => work(),
       buildersGone: Promise.resolve(),
     });
     const vm = { ...(await inlineVm('web')), fenced: true };

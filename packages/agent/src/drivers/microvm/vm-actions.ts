@@ -12,12 +12,13 @@ import { refusePortsInUse } from './host-ports.ts';
 import { KeyedQueue } from './keyed-queue.ts';
 import { exists, type Layout } from './layout.ts';
 import { type Marker, type StartCause, withoutStart } from './marker.ts';
+import { ROOTS } from './nix-build.ts';
 import { forgetLostLease } from './run-end.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from './runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from './secrets-link.ts';
 import type { Supervisor } from './supervisor.ts';
 import { writeTaps } from './taps-file.ts';
-import type { VmBuilder } from './vm-builder.ts';
+import { asBuilt, type VmBuilder } from './vm-builder.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
 export const ADDRESSES = 'addresses.json';
@@ -42,8 +43,6 @@ export interface ActionContext {
   /** Flake references for the guest flakes that n3x writes. */
   readonly nixpkgs: string;
   readonly microvm: string;
-  /** Builds hold a slot while they run. */
-  readonly buildSlot: <T>(work: () => Promise<T>, signal: AbortSignal) => Promise<T>;
   /** Resolves once no build of an earlier daemon is running. */
   readonly buildersGone: Promise<void>;
 }
@@ -79,27 +78,25 @@ export class VmActions {
       await layout.writeFile(vm.name, ADDRESSES, `${JSON.stringify(vm.allocation.addresses, null, 2)}\n`);
     }
     // Other changes, such as power, need no new runner and must not cause one.
-    const built = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
-    if (built) {
+    const isBuilt = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
+    if (isBuilt) {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
       return;
     }
     if (await this.#bringBack(vm, inputHash)) return;
     await this.#context.buildersGone;
-    await this.#context.buildSlot(async () => {
-      const { built, resources, root } = await this.#context.builder.make(vm, signal);
-      await writeBuilt(layout, vm.name, built, vm.rebuilds);
-      await writeTaps(layout, vm, resources?.taps);
-      await layout.install(vm.name, built.runner);
-      if (root !== undefined) await rm(root, { force: true });
-      await layout.updateMarker(vm.name, (before) => ({
-        ...before,
-        epoch: vm.epoch,
-        builtGeneration: vm.generation,
-        inputHash,
-        ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
-      }));
-    }, signal);
+    const { built, resources } = await this.#context.builder.make(vm, signal);
+    await writeBuilt(layout, vm.name, built, vm.rebuilds);
+    await writeTaps(layout, vm, resources?.taps);
+    await layout.install(vm.name, built.runner);
+    await rm(layout.path(vm.name, ROOTS), { recursive: true, force: true });
+    await layout.updateMarker(vm.name, (before) => ({
+      ...before,
+      epoch: vm.epoch,
+      builtGeneration: vm.generation,
+      inputHash,
+      ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
+    }));
   }
 
   /** Makes an earlier build `current` again if it still exists. The flake's link names what it was built from. */
@@ -108,7 +105,7 @@ export class VmActions {
     const { restore, spec } = vm;
     if (restore === undefined || !(await exists(`${restore.runner}/bin/microvm-run`))) return false;
     if (spec.source.kind === 'flake') await layout.writeFile(vm.name, 'flake', `${spec.source.ref}\n`);
-    if (vm.made?.runner === restore.runner) await writeBuilt(layout, vm.name, vm.made, vm.rebuilds);
+    if (vm.made?.runner === restore.runner) await writeBuilt(layout, vm.name, asBuilt(vm.made), vm.rebuilds);
     await writeTaps(layout, vm, restore.evaluated?.taps);
     await layout.install(vm.name, restore.runner);
     await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {

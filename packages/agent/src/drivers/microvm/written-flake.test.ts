@@ -13,7 +13,10 @@ t.setTimeout(300_000);
 /** A stand-in for nixpkgs that gives back what the flake sets, as it sets it. */
 const MIRROR = `{
   outputs = _: {
-    lib.nixosSystem = { system, modules }: { inherit system; config = builtins.elemAt modules 1; };
+    lib.nixosSystem = { system, modules }: {
+      inherit system;
+      config = (builtins.elemAt modules 1 { lib.mkMerge = builtins.head; options = { }; }).config;
+    };
     nixosModules.microvm = { };
   };
 }`;
@@ -164,7 +167,7 @@ t.test('the tiny guest, in their place, takes every option that is written', asy
       vcpu: 3,
       mem: 700,
       vsock: { cid: 9 },
-      kernelParams: ['n3x.name=vm', 'n3x.uid=u'],
+      kernelParams: ['n3x.name=vm', 'n3x.uid=u', 'systemd.hostname=vm'],
     });
   }
 });

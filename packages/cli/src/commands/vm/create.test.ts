@@ -1,4 +1,5 @@
 import { ROUTES } from '@n3x/core/api/routes';
+import { vmCreateRequestSchema } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
@@ -295,4 +296,24 @@ t.test('refusals of the cluster have their exit codes', async (t) => {
     t.equal(result.code, exit, code);
     t.match(result.stderr, /^n3xctl: no\n/);
   }
+});
+
+t.test('--disk is a volume at /, and the answer says which files last', async (t) => {
+  const api = await ApiDouble.start(t);
+  api.on('createVm', ({ body }) => {
+    const { spec } = vmCreateRequestSchema.parse(body);
+    return { vm: makeVm({ spec }), changed: true, index: 12 };
+  });
+  const run = (...flags: string[]) => runCli(['vm', 'create', 'web', '--no-ssh', ...flags, '--socket', api.socket]);
+  t.match((await run()).stdout, 'user network, starts empty each time (--disk SIZE keeps its files), no ssh');
+  t.match((await run('--volume', 'data:1G:/data')).stdout, 'only files in /data last, the rest starts empty each time');
+  t.match((await run('--disk', '20G', '--volume', 'data:1G:/data')).stdout, ', all its files last,');
+  const volumes = [{ name: 'root', sizeMib: 20_480, mountPoint: '/' }, { name: 'data' }];
+  t.match(api.requests.at(-1)?.body, { spec: { source: { volumes } } });
+  const sent = api.requests.length;
+  t.match(await run('--disk', '20'), { code: 2, stderr: /--disk: "20" is too small.*did you mean 20G/ });
+  t.match(await run('--disk', 'big'), { code: 2, stderr: /--disk: / });
+  t.match(await run('--disk', '1G', '--volume', 'os:1G:/'), { code: 2, stderr: /cannot go with --volume os/ });
+  t.match(await runCli(['vm', 'create', 'web', '--disk', '1G', '--flake', 'github:me/vms']), { code: 2 });
+  t.equal(api.requests.length, sent);
 });

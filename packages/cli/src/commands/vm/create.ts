@@ -9,7 +9,7 @@ import { asBefore } from '../../arguments/vm-defaults.ts';
 import { namingFlags, type VmCreateFlags, vmRequest } from '../../arguments/vm-request.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
-import { guestText } from '../../output/guest-text.ts';
+import { filesText, guestText, keepsAllFiles } from '../../output/guest-text.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -137,6 +137,8 @@ async function createSet(
   const ask = (template: VmCreateRequest['spec']): Promise<{ set: SetView; changed: boolean; index: number }> =>
     context.client.call('createSet', { deadline: deadlines.request, body: body(template) });
   const answer = await asked(context, request, options, deadlines.request, ask);
-  tellNotes(context, privateKeyNotes(request.spec));
+  const { source } = answer.set.template;
+  const files = source.kind === 'inline' && !keepsAllFiles(source) ? [`each of its VMs: ${filesText(source)}`] : [];
+  tellNotes(context, [...privateKeyNotes(request.spec), ...files]);
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'create');
 }

@@ -13,7 +13,7 @@ import { repeated } from '../verb.ts';
 /** The group of the common flags, which help shows first. */
 const COMMON = 'Options:';
 /** Values of the flags that go with a guest described by flags, not with one from a flake. */
-const INLINE = ['hypervisor', 'volume', 'net', 'forward', 'module', 'nixpkgs', 'microvm', 'sshKey'];
+const INLINE = ['hypervisor', 'disk', 'volume', 'net', 'forward', 'module', 'nixpkgs', 'microvm', 'sshKey'];
 
 /** Adds the flags. Options that are added later are common ones again. */
 export function withSpecFlags(command: Command): Command {
@@ -63,10 +63,11 @@ function common(command: Command): void {
     )
     .option('--vcpu <n>', 'virtual CPUs (default: 1)')
     .option('--memory <size>', 'memory, for example 512M or 4G (default: 1G)')
+    .option('--disk <size>', 'keep all its files on a disk of this size (default: it starts empty each time)')
     .addOption(
       repeated(
         '--volume <volume>',
-        'disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, from=VOLUME, keep',
+        'further disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, from=VOLUME, keep',
       ),
     )
     .addOption(repeated('--forward <ports>', 'forward a port of the host to the guest: [HOST:]GUEST[/udp]'))

@@ -203,3 +203,19 @@ t.test('a VM keeps its failover when the settings change that it came from', asy
   t.same(await update({ ...bound, assignment: null, hostName: null }, '--host', 'any'), [undefined, '']);
   t.same(await update(bound, '--host', 'any', '--failover', 'restart'), ['restart', ''], 'the user may choose');
 });
+
+t.test('--disk changes only the size of the volume at /, and --volume leaves that one alone', async (t) => {
+  const api = await ApiDouble.start(t);
+  const root = { name: 'root', sizeMib: 1024, mountPoint: '/', pool: 'fast' };
+  const data = { name: 'data', sizeMib: 64, mountPoint: '/data' };
+  api.on('getVm', () => makeVm({ spec: { source: { kind: 'inline', volumes: [root, data] } } }));
+  api.on('updateVm', () => ({ vm: inline, changed: true, index: 12 }));
+  const run = (...flags: string[]) => runCli(['vm', 'update', 'web', ...flags, '--socket', api.socket]);
+  await run('--disk', '2G');
+  t.match(api.requests.at(-1)?.body, { spec: { source: { volumes: [{ ...root, sizeMib: 2048 }, data] } } });
+  await run('--volume', 'data:64M:/srv');
+  t.match(api.requests.at(-1)?.body, { spec: { source: { volumes: [root, { ...data, mountPoint: '/srv' }] } } });
+  t.match(await run('--disk', 'none'), { code: 2, stderr: /removes no volume: .*volume detach web\/root/ });
+  api.on('getVm', () => inline);
+  t.match(await run('--disk', '20G'), { code: 2, stderr: /web has no disk.*n3xctl volume create web root:20G:\// });
+});

@@ -176,3 +176,14 @@ t.test('a plan names all that is missing, and a copy or a test takes nothing fro
     /no host can take VM copy: n1 .*fast/,
   );
 });
+
+t.test('a restored VM has the state version of its data, and so has its next backup', async (t) => {
+  const lab = new BackedUp();
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline' } });
+  const restore = { type: 'backupRestore', name: 'copy', uid: 'u', spec, on: 2, of: OF, after: 'stay' } as const;
+  lab.run({ ...restore, labels: [], stateVersion: '24.11' });
+  t.equal(lab.state.vm('copy')?.stateVersion, '24.11');
+  lab.end('restore');
+  lab.run({ ...NOW, name: 'copy' });
+  t.equal(activeJobs(lab.state).find(({ type }) => type === 'backup')?.saved?.stateVersion, '24.11');
+});

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
+import { stateVersionSchema } from '../../model/built.ts';
 import { nameSchema } from '../../model/names.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
 import { backupIdSchema } from '../../model/vm-backups.ts';
@@ -36,6 +37,7 @@ export const BACKUP_COMMANDS = [
     ...{ name, uid, spec: vmSpecSchema, on: hostId, of: stored.optional() },
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
+    stateVersion: stateVersionSchema.optional(),
   }),
   z.strictObject({ type: z.literal('backupCancel'), job }),
   /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */

@@ -32,7 +32,7 @@ function waiting(vm: Vm, labels: readonly string[]): Vm {
 
 /** `backupRestore`. */
 export function applyBackupRestore(tx: Transaction, command: BackupCommand<'backupRestore'>, entry: Entry): Verdict {
-  const { name, uid, spec, of, after } = command;
+  const { name, uid, spec, of, after, stateVersion } = command;
   const { state } = tx;
   if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name), { name });
   if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
@@ -49,7 +49,7 @@ export function applyBackupRestore(tx: Transaction, command: BackupCommand<'back
     const assigned = assign(tx, state.cluster ?? entry.cluster, vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    tx.put(waiting(placed, command.labels));
+    tx.put({ ...waiting(placed, command.labels), ...(stateVersion === undefined ? {} : { stateVersion }) });
     const creates = { name, uid, start: after === 'start' };
     const type = after === 'test' ? 'test' : 'restore';
     const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, creates } : { type, ...of, creates });

@@ -32,7 +32,7 @@ function save(
   asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
   quiesce: true | undefined,
 ): Verdict {
-  const { name, uid, spec } = vm;
+  const { name, uid, spec, stateVersion } = vm;
   const reason = emptyReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
@@ -43,7 +43,8 @@ function save(
   const host = tx.state.host(dataHostId(vm) ?? 0);
   const refusal = queueRefusal(tx.state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
-  const saved = { name, uid, spec, pins: vm.status.built?.pins ?? [] };
+  const pins = vm.status.built?.pins ?? [];
+  const saved = { name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });
   const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: tx.index, quiesce });
   if (!taken.ok) return taken;

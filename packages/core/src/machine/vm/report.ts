@@ -86,7 +86,8 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   let changed = false;
   let next = vm;
   if (!same(vm.status, status)) {
-    const grown = heldToQuota(tx, vm, { ...vm, status });
+    const stateVersion = status.built?.stateVersion;
+    const grown = heldToQuota(tx, vm, { ...vm, status, ...(stateVersion === undefined ? {} : { stateVersion }) });
     const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
     const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
     // The previous build still fits and keeps running.

@@ -1,0 +1,129 @@
+/**
+ * The settings of a guest: its keys, addresses and open ports. They are no part of its system. They reach it on a small
+ * disk when it starts, so VMs that differ only in them boot the same system.
+ */
+import { assert } from '../base/assert.ts';
+import type { Allocation, InlineSource } from '../model/vm.ts';
+import { opensSshPort } from './login.ts';
+import { networkFiles } from './network.ts';
+import { expression, type NixExpression, nixValue } from './nix-text.ts';
+
+/** Name of the disk in the Nix store, and of its file in a written flake. */
+export const SETTINGS_DISK = 'n3x-settings';
+/** The first line of the disk. */
+const MARK = 'n3x-settings-1';
+/** Hypervisors warn of a disk that does not consist of whole sectors, or cut it short. */
+const DISK_STEP = 4096;
+
+/** Lines of files, by their paths below `/run`. */
+export type GuestFiles = Readonly<Record<string, readonly string[]>>;
+
+/** The files that a guest gets. */
+export function guestFiles(source: InlineSource, allocation: Allocation): GuestFiles {
+  const ports = new Set(source.forwards.map(({ protocol, guestPort }) => `${protocol} dport ${guestPort} accept`));
+  return {
+    'n3x/vm/keys/root': source.sshKeys ?? [],
+    'n3x/vm/open-ssh': opensSshPort(source) ? ['yes'] : [],
+    'n3x/vm/ports.nft': [...ports],
+    ...networkFiles(source, allocation),
+  };
+}
+
+/** The content of the disk. It is text, so that Nix can store it without a build. Each line is a path and a line of that file. */
+export function settingsDisk(files: GuestFiles): string {
+  const lines = Object.entries(files).flatMap(([path, content]) => content.map((line) => `${path} ${line}`));
+  assert(!lines.some((line) => /[\n\0]/.test(line)), 'a setting is one line');
+  const text = `${[MARK, ...lines].join('\n')}\n`;
+  return text + '\n'.repeat(DISK_STEP - (utf8Length(text) % DISK_STEP));
+}
+
+function utf8Length(text: string): number {
+  let bytes = 0;
+  for (const character of text) {
+    const code = character.codePointAt(0) ?? 0;
+    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4;
+  }
+  return bytes;
+}
+
+/** Opens the ports under firewalld, which has no place for rules that come at the start. Such a system is not shared. */
+export function portsOfFirewalld(source: InlineSource): NixExpression {
+  const portsOf = (wanted: string) => {
+    const ports = source.forwards.flatMap(({ protocol, guestPort }) => (protocol === wanted ? [guestPort] : []));
+    return `[ ${[...new Set(ports)].map((port) => `${port} `).join('')}]`;
+  };
+  return expression(`({ config, lib, ... }: {
+          networking.firewall = lib.mkIf (config.services.firewalld.enable or false) {
+            allowedTCPPorts = ${portsOf('tcp')} ++ lib.optionals ${nixValue(opensSshPort(source))} config.services.openssh.ports;
+            allowedUDPPorts = ${portsOf('udp')};
+          };
+        })`);
+}
+
+/**
+ * The module that reads the disk. NixOS enables a firewall by default, and a forwarded port behind it would be
+ * unreachable. `ip46tables` and the chains are those of NixOS's firewall-iptables.nix.
+ */
+export const SETTINGS_MODULE = `# Unpacks the settings of this VM into /run, before the network and the firewall start.
+{ config, lib, options, ... }:
+let
+  ports = "/run/n3x/vm/ports.nft";
+  backend = config.networking.firewall.backend or (if config.networking.nftables.enable then "nftables" else "iptables");
+  # A module that sets openFirewall decides alone.
+  opensSsh = config.services.openssh.enable && options.services.openssh.openFirewall.highestPrio > 1000;
+in
+{
+  systemd.services.n3x-settings = {
+    description = "n3x: settings of this VM";
+    wantedBy = [ "sysinit.target" ];
+    before = [
+      "sysinit.target"
+      "network-pre.target"
+      "systemd-networkd.service"
+      "firewall.service"
+      "nftables.service"
+    ];
+    unitConfig.DefaultDependencies = false;
+    serviceConfig.Type = "oneshot";
+    serviceConfig.RemainAfterExit = true;
+    # Not all hypervisors give a disk a serial number, so its first bytes identify it. Volumes are never read-only, so
+    # what a guest has written to one cannot pass for settings.
+    script = ''
+      find_settings() {
+        [ ! -e /etc/n3x/settings ] || { echo /etc/n3x/settings; return; }
+        for disk in /dev/vd?; do
+          [ "$(cat "/sys/block/''\${disk##*/}/ro" 2>/dev/null)" = 1 ] || continue
+          [ "$(head -c ${MARK.length} "$disk" | tr -cd a-z0-9-)" != ${MARK} ] || { echo "$disk"; return; }
+        done
+        return 1
+      }
+      tries=0
+      until settings=$(find_settings); do
+        [ $((tries += 1)) -le 150 ] || { echo "no disk has the settings of this VM" >&2; exit 1; }
+        sleep 0.2
+      done
+      mkdir -p /run/n3x/vm
+      last=
+      tail -n +2 "$settings" | tr -s '\\n' | while read -r file line; do
+        [ -n "$file" ] || continue
+        [ "$file" = "$last" ] || { mkdir -p "/run/''\${file%/*}"; : >"/run/$file"; }
+        printf '%s\\n' "$line" >>"/run/$file"
+        last=$file
+      done
+    '';
+    postStart = lib.optionalString opensSsh ''
+      [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString config.services.openssh.ports} >>\${ports}
+    '';
+  };
+
+  networking.firewall.extraCommands = lib.mkIf (backend == "iptables") ''
+    [ ! -e \${ports} ] || while read -r protocol _ port _; do
+      ip46tables -A nixos-fw -p "$protocol" --dport "$port" -j nixos-fw-accept
+    done <\${ports}
+  '';
+  # A pattern may match no file, as it does when NixOS checks the rules.
+  networking.firewall.extraInputRules = lib.mkIf (backend == "nftables") ''
+    include "/run/n3x/vm/*.nft"
+  '';
+}
+`;
