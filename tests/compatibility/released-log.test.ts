@@ -27,6 +27,7 @@ interface Recording {
 const RELEASED = { commit: '66b8f75', format: 2, applied: new Set<string>() };
 const FORMAT_3 = { commit: '8098dbe', format: 3, applied: new Set<string>() };
 const FORMAT_4 = { commit: '418e983', format: 4, applied: new Set<string>() };
+const FORMAT_5 = { commit: 'b6bebde5', format: 5, applied: new Set<string>() };
 
 function replay(t: Test, { format, applied }: typeof RELEASED, recording: Recording): void {
   const hashes = new Map(recording.hashes);
@@ -56,7 +57,7 @@ function replay(t: Test, { format, applied }: typeof RELEASED, recording: Record
   t.equal(state.cluster?.commandFormat, format);
 }
 
-for (const build of [RELEASED, FORMAT_3, FORMAT_4]) {
+for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5]) {
   const folder = join(import.meta.dirname, build.commit, 'log');
   for (const name of readdirSync(folder)) {
     t.test(`a log of ${name.replace('.json.gz', '')} gives the state that ${build.commit} had`, async (t) => {
@@ -90,4 +91,9 @@ t.test('the logs of format 4 hold its new commands, except for these', async (t)
     ...['hostRekey', 'hostRekeyAsk', 'keyUsed', 'policyDelete', 'policySet'],
     ...['secretDelete', 'secretDeliver', 'secretRecovery'],
   ]);
+});
+
+t.test('the logs of format 5 hold its new commands, except for these', async (t) => {
+  const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 5 && !FORMAT_5.applied.has(type));
+  t.same(missing.map(([type]) => type).sort(), ['hostForecastNote']);
 });
