@@ -331,6 +331,12 @@ in
         reloadTriggers = [ config.environment.etc."n3x/n3xd.toml".source ];
       };
 
+      # When memory runs out, the kernel must end a build before a guest. The daemon survives its builders.
+      systemd.services.nix-daemon = mkIf config.nix.enable {
+        serviceConfig.OOMScoreAdjust = lib.mkDefault 1000;
+        serviceConfig.OOMPolicy = lib.mkDefault "continue";
+      };
+
       systemd.services.n3x-rollout-boot = services.n3x-rollout-boot;
       systemd.services."n3x-secret@" = services."n3x-secret@";
     }

@@ -29,6 +29,7 @@ let
     "nix.extra_config"
     "nix.build_timeout"
     "nix.max_builds"
+    "nix.standby_space"
     "trace.endpoint"
     "trace.headers_file"
     "trace.ca_file"

@@ -46,6 +46,8 @@ tests:
       - { series: 'n3x_vm_replica_age_seconds{job="bad",vm="a"}', values: 241x10 5 }
       - { series: 'n3x_vm_replica_interval_seconds{job="fine",vm="a"}', values: 60x40 }
       - { series: 'n3x_vm_replica_age_seconds{job="fine",vm="a"}', values: 240x40 }
+      - { series: 'n3x_vm_ready_hosts{job="bad",vm="a"}', values: 0x30 1 }
+      - { series: 'n3x_vm_ready_hosts{job="fine",vm="a"}', values: 0x28 1 }
       - { series: 'n3x_vm_snapshots_failing{job="bad",vm="a"}', values: 1x15 0 }
       - { series: 'n3x_vm_snapshots_failing{job="fine",vm="a"}', values: 1x13 0 }
       - { series: 'n3x_vm_backup_failing{job="bad",vm="a"}', values: 1x36 0 }
@@ -67,5 +69,6 @@ tests:
           - { labels: '{job="bad",alertname="N3xVmRestarting"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xPoolFilling"}', value: 2 }
           - { labels: '{job="bad",alertname="N3xReplicaLate"}', value: 1 }
+          - { labels: '{job="bad",alertname="N3xNoStandby"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xSnapshotsFailing"}', value: 1 }
           - { labels: '{job="bad",alertname="N3xBackupsFailing"}', value: 2 }

@@ -133,6 +133,7 @@ in
   failed = map (one: one.message) (builtins.filter (one: !one.assertion) config.assertions);
   inherit (config.services.n3x) settings;
   unit = config.systemd.services.n3xd or null;
+  nixDaemon = config.systemd.services.nix-daemon.serviceConfig or null;
   rolloutUnit = config.systemd.services.n3x-rollout-boot or null;
   inherit (config.services) drbd;
   extraModules = config.boot.extraModulePackages or [ ];

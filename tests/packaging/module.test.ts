@@ -138,6 +138,7 @@ else
 
     t.match(plain, {
       kernelParams: [],
+      nixDaemon: { OOMScoreAdjust: 1000, OOMPolicy: 'continue' },
       rolloutUnit: {
         wantedBy: ['sysinit.target', 'emergency.target', 'rescue.target'],
         unitConfig: { DefaultDependencies: false },

@@ -125,6 +125,16 @@ groups:
           description: If its host dies, it loses more data than planned, or does not fail over.
           runbook: docs/operations/alerts.md#n3xreplicalate
 
+      - alert: N3xNoStandby
+        expr: n3x_vm_ready_hosts == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No other host has the runner of VM {{ $labels.vm }} of project {{ $labels.project }}."
+          description: If its host dies, it stays down until it is built again.
+          runbook: docs/operations/alerts.md#n3xnostandby
+
       - alert: N3xSnapshotsFailing
         expr: n3x_vm_snapshots_failing > 0
         for: 15m

@@ -6,6 +6,7 @@ import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n3x/core/api/schemas';
 import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
+import { standbyView } from '@n3x/core/forecast/standby';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import type { Cluster, Token } from '@n3x/core/model/cluster';
@@ -30,13 +31,15 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
   const status = effectiveStatus(vm, host);
   // The considered options are in the explanation of its placement.
-  const { revisions: _revisions, decision: _decision, moving, ...shown } = vm;
+  const { revisions: _revisions, decision: _decision, standbyHosts: _standby, moving, ...shown } = vm;
+  const standby = standbyView(state, vm);
   const movingTo = state.host(moveTargetId(vm) ?? 0)?.name;
   const to = movingTo === undefined ? {} : { movingTo };
   return {
     ...shown,
     ...(moving === undefined ? {} : { moving: shownMove(moving) }),
     ...to,
+    ...(standby === undefined ? {} : { standby }),
     project: projectOf(vm.name),
     status,
     phase: status.phase,

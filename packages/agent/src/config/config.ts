@@ -125,6 +125,8 @@ export interface AgentConfig {
     readonly extraConfig: string;
     readonly buildTimeoutSeconds: number;
     readonly maxBuilds: number;
+    /** Most disk space for the runners of other hosts' VMs. */
+    readonly standbySpaceMib: number;
   };
   readonly raft: {
     readonly tickMs: number;
@@ -222,6 +224,7 @@ export function toAgentConfig(
       extraConfig: read.nix.extra_config,
       buildTimeoutSeconds: read.nix.build_timeout,
       maxBuilds: read.nix.max_builds,
+      standbySpaceMib: read.nix.standby_space,
     },
     raft: {
       tickMs: read.raft.tick_ms,

@@ -240,6 +240,7 @@ export const fileSchema = z.strictObject({
       extra_config: z.string().max(16_384).default(''),
       build_timeout: duration.default(3600),
       max_builds: z.int().min(1).max(64).default(2),
+      standby_space: size.default(20 * 1024),
     })
     .prefault({}),
   raft: z
@@ -343,6 +344,7 @@ export const RELOADABLE_KEYS: readonly string[] = [
   'nix.extra_config',
   'nix.build_timeout',
   'nix.max_builds',
+  'nix.standby_space',
   'trace.endpoint',
   'trace.headers_file',
   'trace.ca_file',

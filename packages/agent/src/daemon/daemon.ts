@@ -52,6 +52,7 @@ export class Daemon {
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
   readonly #snapshots: Drivers['snapshots'];
+  readonly #standby: Drivers['standby'];
   readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
   readonly #pace: Pace;
@@ -83,6 +84,7 @@ export class Daemon {
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
     this.#snapshots = parts.snapshots;
+    this.#standby = parts.standby;
     this.#mirrors = parts.mirrors;
     this.#system = parts.system;
     this.#facts = parts.facts;
@@ -337,7 +339,7 @@ export class Daemon {
     await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
-    await Promise.all([this.#snapshots.close(), this.#driver.close()]);
+    await Promise.all([this.#snapshots.close(), this.#standby.close(), this.#driver.close()]);
     await this.#volumes.close();
     this.#mirrors.close();
     await this.#system.close();
@@ -388,6 +390,7 @@ export class Daemon {
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
         snapshots: this.#snapshots,
+        standby: this.#standby,
         mirrors: this.#mirrors,
         system: this.#system,
         pace: this.#pace,
@@ -406,6 +409,7 @@ export class Daemon {
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
     this.#snapshots.observeAgain();
+    this.#standby.watch();
     this.#mirrors.watch();
     this.#system.observeAgain();
     this.#journal.log('info', 'daemon.member', { cluster: membership.clusterId, hostId: membership.hostId });
@@ -413,7 +417,7 @@ export class Daemon {
 
   async #forgetCluster(member: Member): Promise<void> {
     this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches()]);
+    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches(), this.#standby.releaseAll()]);
     await member.leave();
     await member.stop();
     await this.#data.leaveCluster();

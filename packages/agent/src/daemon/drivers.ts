@@ -13,6 +13,7 @@ import { findOwner } from '../drivers/microvm/layout.ts';
 import { type BuildSettings, MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
 import { MirrorDriver } from '../drivers/mirrors/mirror-driver.ts';
 import { SnapshotDriver } from '../drivers/snapshots/snapshot-driver.ts';
+import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { VolumeSource } from '../drivers/volumes/copy-link.ts';
@@ -31,6 +32,7 @@ export interface Drivers {
   readonly fencing: Fencing;
   readonly volumes: VolumeDriver;
   readonly snapshots: SnapshotDriver;
+  readonly standby: StandbyDriver;
   readonly mirrors: MirrorDriver;
   readonly system: SystemDriver;
   readonly facts: HostFacts;
@@ -121,6 +123,17 @@ export async function createDrivers(
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
   });
+  const standby = new StandbyDriver({
+    ...{ gcrootsDir: config.microvm.gcrootsDir, journal },
+    settings: () => {
+      const now = daemon()?.config ?? config;
+      return { nix: buildOptions(now).nix, limitMib: now.nix.standbySpaceMib };
+    },
+    peers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
+    onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'standbyDone', token, outcome }),
+    onObserved: (held) => daemon()?.member?.shell.handle({ type: 'standbyObserved', held }),
+  });
+  if (!isMember) await standby.releaseAll();
   const system = await SystemDriver.create({
     ...{ places: hostPlaces(config.dataDir), journal },
     hostName: () => daemon()?.config.name ?? config.name,
@@ -139,5 +152,5 @@ export async function createDrivers(
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
     daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
   );
-  return { driver, mirrors, volumes, snapshots, system, fencing, facts };
+  return { driver, mirrors, volumes, snapshots, standby, system, fencing, facts };
 }

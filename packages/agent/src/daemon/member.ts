@@ -9,12 +9,14 @@ import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import { readyHosts } from '@n3x/core/machine/standby/readiness';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { HostFacts, HostSettings } from '@n3x/core/model/host';
+import type { Host, HostFacts, HostSettings } from '@n3x/core/model/host';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
 import type { MirrorPort } from '@n3x/core/ports/mirrors';
 import type { SnapshotPort } from '@n3x/core/ports/snapshots';
+import type { StandbyPort } from '@n3x/core/ports/standby';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { SystemPort } from '@n3x/core/ports/system';
 import type { VolumePort } from '@n3x/core/ports/volumes';
@@ -72,6 +74,7 @@ export interface MemberComponents {
   readonly fencedUntilMs: number | undefined;
   readonly volumes: VolumePort & { readonly store: VolumeStore; readonly snapshots: SnapshotImages };
   readonly snapshots: SnapshotPort;
+  readonly standby: StandbyPort;
   readonly mirrors: MirrorPort;
   readonly system: SystemPort;
   /** Speed limit for volume data that leaves this host. */
@@ -95,9 +98,9 @@ export interface HostInfo {
 /** Maximum number of hosts to ask for a store path. */
 const STORE_PEERS_MAX = 16;
 
-/** Whether a store path is a running VM's build or its source. */
-function isOfVm(state: ClusterState, path: string): boolean {
-  for (const { status, revision } of state.vms()) {
+/** Whether a store path is the build of a VM or its source: of the named VM, or else of any. */
+function isOfVm(state: ClusterState, path: string, name?: string): boolean {
+  for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     for (const built of [status.built, revision?.built]) {
       if (built?.runner === path || built?.pins.some((pin) => storedSource(pin) === path) === true) return true;
     }
@@ -169,6 +172,7 @@ export class Member {
         transport,
         fence,
         snapshots: components.snapshots,
+        standby: components.standby,
         networks: this.networks,
         mirrors: components.mirrors,
         system,
@@ -201,7 +205,7 @@ export class Member {
     });
     this.#storeStreams = new MemberStreams({
       ...{ protocol: STORE_PROTOCOL, maxStreams: 8, node, transport, log },
-      onStream: (duplex) => void driver.serveStore(duplex, (path) => isOfVm(this.shell.state, path)),
+      onStream: (duplex) => void driver.serveStore(duplex, (path, vm) => isOfVm(this.shell.state, path, vm)),
     });
     this.#joins = new JoinServer({
       node,
@@ -372,13 +376,15 @@ export class Member {
     return { name, open: () => this.#volumeStreams.open(hostId) };
   }
 
-  /** Hosts that may have the sources of a VM. The VM's own host comes first. */
-  storePeers(vm: string): StorePeer[] {
+  /** Hosts that may have the sources of a VM. Its ready standby hosts come first, and then its own host. */
+  storePeers(name: string): StorePeer[] {
     const { state } = this.shell;
-    const first = state.vm(vm)?.assignment?.hostId;
+    const vm = state.vm(name);
+    const ready = vm === undefined ? [] : readyHosts(state, vm);
+    const rank = (host: Host): number => (ready.includes(host) ? 2 : Number(host.id === vm?.assignment?.hostId));
     return [...state.hosts()]
       .filter((host) => host.reachable && host.id !== this.membership.hostId)
-      .sort((a, b) => Number(b.id === first) - Number(a.id === first))
+      .sort((a, b) => rank(b) - rank(a))
       .slice(0, STORE_PEERS_MAX)
       .map(({ id, name }) => ({ name, open: () => this.#storeStreams.open(id) }));
   }

@@ -1,6 +1,8 @@
 /** The only module that starts other programs: argument arrays (never a shell), time limits, output limits. */
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { constants, setPriority } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 
 /** How a program is run. */
@@ -26,6 +28,10 @@ export interface RunOptions {
   readonly output?: Writable;
   /** User to run as. Default: the daemon's own. */
   readonly user?: { readonly uid: number; readonly gid: number };
+  /** When memory runs out, the kernel ends this program and its children before any other. */
+  readonly isExpendable?: boolean;
+  /** It gets the lowest priority for the processor. Linux derives the priority for the disk from that. */
+  readonly isBackground?: boolean;
 }
 
 /** How a program ended. */
@@ -91,6 +97,7 @@ export const exec: Exec = (argv, options) => {
       detached: true,
       ...(options.user === undefined ? {} : options.user),
     });
+    if (child.pid !== undefined) rank(child.pid, options);
     const out = { stdout: new Tail(keep), stderr: new Tail(keep) };
     let timedOut = false;
     let spawnError: string | undefined;
@@ -141,6 +148,17 @@ export const exec: Exec = (argv, options) => {
     if (options.signal?.aborted === true) end();
   });
 };
+
+/** Lowers the standing of a program that has just begun. Its later children inherit it. */
+function rank(pid: number, { isExpendable, isBackground, onOutput }: RunOptions): void {
+  try {
+    if (isBackground === true) setPriority(pid, constants.priority.PRIORITY_LOW);
+    if (isExpendable === true) writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
+  } catch (error) {
+    // It has ended already, or this system does not allow it. The program still works, so this is only a line in its log.
+    onOutput?.(Buffer.from(`n3xd: the priority of this program stays as it is: ${String(error)}\n`), 'stderr');
+  }
+}
 
 /** A program that keeps running when the daemon ends. */
 export interface DetachedOptions {

@@ -1,4 +1,5 @@
 /** Reads the figures of a member from its state and its meter. Nothing is kept between scrapes. */
+import { standbyView } from '@n3x/core/forecast/standby';
 import { selects, withoutBackupSinceMs } from '@n3x/core/machine/backup/due';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
@@ -193,6 +194,7 @@ export function* vmFigures(
     each(({ used }) => used?.total[counter], direction);
   yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
   yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
+  yield ['n3x_vm_ready_hosts', each(({ vm }) => standbyView(loop.state, vm)?.ready.length)];
   yield ['n3x_vm_replica_age_seconds', each(({ replica }) => replica?.age)];
   yield ['n3x_vm_replica_interval_seconds', each(({ replica }) => replica?.interval)];
   yield ['n3x_vm_snapshots_failing', each(({ vm }) => failingOf(loop.state, vm))];

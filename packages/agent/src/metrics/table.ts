@@ -60,6 +60,7 @@ export const METRICS = {
 
   n3x_vm_up: gauge('1 if the VM is ready and healthy. Absent while it should not run.', ...VM),
   n3x_vm_restarts_total: counter('Restarts after the VM had exited or was unhealthy.', ...VM),
+  n3x_vm_ready_hosts: gauge('Other hosts that hold its runner. Absent for a VM that cannot fail over.', ...VM),
   n3x_vm_replica_age_seconds: gauge("Writes that a failover would lose now. Without a replica, the VM's age.", ...VM),
   n3x_vm_replica_interval_seconds: gauge('Planned time between two replicas. Absent for a VM without them.', ...VM),
   n3x_vm_snapshots_failing: gauge('Volumes whose scheduled snapshots fail. Absent without a schedule.', ...VM),

@@ -11,6 +11,7 @@ import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
+import { standbyText } from './standby-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
 
@@ -234,6 +235,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['vsock CID', String(vm.allocation.cid)],
     ...careFields(vm),
     ['Failover', failoverText(vm)],
+    ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
     ...dataFields(vm, paint, nowMs),
     ...backupFields(vm, paint, nowMs),

@@ -2,6 +2,7 @@
 import type { VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
 import { formatAge } from './age.ts';
+import { buildsWarning, runnerText } from './standby-text.ts';
 import { type Column, printable, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
 
@@ -16,6 +17,7 @@ const COLUMNS: readonly Column<VmAnswer>[] = [
     head: 'DOWN FOR',
     cell: ({ downMs, unknown }) => (downMs === null ? '' : [rangeText(downMs), ...unknown].join(' + ')),
   },
+  { head: 'RUNNER', cell: runnerText },
   { head: 'NOTE', cell: ({ message }) => message },
 ];
 
@@ -65,6 +67,7 @@ export function whatifText(
     section('Down', list(reasons, 'down')),
     section('Cannot leave', list(reasons, 'stays')),
     section('Running again', list(table, 'moves', 'restarts')),
+    section('Not ready', [buildsWarning(answer.vms) ?? []].flat()),
     section('Tight afterwards', answer.tight),
     section('Assumed', answer.assumed),
     `\n${basisText(answer, nowMs)}\n`,

@@ -21,6 +21,8 @@ export const vmFateSchema = z.object({
   message: z.string(),
   /** What would change the outcome. Empty for a VM that moves. */
   remedy: z.string(),
+  /** For a VM that leaves a dead host: `to` is `ready`, `copies` the runner from a ready host, or `builds` it. */
+  runner: z.enum(['ready', 'copies', 'builds']).optional(),
 });
 /** What would become of a VM. */
 export type VmFate = z.infer<typeof vmFateSchema>;

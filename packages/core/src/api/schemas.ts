@@ -2,6 +2,7 @@
  * Requests and responses of the HTTP API. These schemas validate every request, type the server and the client, and
  * describe the API in the OpenAPI document.
  */
+
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
 import { clusterSchema, clusterSettingsSchema, tokenSchema } from '../model/cluster.ts';
@@ -13,6 +14,7 @@ import { poolAbilitiesSchema } from '../model/pool.ts';
 import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { hostDataFields, vmDataFields } from './replica-schemas.ts';
+import { standbyViewSchema } from './standby-view.ts';
 
 /** Header with the client's id of a request that changes something. Retries carry the same id and take effect once. */
 export const REQUEST_ID_HEADER = 'n3x-request-id';
@@ -62,7 +64,7 @@ const viewSchema = z.enum(['full', 'brief']).optional();
 export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSchema.optional(), view: viewSchema });
 
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
-export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true }).extend({
+export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, standbyHosts: true }).extend({
   /** Its project. `name` includes it too, except for the project `default`. */
   project: z.string(),
   /** Name of the host it is assigned to. */
@@ -71,6 +73,8 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true }).e
   movingTo: z.string().optional(),
   /** What happens to it when its host is lost, with the default filled in. */
   failover: failoverSchema,
+  /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */
+  standby: standbyViewSchema.optional(),
   /** The current phase: `lost` when its host is unreachable. */
   phase: vmPhaseSchema,
   /** Forwarded ports, with the port on the host. */

@@ -11,6 +11,7 @@ import { isDisposable, isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { relocate } from '../scheduler/relocation.ts';
+import { runnerAfterLoss } from './standby.ts';
 
 type Why = Pick<VmFate, 'reason' | 'message' | 'remedy'>;
 
@@ -118,8 +119,9 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
   if (preemptedFor !== undefined) return { ...moves, ...preempted };
   if (host.name === from) return { ...fate, outcome: 'stays', ...stuckOn(state, vm, host) };
-  const losesData = vmVolumes(vm).length > 0 && state.hostByName(from)?.reachable === false;
-  return { ...moves, message: losesData ? dataAfterLoss(vm) : '' };
+  if (state.hostByName(from)?.reachable !== false) return { ...moves, message: '' };
+  const message = vmVolumes(vm).length > 0 ? dataAfterLoss(vm) : '';
+  return { ...moves, message, runner: runnerAfterLoss(state, vm, host) };
 }
 
 /** The fate of a VM on `from` that stops when the quorum is lost. */

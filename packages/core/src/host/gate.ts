@@ -59,7 +59,9 @@ export function gateOfGuest(vm: Vm, observed: ObservedVm, { reason, message }: S
 /** The status of a VM that still runs its previous build while the next one is being made. */
 export function seenUpdating(running: Seen, building: Seen): Seen {
   if (running.phase !== 'running') return running;
-  if (building.phase !== 'failed')
-    return { ...running, reason: 'Updating', message: 'keeps running while its next build is made' };
+  if (building.phase !== 'failed') {
+    const why = building.message === '' ? '' : `, which ${building.message}`;
+    return { ...running, reason: 'Updating', message: `keeps running while its next build is made${why}` };
+  }
   return { ...running, reason: building.reason, message: `keeps running; its next build: ${building.message}` };
 }

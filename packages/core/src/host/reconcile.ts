@@ -143,7 +143,9 @@ function uidOf(action: DriverAction): string {
 
 /** The status of a VM with an action in progress. The previous build may keep running during a build. */
 function seenWhile(vm: Vm, action: DriverAction, found: ObservedVm | undefined, backoff: BackoffView): Seen {
-  const seen = seenDuring(action, vm.name, backoff);
+  const usual = seenDuring(action, vm.name, backoff);
+  const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
+  const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };
   const { phase, reason, message } = vm.status;
   const runsOn =
     action.type === 'build' && found?.process !== undefined && found.managed?.epoch === vm.assignment?.epoch;

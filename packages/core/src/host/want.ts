@@ -4,6 +4,7 @@ import type { LeaseState } from '../lease/host-lease.ts';
 import { restartOf } from '../model/care.ts';
 import type { Halt } from '../model/health.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../model/vm.ts';
+import { forwardsOldPorts, wantedBuild } from '../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../ports/driver.ts';
 import { type BackoffView, backoffDelay, purposeOf } from './backoff.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
@@ -66,29 +67,21 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
   };
 }
 
-/** Whether the restored build forwards host ports that the VM no longer has. */
-function forwardsOldPorts({ revision, portsGeneration = 1 }: Vm): boolean {
-  const madeAt = Math.max(revision?.restores ?? 1, revision?.built?.generation ?? 1);
-  return madeAt < portsGeneration;
-}
-
 /**
  * Everything known about the build that a VM should run, once a host has made it. Before that, only the pinned flake
  * references of the previous build, unless a rebuild must resolve them again.
  */
 function knownBuild(vm: Vm): Pick<DriverVm, 'made' | 'pins'> {
   const { revision, status } = vm;
-  const generation = buildGeneration(vm);
-  const built = status.built?.generation === generation ? status.built : (revision?.built ?? status.built);
-  if (built === undefined) return {};
-  const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
-  const { pins } = made;
-  const isThis = built.generation === generation || (revision?.built !== undefined && !forwardsOldPorts(vm));
-  if (isThis) {
+  const built = wantedBuild(vm);
+  if (built !== undefined) {
+    const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
+    const { pins } = made;
     const evaluated = revision?.evaluated ?? status.evaluated;
     return { pins, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
   }
-  return built.rebuilds === (revision?.rebuilds ?? 0) ? { pins } : {};
+  const before = revision?.built ?? status.built;
+  return before?.rebuilds === (revision?.rebuilds ?? 0) ? { pins: before.pins } : {};
 }
 
 /**

@@ -42,6 +42,7 @@ import { QuorumView } from './quorum-view.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
 import { SnapshotAgent } from './snapshot-agent.ts';
+import { StandbyAgent } from './standby-agent.ts';
 import { SystemAgent } from './system-agent.ts';
 import { VolumeAgent } from './volume-agent.ts';
 
@@ -80,6 +81,7 @@ export class HostLoop {
   readonly #agent: HostAgent;
   readonly #volumes: VolumeAgent;
   readonly #snapshots: SnapshotAgent;
+  readonly #standby: StandbyAgent;
   readonly #mirrors: MirrorAgent;
   readonly #networks: NetworkAgent;
   readonly #system: SystemAgent;
@@ -114,6 +116,7 @@ export class HostLoop {
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     this.#volumes = new VolumeAgent(options.hostId, ports, this.#own);
     this.#snapshots = new SnapshotAgent(options.hostId, ports, this.#own);
+    this.#standby = new StandbyAgent(options.hostId, ports, this.#own);
     this.#system = new SystemAgent(options.hostId, ports, this.#own);
     this.#mirrors = new MirrorAgent(options.hostId, ports, this.#own);
     this.#networks = new NetworkAgent(options.hostId, ports);
@@ -262,6 +265,12 @@ export class HostLoop {
       case 'snapshotsObserved':
         this.#snapshots.look(input.snapshots);
         return;
+      case 'standbyDone':
+        this.#standby.done(input.token, input.outcome, this.#nowMs);
+        return;
+      case 'standbyObserved':
+        this.#standby.look(input.held);
+        return;
       case 'mirrorDone':
         this.#mirrors.done(input.token, input.outcome, this.#nowMs);
         return;
@@ -303,6 +312,7 @@ export class HostLoop {
     const current = this.#current === 'yes';
     this.#volumes.run(this.state, { nowMs: this.#nowMs, current });
     this.#snapshots.run(this.state, { nowMs: this.#nowMs, current });
+    this.#standby.run(this.state, { nowMs: this.#nowMs, current });
     this.#mirrors.run(this.state, { nowMs: this.#nowMs, current });
     this.#system.run(this.state, { nowMs: this.#nowMs, current });
     this.#networks.run(this.state, { current });
@@ -349,6 +359,7 @@ export class HostLoop {
     this.#agent.tick();
     this.#volumes.tick();
     this.#snapshots.tick();
+    this.#standby.tick();
     this.#mirrors.tick();
     this.#system.tick();
     this.#networks.tick();

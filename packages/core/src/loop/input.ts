@@ -8,6 +8,7 @@ import type { FenceOutcome } from '../ports/fence.ts';
 import type { FoundMirrors } from '../ports/mirrors.ts';
 import type { NetworkFacts, ObservedNetwork } from '../ports/networks.ts';
 import type { ObservedSnapshot } from '../ports/snapshots.ts';
+import type { HeldRunner } from '../ports/standby.ts';
 import type { StorageOutcome } from '../ports/storage.ts';
 import type { ObservedSystem, SystemOutcome } from '../ports/system.ts';
 import type { ObservedCopy, ObservedVolume, VolumeOutcome } from '../ports/volumes.ts';
@@ -75,6 +76,9 @@ export type LoopInput =
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
   /** All snapshots in the host's pools. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
+  | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
+  /** All runners that the host holds in advance. */
+  | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** Never comes on a host without mirrored pools. */
   | ({ readonly type: 'mirrorsObserved' } & FoundMirrors)

@@ -8,6 +8,7 @@ import { LockExpiry } from '../control/lock-expiry.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
 import { Rollouts } from '../control/rollouts.ts';
 import { SnapshotControl } from '../control/snapshots.ts';
+import { StandbyControl } from '../control/standby.ts';
 import { UnreachableSince } from '../control/unreachable-since.ts';
 import type { Clocks } from '../host/want.ts';
 import type { Leases } from '../lease/leases.ts';
@@ -28,6 +29,7 @@ export class LeaderControl {
   readonly #holds = new HoldExpiry();
   readonly #rollouts = new Rollouts();
   readonly #snapshots = new SnapshotControl();
+  readonly #standby = new StandbyControl();
   readonly #arrivals = new Arrivals();
   readonly #reachability = new UnreachableSince();
   #dirty = true;
@@ -80,6 +82,7 @@ export class LeaderControl {
     this.#locks.clear();
     this.#holds.clear();
     this.#rollouts.clear();
+    this.#standby.clear();
     this.#arrivals.clear();
   }
 
@@ -102,6 +105,7 @@ export class LeaderControl {
     for (const decision of this.#holds.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#rollouts.plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#snapshots.plan(state, nowMs, wallMs)) this.#carryOut(decision, consensus, nowMs);
+    for (const decision of this.#standby.plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
     for (const decision of this.#arrivals.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
   }
 

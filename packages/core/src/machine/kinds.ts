@@ -12,6 +12,7 @@ import { ROLLOUT } from './rollout/kind.ts';
 import { SECRET } from './secret/kind.ts';
 import { VM_SET } from './set/kind.ts';
 import { SNAPSHOT } from './snapshot/kind.ts';
+import { STANDBY } from './standby/kind.ts';
 import { USER } from './user/kind.ts';
 import { VM } from './vm/kind.ts';
 import { VOLUME } from './volume/kind.ts';
@@ -22,6 +23,7 @@ export const KINDS = [
   HOST,
   VM,
   VM_SET,
+  STANDBY,
   VOLUME,
   SNAPSHOT,
   BACKUP,

@@ -12,6 +12,7 @@ import { placementSchema } from './placement.ts';
 import { maxLossSecondsSchema, REPLICAS_MAX } from './protection.ts';
 import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { vmSecretsSchema } from './secret.ts';
+import { standbyHostsSchema } from './standby.ts';
 import { allocatedAddressSchema } from './vm-address.ts';
 import { vmBackupsSchema } from './vm-backups.ts';
 import { vmNameSchema } from './vm-name.ts';
@@ -224,6 +225,8 @@ export const vmSchema = z.strictObject({
   replication: z
     .strictObject({ hostIds: z.array(z.int().min(1)).max(REPLICAS_MAX), problem: z.string().max(256).optional() })
     .optional(),
+  /** The hosts that hold its runner for a failover; absent when there are none. */
+  standbyHosts: standbyHostsSchema.optional(),
   /** Absent until a backup was tried. */
   backups: vmBackupsSchema.optional(),
   /** The host that may have data of it that n3x does not manage. Only for VMs with the user's own flake. */

@@ -142,6 +142,8 @@ export interface ObservedVm {
   readonly evaluated?: Evaluated;
   /** Inputs of `currentRunner`, if known. */
   readonly built?: Built;
+  /** Why its build has not begun, when that is for lack of memory. One line. */
+  readonly buildWaits?: string;
   /** How the process last exited on its own since the last start. */
   readonly lastExit?: LastExit;
   /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */

@@ -9,6 +9,7 @@ import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
 import type { NetworkPort } from './networks.ts';
 import type { SnapshotPort } from './snapshots.ts';
+import type { StandbyPort } from './standby.ts';
 import type { StoragePort } from './storage.ts';
 import type { SystemPort } from './system.ts';
 import type { TracePort } from './trace.ts';
@@ -26,6 +27,8 @@ export interface Ports {
   readonly snapshots?: SnapshotPort;
   /** Without it, the host must have no mirrored pools. */
   readonly mirrors?: MirrorPort;
+  /** Without it, the driver must report no builds: the host would be chosen to hold runners, and never do it. */
+  readonly standby?: StandbyPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

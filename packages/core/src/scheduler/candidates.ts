@@ -15,7 +15,7 @@ import { NEXT_BEST } from '../model/weighing.ts';
 import { HostHeap, HostRanks } from './host-heap.ts';
 import type { HostList } from './host-list.ts';
 import type { PassLoads } from './loads.ts';
-import { hostPoints, partNames, zonePoints } from './score.ts';
+import { hostPoints, partNames, prefersReady, readyPoints, zonePoints } from './score.ts';
 import { type Excluded, Exclusions } from './weighing.ts';
 
 /** Finds the best host for one VM after the other. All VMs must have the same {@link kindOf}. */
@@ -54,7 +54,9 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   const project = projectOf(vm.name);
   const whose = project === DEFAULT_PROJECT ? '' : `${project} `;
   const fenced = isFenced(vm.spec) ? '' : 'unfenced ';
-  return `${whose}${strategy} ${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${dataOf(vm)}${JSON.stringify(placement)}`;
+  // The score of a VM with standby hosts has one more part.
+  const standby = prefersReady(vm) ? 'standby ' : '';
+  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${dataOf(vm)}${JSON.stringify(placement)}`;
 }
 
 /**
@@ -371,13 +373,16 @@ export function bestOf(
   if (strategy === 'round-robin') {
     const able = hosts.filter(hasKvm);
     const inTurn = able.length > 0 ? able : hosts;
-    return inTurn.find(({ id }) => id > lastTurn) ?? inTurn[0];
+    const ready = inTurn.filter((host) => readyPoints(vm, host) > 0);
+    const first = ready.length > 0 ? ready : inTurn;
+    return first.find(({ id }) => id > lastTurn) ?? first[0];
   }
   let winner: Host | undefined;
   let most = Number.NEGATIVE_INFINITY;
   const needs = needsOf(vm);
   for (const host of hosts) {
-    const points = hostPoints(strategy, needs, host, loads.of(host.id)) + zonePoints(vm, hostZone(host), loads);
+    const usual = hostPoints(strategy, needs, host, loads.of(host.id)) + zonePoints(vm, hostZone(host), loads);
+    const points = usual + readyPoints(vm, host);
     if (points <= most) continue;
     winner = host;
     most = points;

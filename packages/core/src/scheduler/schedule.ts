@@ -11,6 +11,7 @@ import { type Steps, stride } from '../base/steps.ts';
 import type { Command } from '../machine/command.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
+import { readyHosts } from '../machine/standby/readiness.ts';
 import { vmSlot } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster.ts';
@@ -19,7 +20,7 @@ import type { Strategy } from '../model/placement.ts';
 import { type Vm, vmPriority } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { ALL_KEPT_UP_TO, type Weighing } from '../model/weighing.ts';
-import { type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
+import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
 import { explainUnplaceable, placedByHand, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
 import { HostList } from './host-list.ts';
 import { PassLoads } from './loads.ts';
@@ -119,7 +120,7 @@ class Pass {
     }
     const kind = this.#kindOf.get(vm) ?? kindOf(vm, strategy);
     const found = placement.host === undefined ? this.#candidates(vm, strategy, kind) : undefined;
-    const host = placement.host === undefined ? found?.best(vm) : this.#only(vm, placement.host);
+    const host = placement.host === undefined ? this.#best(vm, strategy, found) : this.#only(vm, placement.host);
     if (host !== undefined) {
       const weighing = this.#by === undefined ? undefined : this.#weigh(vm, strategy, host, found);
       this.#loads.place(vm, host.id, strategy === 'round-robin');
@@ -175,6 +176,16 @@ class Pass {
       if (found !== undefined) this.#kinds.set(kind, found);
     }
     return found;
+  }
+
+  /** The best host of the VM's kind, or a better host that holds the runner of this very VM. */
+  #best(vm: Vm, strategy: Strategy, found: Candidates | undefined): Host | undefined {
+    const best = found?.best(vm);
+    if (best === undefined || vm.standbyHosts === undefined) return best;
+    const loads = this.#loads;
+    const ready = readyHosts(this.#state, vm).filter((host) => host !== best && misfits(vm, host, loads).length === 0);
+    const hosts = [best, ...ready].sort((a, b) => a.id - b.id);
+    return bestOf(vm, strategy, hosts, loads, loads.lastTurn);
   }
 
   #only(vm: Vm, name: string): Host | undefined {

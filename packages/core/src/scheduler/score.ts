@@ -1,11 +1,13 @@
 /** Scores a host for a VM. The points come from the strategy and the VM's preferences. */
 
 import type { Needs } from '../machine/placement/fit.ts';
+import { isReadyOn } from '../machine/standby/readiness.ts';
 import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
 import { type Host, hasKvm, hostCapacity, hostLabels, hostZone, type Resources } from '../model/host.ts';
 import { type CompanyWish, hasPair, type Strategy } from '../model/placement.ts';
 import { type Vm, vmResources } from '../model/vm.ts';
+import { PARTS_MAX } from '../model/weighing.ts';
 
 /** One part of a score. */
 export interface ScorePart {
@@ -18,6 +20,8 @@ export interface ScorePart {
 export const STRATEGY_WEIGHT = 100;
 /** Weight of working KVM. It outweighs the preferences, because most VMs do not run without it. */
 const KVM_WEIGHT = 10_000;
+/** Weight of holding the runner of a VM that has lost its host. It outweighs the preferences, but not KVM. */
+const READY_WEIGHT = 5_000;
 /** Points per unit of weight. They are integers, so that sums do not depend on the order. */
 const SCALE = 10_000;
 
@@ -65,6 +69,23 @@ function kvmPoints(host: Host): number {
   return hasKvm(host) ? 0 : points(-KVM_WEIGHT, 1);
 }
 
+/** Whether the VM has lost its host, and has standby hosts. */
+export function prefersReady({ assignment, standbyHosts }: Vm): boolean {
+  return assignment === null && standbyHosts !== undefined;
+}
+
+/** Points for holding the runner. They differ between VMs of one kind, so {@link hostPoints} does not include them. */
+export function readyPoints(vm: Vm, host: Host): number {
+  return prefersReady(vm) && isReadyOn(vm, host.id) ? points(READY_WEIGHT, 1) : 0;
+}
+
+/** Whether the score has a part for {@link readyPoints}. A record has no room for it beside all possible preferences. */
+function showsReady(vm: Vm): boolean {
+  if (!prefersReady(vm)) return false;
+  const { prefer = [], spread = [], pack = [] } = vm.spec.placement;
+  return prefer.length + spread.length + pack.length + 2 < PARTS_MAX;
+}
+
 /** Points that depend on one host only. They change only when that host's `load` changes. */
 export function hostPoints(strategy: Strategy, needs: Needs, host: Host, load: Occupancy): number {
   const { vm } = needs;
@@ -110,6 +131,7 @@ export function partNames(strategy: Strategy, vm: Vm, withKvm = false): string[]
   for (const { label, per } of spread ?? []) names.push(`spread ${label} per ${per}`);
   for (const { label, per } of pack ?? []) names.push(`pack ${label} per ${per}`);
   if (costWeight !== undefined) names.push('cost');
+  if (showsReady(vm)) names.push('has its runner');
   if (withKvm) names.push('no KVM');
   return names;
 }
@@ -134,6 +156,7 @@ export function addPartPoints(
   if (spread !== undefined) for (const wish of spread) found.push(spreadPoints(wish, there(wish)));
   if (pack !== undefined) for (const wish of pack) found.push(packPoints(wish, there(wish)));
   if (costWeight !== undefined) found.push(costPoints(costWeight, host));
+  if (showsReady(vm)) found.push(readyPoints(vm, host));
   if (withKvm) found.push(kvmPoints(host));
 }
 

@@ -3,6 +3,7 @@ import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
 import type { Question, Range, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
 import { afterwards } from '@n3x/core/forecast/forecast';
+import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { Violation } from '../world/observer.ts';
@@ -36,14 +37,32 @@ function tally(texts: readonly string[]): WhatifAnswer['endings'] {
 }
 
 /** The steps in a VM's time without service that the simulator had no duration for. */
-function unknownSteps({ state, paces }: Original, question: Question, { name, outcome }: RunFate): VmAnswer['unknown'] {
+function unknownSteps(
+  { state, paces }: Original,
+  question: Question,
+  { name, outcome }: RunFate,
+  runner: VmAnswer['runner'],
+): VmAnswer['unknown'] {
   const [vm, pace] = [state.vm(name), paces.get(name)];
   const failsOver = question.type === 'dies' || (question.type === 'rollout' && question.lost !== undefined);
   const steps: VmAnswer['unknown'] = [];
-  if (failsOver && pace?.buildMs === undefined) steps.push('build');
+  if (runner === 'copies') steps.push('copy');
+  else if (failsOver && runner !== 'ready' && pace?.buildMs === undefined) steps.push('build');
   if (question.type !== 'dies' && outcome === 'moves' && vm && volumesToCopy(vm, 0).length > 0) steps.push('copy');
   if (pace?.bootMs === undefined) steps.push('boot');
-  return steps;
+  return [...new Set(steps)];
+}
+
+/**
+ * The worst way in which a VM of a dead host gets its runner. The real state says it, because a twin's hosts hold
+ * nothing, and its leader chooses other standby hosts after the failover.
+ */
+function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['runner'] {
+  const ways = fates.flatMap(({ name, to, runner }) => {
+    const [vm, host] = [state.vm(name), state.hostByName(to ?? '')];
+    return runner === undefined || vm === undefined || host === undefined ? [] : [runnerAfterLoss(state, vm, host)];
+  });
+  return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
 }
 
 function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
@@ -54,14 +73,16 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
   ).values()) {
     const [worst] = fates.sort(byOutcome);
     if (worst === undefined) continue;
-    const { to: _to, ...fate } = worst;
+    const { to: _to, runner: _runner, ...fate } = worst;
     const back = fates.filter(({ to }) => to !== null);
+    const runner = runnerOf(original, back);
     answers.push({
       ...fate,
+      ...(runner === undefined ? {} : { runner }),
       runs: fates.filter(({ outcome }) => outcome === worst.outcome).length,
       hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
       downMs: rangeOf(back.map(({ downMs }) => downMs)),
-      unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0]),
+      unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0], runner),
     });
   }
   return answers.sort((a, b) => byOutcome(a, b) || (a.name < b.name ? -1 : 1));

@@ -2,6 +2,7 @@
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
+import { isReadyOn } from '@n3x/core/machine/standby/readiness';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Membership } from '@n3x/core/model/host';
@@ -13,6 +14,7 @@ import { keepWraps } from '../workloads/secrets.ts';
 import { type MicroVm, unstarted } from '../world/micro-vm.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
+import type { DriverProfile } from '../world/simulated-driver.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
@@ -52,6 +54,18 @@ function giveSnapshots(state: ClusterState, { id: hostId, volumes }: SimulatedHo
   }
 }
 
+/** A host builds nothing for the VMs whose runners it holds. */
+function giveRunners(state: ClusterState, host: SimulatedHost, profile: DriverProfile): void {
+  const ready = [...state.indexes.standbyOn(host.id)].filter((name) => {
+    const vm = state.vm(name);
+    return vm !== undefined && isReadyOn(vm, host.id);
+  });
+  if (ready.length === 0) return;
+  const paces = new Map(profile.paces);
+  for (const name of ready) paces.set(name, { ...paces.get(name), buildMs: UNKNOWN_MS });
+  host.driver.setProfile({ ...profile, paces });
+}
+
 /** A real cluster at one moment. */
 export class Original {
   readonly state: ClusterState;
@@ -81,9 +95,10 @@ export class Original {
     const { state } = this;
     const random = new SeededRandom(seed).fork('world');
     assert(state.cluster !== undefined, 'the state has a cluster');
+    const driver = { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) };
     const world = calmWorld({
       ...{ random, observer, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
-      driver: { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) },
+      driver,
       tampering: this.#asOriginal(),
       // The state knows what each pool can do, and asks for no more than that.
       snapshots: (name) =>
@@ -95,6 +110,7 @@ export class Original {
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
       giveSnapshots(state, host);
+      giveRunners(state, host, driver);
       for (const vm of state.vmsOnHost(member.id)) {
         host.driver.vms.set(vm.name, microVmOf(vm, host));
         if (host.driver.runs(vm.name)) observer.vm?.(host, vm.uid, true);

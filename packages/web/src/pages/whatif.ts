@@ -1,4 +1,5 @@
 /** What would happen if a host died or were drained now. */
+import { buildsWarning, runnerText } from '@n3x/cli/output/standby-text';
 import type { HostForecast } from '@n3x/core/api/forecast-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
@@ -33,8 +34,10 @@ const sentences = (all: readonly string[]) =>
 
 function answer(forecast: HostForecast): View {
   const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
+  const unready = buildsWarning(vms);
   return [
     notice(VERDICTS[verdict], sentence(summary)),
+    unready && notice('warn', 'A failover would build', unready),
     card(
       'VMs',
       counts.total > vms.length && dim(`the first ${figure(vms.length)} of ${figure(counts.total)}`),
@@ -47,6 +50,7 @@ function answer(forecast: HostForecast): View {
           { head: 'VM', cell: (vm) => objectLink('vm', vm.name) },
           { head: 'Outcome', cell: (vm) => badge(OUTCOMES[vm.outcome], vm.outcome) },
           { head: 'To', cell: (vm) => objectLink('host', vm.to) },
+          { head: 'Runner', cell: runnerText },
           {
             head: 'Why',
             look: 'prose',

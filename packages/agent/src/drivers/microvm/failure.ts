@@ -7,6 +7,7 @@ export type FailureReason =
   | 'AttributeMissing'
   | 'BuildFailed'
   | 'BuildTimedOut'
+  | 'BuildKilled'
   | typeof CANCELLED
   | 'NixMissing'
   | 'Unsupported'
@@ -32,6 +33,8 @@ export type FailureReason =
   | 'FileSystemFailed'
   | 'DiskFull'
   | 'SourceUnreachable'
+  | 'OverLimit'
+  | 'NotCopied'
   | 'CopyRefused'
   | 'CopyBroken'
   | 'HostError';

@@ -26,6 +26,7 @@ import type { PoolMarks } from '../volumes/pool-marks.ts';
 import type { VolumeDriver } from '../volumes/volume-driver.ts';
 import { Adoption, type FoundVm, whyNot } from './adoption.ts';
 import { BUILD_LOG } from './build-log.ts';
+import { BuildRoom } from './build-room.ts';
 import { type TailOptions, tailFile } from './console-log.ts';
 import { DirectSupervisor } from './direct-supervisor.ts';
 import { DriverFailure, failedOutcome } from './failure.ts';
@@ -113,6 +114,9 @@ export class MicrovmDriver implements DriverPort {
   readonly #observer: Observer;
   readonly #sources: SourceStore;
   readonly #queue = new KeyedQueue();
+  readonly #room = new BuildRoom(() => this.observeAgain());
+  /** The VM of each action, by the signal that its builds pass on. */
+  readonly #vmOf = new WeakMap<AbortSignal, string>();
   readonly #abort = new AbortController();
   readonly #closing = new Promise<void>((resolve) => {
     this.#abort.signal.addEventListener('abort', () => resolve(), { once: true });
@@ -164,7 +168,7 @@ export class MicrovmDriver implements DriverPort {
       layout,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       exec,
-      onObserved: options.onObserved,
+      onObserved: (vms) => options.onObserved(vms.map((vm) => this.#room.explained(vm))),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
     });
   }
@@ -203,7 +207,7 @@ export class MicrovmDriver implements DriverPort {
         microvm: settings.microvm,
         journal: this.#options.journal,
         fetchPath: (name, path, signal) => this.#fetchPath(name, path, signal),
-        buildSlot: (work, signal) => slots.run(work, signal),
+        buildSlot: (work, signal) => slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
         clusterVms: () => options.member?.()?.state.vms() ?? [],
       }),
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
@@ -225,7 +229,7 @@ export class MicrovmDriver implements DriverPort {
   }
 
   /** Sends another host a store path that belongs to a VM. */
-  async serveStore(duplex: Duplex, mayServe: (path: string) => boolean): Promise<void> {
+  async serveStore(duplex: Duplex, mayServe: (path: string, vm?: string) => boolean): Promise<void> {
     await serveStore(duplex, { nix: this.#settings.nix, directory: this.#options.stateDir, mayServe });
   }
 
@@ -359,7 +363,9 @@ export class MicrovmDriver implements DriverPort {
     void this.#queue.run(name, async () => {
       let outcome: DriverOutcome = { ok: true };
       try {
-        const act = () => this.#actions.perform(action, AbortSignal.any([this.#abort.signal, cancelled.signal]));
+        const signal = AbortSignal.any([this.#abort.signal, cancelled.signal]);
+        this.#vmOf.set(signal, name);
+        const act = () => this.#actions.perform(action, signal);
         const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
         const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());
         const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);

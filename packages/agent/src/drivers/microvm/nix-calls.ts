@@ -43,7 +43,7 @@ export function callNix(
   { extraConfig }: Pick<NixOptions, 'extraConfig'>,
   directory: string,
   argv: readonly [string, ...string[]],
-  options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal' | 'keepBytes' | 'input' | 'output'>,
+  options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal' | 'keepBytes' | 'input' | 'output' | 'isBackground'>,
   user?: NixUser,
 ): Promise<RunResult> {
   const variables = {
@@ -54,6 +54,8 @@ export function callNix(
     ...options,
     ...(user === undefined ? {} : { user: { uid: user.uid, gid: user.gid } }),
     cwd: directory,
+    // A build can be repeated. A guest cannot.
+    isExpendable: true,
     env: childEnvironment(variables),
     end: (pid) => void endProcesses([pid], GRACE_MS),
   });

@@ -17,6 +17,8 @@ const GIT_SAYS = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
 const BROKEN_OFF = /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs)/i;
 /** A source that could not be downloaded, in the log of its build: codes of curl(1) for a network that does not work. */
 const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
+/** A builder that got SIGKILL, as Nix or the builder's shell sees it. */
+const KILLED = /failed (?:due to signal 9\b|with exit code 137\b)/;
 const NO_FLAKE =
   /getting status of|(?:path|repository|tarball) .* does not exist|is not a flake|does not contain a \S*flake\.nix|cannot find flake|unsupported tarball|is not an absolute path|unrecogni[sz]ed URL|not a valid flake|is not a valid URL/i;
 /** Lines around an error in Nix's output: places in files, traces, advice. */
@@ -37,6 +39,11 @@ export function classify(
   if (result.timedOut) {
     const seconds = Math.round(options.buildTimeoutMs / 1000);
     return new DriverFailure('BuildTimedOut', `the build took longer than ${seconds} s (nix.build_timeout)`, true);
+  }
+  if (result.signal === 'SIGKILL' || KILLED.test(stderr)) {
+    const message =
+      'the build was killed, probably because its host ran out of memory: raise reserve.memory there, or move a VM away';
+    return new DriverFailure('BuildKilled', message, true);
   }
   const told = errorOf(stderr);
   if (/No space left on device|Disk quota exceeded/.test(stderr)) {

@@ -14,6 +14,7 @@ import { loadsWithout } from '../move/moving.ts';
 import { assign } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
+import { isReadyOn } from '../standby/readiness.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -86,7 +87,10 @@ export function chooseFailover(
   }
   const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);
   const problems: string[] = [];
-  for (const target of host === undefined ? [...replica.hosts, ...others] : [host]) {
+  // No host is ready before format 6, so earlier formats keep their order.
+  const readyFirst = (hosts: readonly Host[]): Host[] =>
+    hosts.toSorted((a, b) => Number(isReadyOn(vm, b.id)) - Number(isReadyOn(vm, a.id)));
+  for (const target of host === undefined ? [...readyFirst(replica.hosts), ...readyFirst(others)] : [host]) {
     const problem = targetProblem(state, vm, replica.snapshot, target);
     if (problem === undefined) return { ok: true, replica, host: target, lossMs: loss };
     problems.push(`${target.name} ${problem}`);

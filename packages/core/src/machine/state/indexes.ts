@@ -66,6 +66,9 @@ export class VmIndexes implements Loads {
   /** By host: uids of volumes whose old copy it still has after a move. */
   readonly #formers = new Map<number, Set<string>>();
 
+  /** By host: names of the VMs that it is a standby host of. */
+  readonly #standby = new Map<number, Set<string>>();
+
   /** Names of pending VMs, in no particular order. */
   get waiting(): ReadonlySet<string> {
     return this.#waiting;
@@ -89,6 +92,23 @@ export class VmIndexes implements Loads {
   /** Names of VMs on other hosts that this host reserves room for, in no particular order. */
   incoming(hostId: number): ReadonlySet<string> {
     return this.#byHost.get(hostId)?.incoming ?? EMPTY_SET;
+  }
+
+  /** Names of the VMs that a host is a standby host of, in no particular order. */
+  standbyOn(hostId: number): ReadonlySet<string> {
+    return this.#standby.get(hostId) ?? EMPTY_SET;
+  }
+
+  #replaceStandby(before: Vm | undefined, after: Vm | undefined): void {
+    for (const { hostId } of before?.standbyHosts ?? []) {
+      const names = this.#standby.get(hostId);
+      names?.delete(before?.name ?? '');
+      if (names?.size === 0) this.#standby.delete(hostId);
+    }
+    if (after?.standbyHosts === undefined) return;
+    for (const { hostId } of after.standbyHosts) {
+      this.#standby.set(hostId, (this.#standby.get(hostId) ?? new Set<string>()).add(after.name));
+    }
   }
 
   /** Resource usage of a host, including room reserved for VMs that are moving there. The object is live. */
@@ -253,6 +273,7 @@ export class VmIndexes implements Loads {
   /** Call this when a VM was replaced. `before` is absent for a new VM, `after` for a deleted one. */
   replace(before: Vm | undefined, after: Vm | undefined): void {
     this.#projects.replace(before, after);
+    if (before?.standbyHosts !== after?.standbyHosts) this.#replaceStandby(before, after);
     // Most changes leave the allocations of a VM as they are.
     const keeps = before?.allocation === after?.allocation && before?.volumes === after?.volumes;
     if (before !== undefined) {

@@ -1,4 +1,5 @@
 /** The page of one VM. */
+import { standbyText } from '@n3x/cli/output/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -30,7 +31,7 @@ const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', '
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
 
 /** The reason for the state, and the way to its details. */
-function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, replicas }: VmView): View {
+function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, replicas, standby }: VmView): View {
   const problems = replicaProblems(replicas);
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
@@ -46,6 +47,9 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replac
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
     problems && notice('warn', 'Its replicas have a problem', problems),
+    phase === 'running' &&
+      standby?.warning &&
+      notice('warn', 'No host is ready for its failover, so that would build it', standby.warning),
     replaced &&
       notice(
         'quiet',
@@ -75,6 +79,7 @@ function overview(vm: VmView): View {
           Addresses: code(allocatedTexts(vm.allocation.addresses).join(', ')),
           Ports: vm.ports.map((port) => `${port.hostPort} → ${port.guestPort}/${port.protocol}`).join(', '),
           Replica: replicaState(vm.replicas),
+          Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           'Recent restarts': status.startedAgain,
           Created: age(vm.createdAtMs, ' ago'),
           Annotations: tags(vm.annotations),

@@ -1,0 +1,86 @@
+/** The disk space of the runners that a host holds in advance. A store path counts once, however many of them need it. */
+import { statfs } from 'node:fs/promises';
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
+import { DriverFailure } from '../microvm/failure.ts';
+import type { Closure } from '../microvm/store-exchange.ts';
+
+const MIB = 1_048_576;
+/** A copy leaves this share of the store's file system free, or {@link KEEP_FREE_MAX} if that is less. */
+const KEEP_FREE_SHARE = 0.1;
+const KEEP_FREE_MAX = 5 * 1024 * MIB;
+
+/** Size and free space of a file system, in bytes. */
+export interface DiskSpace {
+  readonly size: number;
+  readonly free: number;
+}
+
+/** The file system of the Nix store. */
+export async function storeSpace(): Promise<DiskSpace> {
+  const { bsize, blocks, bavail } = await statfs('/nix/store');
+  return { size: bsize * blocks, free: bsize * bavail };
+}
+
+function shown(bytes: number): string {
+  return formatSizeMib(Math.ceil(bytes / MIB));
+}
+
+/** Throws `DiskFull` if a copy of `bytes` would take space that guests, logs and builds may need. */
+export function requireFreeSpace(bytes: number, { size, free }: DiskSpace): void {
+  const keep = Math.min(KEEP_FREE_MAX, size * KEEP_FREE_SHARE);
+  if (free - bytes >= keep) return;
+  const message = `needs ${shown(bytes)} for the runner and keeps ${shown(keep)} free, but its Nix store has ${shown(free)}: run nix-collect-garbage there`;
+  throw new DriverFailure(DISK_FULL, message, true);
+}
+
+/** Counts the space. It asks Nix about all runners only at first, and when the limit seems to be reached. */
+export class HeldSpace {
+  readonly #measure: (runners: readonly string[]) => Promise<Closure>;
+  /** Every path that is held, and perhaps some that no longer are. Undefined until it was measured. */
+  #paths: Map<string, number> | undefined;
+  #bytes = 0;
+  /** Whether `#paths` has only paths that are held. */
+  #isExact = false;
+
+  /** `measure` gives the closure of runners in this host's store. */
+  constructor(measure: (runners: readonly string[]) => Promise<Closure>) {
+    this.#measure = measure;
+  }
+
+  /** Call this when a runner is no longer held. */
+  released(): void {
+    this.#isExact = false;
+  }
+
+  /** Call this when a runner is held. */
+  add(closure: Closure): void {
+    this.#bytes += this.#more(closure);
+    for (const [path, bytes] of closure) this.#paths?.set(path, bytes);
+  }
+
+  #more(closure: Closure): number {
+    let sum = 0;
+    for (const [path, bytes] of closure) if (this.#paths?.has(path) !== true) sum += bytes;
+    return sum;
+  }
+
+  /**
+   * Throws `OverLimit` unless `closure` fits beside the runners of the `others`. `replaces`: a further runner is held
+   * now, and this one takes its place. If it does not after all, this count is too low.
+   */
+  async require(closure: Closure, others: readonly string[], replaces: boolean, limitMib: number): Promise<void> {
+    const fits = (): boolean => this.#bytes + this.#more(closure) <= limitMib * MIB;
+    if (this.#paths === undefined || (!fits() && (replaces || !this.#isExact))) {
+      // A release during the measurement makes it inexact again.
+      this.#isExact = true;
+      this.#paths = undefined;
+      const paths = new Map(await this.#measure(others));
+      this.#paths = paths;
+      this.#bytes = [...paths.values()].reduce((sum, bytes) => sum + bytes, 0);
+    }
+    if (fits()) return;
+    const message = `holds ${shown(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
+    throw new DriverFailure(OVER_LIMIT, message, true);
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Holds the runners of other hosts' VMs. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. The links are
+ * all that this driver remembers.
+ */
+import { mkdir, open, readdir, readlink, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import { CANCELLED, type DriverOutcome } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { type HeldRunner, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
+import { DriverFailure } from '../microvm/failure.ts';
+import { exists } from '../microvm/layout.ts';
+import type { NixOptions } from '../microvm/nix-calls.ts';
+import {
+  addRoot,
+  askSizes,
+  type Closure,
+  copyMissing,
+  invalidOf,
+  isRunnerPath,
+  type StoreOptions,
+  type StorePeer,
+  sizesOf,
+} from '../microvm/store-exchange.ts';
+import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-space.ts';
+
+/** Time in ms between two looks at the links. Someone may have deleted one. */
+const LOOK_MS = 60_000;
+/** Most hosts that one attempt asks. */
+const PEERS_MAX = 4;
+
+/** How the driver is set up. */
+export interface StandbyDriverOptions {
+  readonly gcrootsDir: string;
+  /** The current settings. */
+  readonly settings: () => { readonly nix: NixOptions; readonly limitMib: number };
+  /** Hosts that may have the runner of a VM, the likeliest first. */
+  readonly peers: (vm: string) => readonly StorePeer[];
+  readonly journal: Pick<JournalPort, 'log'>;
+  readonly onDone: (token: number, outcome: DriverOutcome) => void;
+  readonly onObserved: (held: readonly HeldRunner[]) => void;
+  /** Default: the file system of the Nix store. */
+  readonly diskSpace?: () => Promise<DiskSpace>;
+  readonly silenceMs?: number;
+}
+
+/** The standby port of a host. */
+export class StandbyDriver implements StandbyPort {
+  readonly #options: StandbyDriverOptions;
+  readonly #directory: string;
+  readonly #running = new Map<number, { readonly abort: AbortController; readonly ended: Promise<void> }>();
+  /** Runners by the name of their VM. Undefined before the first look. */
+  #held: Map<string, string> | undefined;
+  #space = this.#newSpace();
+  /** Counts actions, so that a look can tell whether one has come in between. */
+  #actions = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: StandbyDriverOptions) {
+    this.#options = options;
+    this.#directory = join(options.gcrootsDir, '.standby');
+  }
+
+  #newSpace(): HeldSpace {
+    return new HeldSpace((runners) => sizesOf(this.#store(), runners));
+  }
+
+  #store(vm = ''): StoreOptions {
+    const { settings, silenceMs } = this.#options;
+    return { nix: settings().nix, directory: this.#directory, standbyFor: vm, ...(silenceMs && { silenceMs }) };
+  }
+
+  /** Reports what is held, now and whenever that changes. */
+  watch(): void {
+    this.#held = undefined;
+    this.#timer ??= setInterval(() => void this.#look(), LOOK_MS).unref();
+    void this.#look();
+  }
+
+  async #look(): Promise<void> {
+    const actions = this.#actions;
+    const found = new Map<string, string>();
+    try {
+      for (const name of (await exists(this.#directory)) ? await readdir(this.#directory) : []) {
+        const runner = await readlink(join(this.#directory, name)).catch(() => '');
+        // Anything else is reported without a runner, so that it is replaced or released.
+        found.set(name, isRunnerPath(runner) && (await exists(runner)) ? runner : '');
+      }
+    } catch (error) {
+      this.#options.journal.log('warn', 'standby.lookFailed', { error: describeError(error) });
+      return;
+    }
+    const before = this.#held;
+    if (this.#timer === undefined || this.#running.size > 0 || actions !== this.#actions) return;
+    if (before?.size === found.size && [...found].every(([name, runner]) => before.get(name) === runner)) return;
+    this.#held = found;
+    this.#space = this.#newSpace();
+    this.#tell();
+  }
+
+  #tell(): void {
+    this.#options.onObserved([...(this.#held ?? [])].map(([name, runner]) => ({ name, runner })));
+  }
+
+  perform(token: number, action: StandbyAction): void {
+    if (this.#timer === undefined) return;
+    this.#actions += 1;
+    const abort = new AbortController();
+    const work = action.type === 'hold' ? this.#hold(action, abort.signal) : this.#release(action.name);
+    const ended = work
+      .then(
+        (): DriverOutcome => ({ ok: true }),
+        (error: unknown) => outcomeOf(error, abort.signal),
+      )
+      .then((outcome) => {
+        this.#running.delete(token);
+        // The count may already leave out the runner that was to be replaced.
+        if (!outcome.ok && this.#held?.has(action.name) === true) this.#space = this.#newSpace();
+        if (this.#timer === undefined) return;
+        if (outcome.ok) this.#tell();
+        this.#options.onDone(token, outcome);
+      });
+    this.#running.set(token, { abort, ended });
+  }
+
+  cancel(token: number): void {
+    this.#running.get(token)?.abort.abort();
+  }
+
+  async #hold({ name, runner }: HeldRunner, signal: AbortSignal): Promise<void> {
+    if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is no store path', true);
+    await mkdir(this.#directory, { recursive: true });
+    const store = this.#store(name);
+    const isHere = (await invalidOf(store, [runner])).length === 0;
+    const closure = isHere ? await sizesOf(store, [runner]) : await this.#copy(name, runner, store, signal);
+    if (isHere) await this.#requireRoom(name, closure);
+    const link = join(this.#directory, name);
+    if (this.#held?.get(name) === '') await rm(link, { recursive: true, force: true });
+    await addRoot(store, runner, link);
+    await using directory = await open(this.#directory);
+    await directory.sync();
+    if (this.#held?.has(name) === true) this.#space.released();
+    this.#space.add(closure);
+    this.#held?.set(name, runner);
+  }
+
+  async #requireRoom(name: string, closure: Closure): Promise<void> {
+    const others = [...(this.#held ?? [])].flatMap(([vm, runner]) => (vm === name || runner === '' ? [] : [runner]));
+    await this.#space.require(closure, others, this.#held?.has(name) === true, this.#options.settings().limitMib);
+  }
+
+  /** Copies the runner from the first host that sends it, if there is room. Returns its closure. */
+  async #copy(name: string, runner: string, store: StoreOptions, signal: AbortSignal): Promise<Closure> {
+    const { peers, diskSpace = storeSpace, journal } = this.#options;
+    const problems: string[] = [];
+    for (const peer of peers(name).slice(0, PEERS_MAX)) {
+      try {
+        const closure = await askSizes(peer, runner, store, signal);
+        await this.#requireRoom(name, closure);
+        const missing = await invalidOf(store, [...closure.keys()]);
+        const bytes = missing.reduce((sum, path) => sum + (closure.get(path) ?? 0), 0);
+        requireFreeSpace(bytes, await diskSpace());
+        await copyMissing(peer, runner, { closure: [...closure.keys()], missing }, store, signal);
+        journal.log('info', 'standby.copied', { vm: name, runner, from: peer.name, paths: missing.length, bytes });
+        return closure;
+      } catch (error) {
+        if (signal.aborted || error instanceof DriverFailure) throw error;
+        problems.push(`${peer.name}: ${describeError(error)}`);
+      }
+    }
+    throw new DriverFailure(NOT_COPIED, `cannot copy the runner: ${problems[0] ?? 'no other host is reachable'}`, true);
+  }
+
+  async #release(name: string): Promise<void> {
+    await rm(join(this.#directory, name), { recursive: true, force: true });
+    this.#held?.delete(name);
+    this.#space.released();
+  }
+
+  /** Ends all work, and reports nothing more until {@link watch}. The runners stay held. */
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+    for (const { abort } of this.#running.values()) abort.abort();
+    await Promise.all([...this.#running.values()].map(({ ended }) => ended));
+  }
+
+  /** Like {@link close}, and releases everything: this host is in no cluster. */
+  async releaseAll(): Promise<void> {
+    await this.close();
+    await rm(this.#directory, { recursive: true, force: true }).catch((error: unknown) =>
+      this.#options.journal.log('warn', 'standby.notReleased', { error: describeError(error) }),
+    );
+  }
+}
+
+function outcomeOf(error: unknown, signal: AbortSignal): DriverOutcome {
+  const failed = { ok: false, retriable: true } as const;
+  if (signal.aborted) return { ...failed, reason: CANCELLED, message: 'it is no longer needed' };
+  if (error instanceof DriverFailure) return { ...failed, reason: error.reason, message: error.message };
+  return { ...failed, reason: NOT_COPIED, message: `cannot hold the runner: ${describeError(error)}` };
+}

@@ -1,0 +1,16 @@
+/** The standby hosts of a VM, as clients see them. */
+import { z } from 'zod';
+
+/** The standby hosts of a VM. */
+export const standbyViewSchema = z.object({
+  /** Reachable hosts that hold its runner. */
+  ready: z.array(z.string()),
+  /** The other standby hosts. `message` follows the name of the host. */
+  others: z.array(
+    z.object({ host: z.string(), state: z.enum(['copying', 'failed', 'unreachable']), message: z.string() }),
+  ),
+  /** Why no host is ready, in one line. Null when one is. */
+  warning: z.string().nullable(),
+});
+/** The standby hosts of a VM. */
+export type StandbyView = z.infer<typeof standbyViewSchema>;

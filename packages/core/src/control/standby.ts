@@ -1,0 +1,65 @@
+/**
+ * The leader's controller of standby hosts. It passes over all VMs in small steps, and only after a VM or a host has
+ * changed. Its work per second is bounded, however many VMs, hosts and writes there are.
+ */
+import { inForce } from '../machine/in-force.ts';
+import { STANDBY_BATCH, type StandbyChoice } from '../machine/standby/commands.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { STANDBY_SINCE } from '../model/standby.ts';
+import { chooseStandbyHosts } from '../scheduler/standby-hosts.ts';
+import type { Decision, LeaderView } from './decision.ts';
+
+const KEY = 'standbyChoose';
+/** Time in ms between two steps. */
+const STEP_MS = 100;
+/** A step ends after it has examined this many VMs and hosts. */
+const LOOKS_PER_STEP = 500;
+
+/** The controller. It remembers only how far its pass has come. */
+export class StandbyControl {
+  /** Name of the next VM of the pass; undefined between passes. */
+  #next: string | undefined;
+  /** Versions of the VMs and hosts when the last pass began. Empty when another pass is needed in any case. */
+  #seen = '';
+  #stepMs = Number.NEGATIVE_INFINITY;
+
+  /** Call this when this host stops being leader. */
+  clear(): void {
+    this.#next = undefined;
+    this.#seen = '';
+  }
+
+  /** The next decisions. `nowMs` is monotonic. */
+  plan(state: ClusterState, { inFlight }: Pick<LeaderView, 'inFlight'>, nowMs: number): Decision[] {
+    if (nowMs - this.#stepMs < STEP_MS || inFlight.has(KEY) || !inForce(state, STANDBY_SINCE)) return [];
+    this.#stepMs = nowMs;
+    if (this.#next === undefined) {
+      const versions = `${state.table('vm').version} ${state.hostsVersion}`;
+      if (versions === this.#seen) return [];
+      this.#seen = versions;
+    }
+    const choices = this.#step(state);
+    if (choices.length === 0) return [];
+    // The command may get lost.
+    this.#seen = '';
+    return [{ type: 'command', key: KEY, command: { type: 'standbyChoose', choices } }];
+  }
+
+  #step(state: ClusterState): StandbyChoice[] {
+    const choices: StandbyChoice[] = [];
+    let looks = 0;
+    for (const vm of state.vms(this.#next)) {
+      const { name, uid, standbyHosts = [] } = vm;
+      if (looks >= LOOKS_PER_STEP || choices.length >= STANDBY_BATCH) {
+        this.#next = name;
+        return choices;
+      }
+      const chosen = chooseStandbyHosts(state, vm);
+      looks += chosen?.looks ?? 1;
+      if (chosen === undefined || chosen.hostIds.join() === standbyHosts.map(({ hostId }) => hostId).join()) continue;
+      choices.push({ name, uid, hostIds: [...chosen.hostIds] });
+    }
+    this.#next = undefined;
+    return choices;
+  }
+}

@@ -1,0 +1,46 @@
+/** Says whether a VM could start on another host without a build. */
+import type { StandbyView } from '../api/standby-view.ts';
+import { inForce } from '../machine/in-force.ts';
+import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readiness.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Host } from '../model/host.ts';
+import { problemWith, STANDBY_SINCE } from '../model/standby.ts';
+import type { Vm } from '../model/vm.ts';
+import { wantedBuild } from '../model/wanted-build.ts';
+
+function whyNone(state: ClusterState, vm: Vm, others: StandbyView['others']): string {
+  if (!inForce(state, STANDBY_SINCE)) return 'hosts get runners in advance once all of them run this version of n3x';
+  if (wantedBuild(vm) === undefined) {
+    const isAdopted = vm.adoptedAt === vm.assignment?.epoch && vm.revision === undefined;
+    return isAdopted ? `n3x has never built it: run \`n3xctl vm update ${vm.name} --rebuild\`` : 'it is not built yet';
+  }
+  if (others.length === 0) return `no other host is chosen: \`n3xctl vm explain ${vm.name}\` shows which could run it`;
+  return others.map(({ host, message }) => `${host} ${message}`).join('; ');
+}
+
+/** The standby hosts of a VM. Undefined when it has no host, cannot fail over, or the cluster has only one host. */
+export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefined {
+  if (vm.assignment === null || state.hostCount < 2 || !needsStandby(vm)) return undefined;
+  const runner = wantedBuild(vm)?.runner;
+  const ready = readyHosts(state, vm);
+  const others: StandbyView['others'] = [];
+  for (const entry of runner === undefined ? [] : (vm.standbyHosts ?? [])) {
+    const host = state.host(entry.hostId);
+    if (host === undefined || host.id === vm.assignment.hostId || ready.includes(host)) continue;
+    const problem = problemWith(entry, runner);
+    if (!host.reachable) others.push({ host: host.name, state: 'unreachable', message: 'is unreachable' });
+    else if (problem !== undefined) others.push({ host: host.name, state: 'failed', message: problem.message });
+    else others.push({ host: host.name, state: 'copying', message: 'is copying the runner' });
+  }
+  return {
+    ready: ready.map(({ name }) => name),
+    others,
+    warning: ready.length > 0 ? null : whyNone(state, vm, others),
+  };
+}
+
+/** Where `host` gets the runner of a VM whose own host is lost: it has it, copies it from a ready host, or builds it. */
+export function runnerAfterLoss(state: ClusterState, vm: Vm, host: Host): 'ready' | 'copies' | 'builds' {
+  if (isReadyOn(vm, host.id)) return 'ready';
+  return readyHosts(state, vm).length > 0 ? 'copies' : 'builds';
+}

@@ -1,0 +1,72 @@
+/** Standby hosts: the leader's choices, and the reports of the chosen hosts. */
+import { problemWith, STANDBY_SINCE } from '../../model/standby.ts';
+import type { Vm } from '../../model/vm.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import { kind } from '../kind.ts';
+import { same } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { STANDBY_COMMANDS, type StandbyChoice, type StandbyCommand, type StandbyReport } from './commands.ts';
+import { needsStandby } from './readiness.ts';
+
+function warn(tx: Transaction, { name }: Vm, why: string): void {
+  tx.event(
+    { kind: 'vm', name },
+    'NoStandby',
+    `no other host has its runner, so a failover would build: ${why}`,
+    'warning',
+  );
+}
+
+function choose(tx: Transaction, { name, uid, hostIds }: StandbyChoice): boolean {
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid) return false;
+  const { standbyHosts: before = [], ...rest } = vm;
+  const standbyHosts = [...new Set(hostIds)]
+    .filter((hostId) => tx.state.host(hostId) !== undefined)
+    .sort((a, b) => a - b)
+    .map((hostId) => before.find((one) => one.hostId === hostId) ?? { hostId });
+  if (same(standbyHosts, before)) return false;
+  tx.put(standbyHosts.length === 0 ? rest : { ...rest, standbyHosts });
+  if (standbyHosts.length === 0 && needsStandby(vm)) warn(tx, vm, 'no other host could run it now');
+  return true;
+}
+
+/** Whether every standby host has said that it cannot get the runner. */
+function isRefusedByAll(vm: Vm): boolean {
+  const runner = wantedBuild(vm)?.runner;
+  return vm.standbyHosts?.every((one) => problemWith(one, runner) !== undefined) === true;
+}
+
+function report(tx: Transaction, hostId: number, { name, uid, runner, problem }: StandbyReport): boolean {
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid || vm.standbyHosts === undefined) return false;
+  const entry = { hostId, ...(runner === undefined ? {} : { runner, ...(problem === undefined ? {} : { problem }) }) };
+  const standbyHosts = vm.standbyHosts.map((one) => (one.hostId === hostId ? entry : one));
+  if (same(standbyHosts, vm.standbyHosts)) return false;
+  const next = tx.put({ ...vm, standbyHosts });
+  if (isRefusedByAll(next) && !isRefusedByAll(vm)) warn(tx, vm, `${tx.state.host(hostId)?.name} ${problem?.message}`);
+  return true;
+}
+
+function applyStandbyChoose(tx: Transaction, { choices }: StandbyCommand<'standbyChoose'>): Verdict {
+  let changed = false;
+  for (const choice of choices) changed = choose(tx, choice) || changed;
+  return changed ? done() : unchanged();
+}
+
+function applyStandbyReport(tx: Transaction, { hostId, reports }: StandbyCommand<'standbyReport'>): Verdict {
+  if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
+  let changed = false;
+  for (const one of reports) changed = report(tx, hostId, one) || changed;
+  return changed ? done() : unchanged();
+}
+
+/** Standby hosts. They are a field of their VM. */
+export const STANDBY = kind({
+  commands: STANDBY_COMMANDS,
+  rules: {
+    standbyChoose: { since: STANDBY_SINCE, needs: 'server', apply: applyStandbyChoose },
+    standbyReport: { since: STANDBY_SINCE, needs: 'host', apply: applyStandbyReport },
+  },
+});

@@ -1,0 +1,33 @@
+/** Which VMs need standby hosts, and which of those are ready. */
+import type { Host } from '../../model/host.ts';
+import { holdsRunner } from '../../model/standby.ts';
+import { isFenced, mayLoseData, type Vm, vmVolumes } from '../../model/vm.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** Whether the VM should run, and could continue elsewhere if its host were lost: automatically or by hand. */
+export function needsStandby(vm: Vm): boolean {
+  if (vm.power !== 'running' || vm.deleting || vm.spec.placement.host !== undefined) return false;
+  if (vm.replication !== undefined) return true;
+  const volumes = vmVolumes(vm);
+  if (volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined)) return true;
+  return isFenced(vm.spec) && (mayLoseData(vm) || (vm.home === undefined && volumes.length === 0));
+}
+
+/** Whether a host has reported that it holds the runner that the VM should run. */
+export function isReadyOn(vm: Vm, hostId: number): boolean {
+  const entry = vm.standbyHosts?.find((one) => one.hostId === hostId);
+  return entry !== undefined && holdsRunner(entry, wantedBuild(vm)?.runner);
+}
+
+/** The reachable hosts, other than its own, that hold the runner of the VM. By rising id. */
+export function readyHosts(state: ClusterState, vm: Vm): Host[] {
+  const runner = wantedBuild(vm)?.runner;
+  const ready: Host[] = [];
+  for (const entry of vm.standbyHosts ?? []) {
+    if (!holdsRunner(entry, runner) || entry.hostId === vm.assignment?.hostId) continue;
+    const host = state.host(entry.hostId);
+    if (host?.reachable === true) ready.push(host);
+  }
+  return ready;
+}

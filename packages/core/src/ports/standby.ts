@@ -1,0 +1,33 @@
+/**
+ * The runners that a host holds for VMs of other hosts. Actions are messages, and idempotent. A `standbyObserved` input
+ * that shows the effect of an action comes before its `standbyDone`.
+ */
+
+/** Reason of a hold that would exceed the host's limit of disk space. */
+export const OVER_LIMIT = 'OverLimit';
+/** Reason of a hold that would leave too little free space. */
+export const DISK_FULL = 'DiskFull';
+/** Reason of a hold for which no host has sent the runner. */
+export const NOT_COPIED = 'NotCopied';
+
+/** A runner with all that it needs. It outlasts reboots and garbage collections. */
+export interface HeldRunner {
+  /** Name of the VM. */
+  readonly name: string;
+  readonly runner: string;
+}
+
+/** One action. Each VM has at most one in progress, and each host at most one `hold`. */
+export type StandbyAction =
+  /** Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. This builds nothing. */
+  | ({ readonly type: 'hold' } & HeldRunner)
+  /** Leave the VM's runner to the garbage collector. */
+  | { readonly type: 'release'; readonly name: string };
+
+/** What the host must implement to stand by. */
+export interface StandbyPort {
+  /** The `standbyDone` input repeats `token`. */
+  perform(token: number, action: StandbyAction): void;
+  /** Ends the hold with this token soon. Its outcome still follows. */
+  cancel(token: number): void;
+}

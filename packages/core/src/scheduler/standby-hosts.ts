@@ -1,0 +1,180 @@
+/**
+ * Chooses the standby hosts of a VM. A choice is kept while one of its hosts would take the VM, because each new host
+ * costs a copy. Nothing here depends on time, so an idle cluster changes no choice.
+ */
+import { loadsWithout } from '../machine/move/moving.ts';
+import { type Misfit, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
+import { needsStandby } from '../machine/standby/readiness.ts';
+import { vmSlot } from '../machine/state/indexes.ts';
+import type { Loads } from '../machine/state/occupancy.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { type Host, hostZone } from '../model/host.ts';
+import { hasPair } from '../model/placement.ts';
+import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_SINCE, STANDBY_WANTED } from '../model/standby.ts';
+import { type Vm, vmVolumes } from '../model/vm.ts';
+import { projectOf } from '../model/vm-name.ts';
+import { wantedBuild } from '../model/wanted-build.ts';
+import { hostPoints, zonePoints } from './score.ts';
+
+/** Whether a host would take the VM: `now`, once it has `room`, once it is `back` in service, or `never`. */
+export type Takes = 'now' | 'room' | 'back' | 'never';
+
+const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
+  ...{ pinned: 'never', leaving: 'never', taken: 'never', labels: 'never', system: 'never', features: 'never' },
+  ...{ data: 'never', pool: 'never', snapshots: 'never' },
+  ...{ joining: 'back', unreachable: 'back', cordoned: 'back', unreported: 'back', fence: 'back', network: 'back' },
+  ...{ vcpu: 'room', memory: 'room', disk: 'room', apart: 'room', limit: 'room', hostPort: 'room' },
+  // A restart of n3xd is over in seconds. The VMs that this one must be near share its host, and leave with it.
+  ...{ restarting: 'now', near: 'now' },
+};
+const WORST_FIRST: readonly Takes[] = ['never', 'back', 'room'];
+
+/** Judges hosts for one VM, as if its own host were lost. */
+export class StandbyJudge {
+  readonly #home: Host;
+  readonly #needs: Needs;
+  readonly #loads: Loads;
+
+  /** `home` is the host of `vm`. */
+  constructor(state: ClusterState, vm: Vm, home: Host) {
+    this.#home = home;
+    this.#needs = needsOf({ ...vm, assignment: null });
+    this.#loads = loadsWithout(state, vm);
+  }
+
+  takes(host: Host): Takes {
+    const { facts } = host;
+    // A runner is made for the architecture of the host that built it.
+    if (host.id === this.#home.id || facts === undefined || facts.system !== this.#home.facts?.system) return 'never';
+    if (facts.commandFormats[1] < STANDBY_SINCE) return 'never';
+    const against = misfitsOf(this.#needs, host, this.#loads, this.#loads.of(host.id));
+    if (against.length === 0) return 'now';
+    const found = against.map(({ rule }) => (rule === 'data' && this.#getsData(host) ? 'now' : BY_RULE[rule]));
+    return WORST_FIRST.find((one) => found.includes(one)) ?? 'now';
+  }
+
+  /** Whether the host gets the replicas of the VM, or has the other half of its mirrors. */
+  #getsData({ id }: Host): boolean {
+    const { vm } = this.#needs;
+    if (vm.replication?.hostIds.includes(id) === true) return true;
+    return vm.home === undefined && vmVolumes(vm).every(({ mirror }) => mirror?.peer?.hostId === id);
+  }
+
+  /**
+   * The scheduler's points without the strategy. Standby hosts reserve nothing, so the strategy would give all
+   * VMs the same ones.
+   */
+  points(host: Host): number {
+    const load = this.#loads.of(host.id);
+    return hostPoints('manual', this.#needs, host, load) + zonePoints(this.#needs.vm, hostZone(host), this.#loads);
+  }
+}
+
+/** A number that looks random, but is always the same for a VM and a host. It spreads the VMs of a host over the others. */
+function lot(vm: Vm, { id }: Host): number {
+  let mixed = Math.imul(vmSlot(vm), 0x9e3779b1) ^ Math.imul(id, 0x85ebca6b);
+  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x7feb352d);
+  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x846ca68b);
+  return (mixed ^ (mixed >>> 16)) >>> 0;
+}
+
+/** The VM that this one will follow to another host, because of its affinity. Two VMs never follow each other. */
+function followed(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
+  const label = vm.spec.placement.near?.[0];
+  if (label === undefined) return undefined;
+  let first: Vm | undefined;
+  for (const other of state.vmsOnHost(home.id)) {
+    if (other.standbyHosts === undefined || !hasPair(other.spec.labels, label)) continue;
+    if (projectOf(other.name) !== projectOf(vm.name)) continue;
+    if (other.spec.placement.near !== undefined && other.name >= vm.name) continue;
+    if (first === undefined || other.name < first.name) first = other;
+  }
+  return first;
+}
+
+/** A choice, and what it has cost. */
+export interface ChosenHosts {
+  /** By rising id. */
+  readonly hostIds: readonly number[];
+  /** Number of hosts and VMs that were examined. */
+  readonly looks: number;
+}
+
+interface Judged {
+  readonly id: number;
+  /** Whether it would take the VM now, and has not said that it cannot get the runner. */
+  readonly isGood: boolean;
+  readonly isReady: boolean;
+  readonly refuses: boolean;
+}
+
+/** A search ends when it has found this many hosts that would take the VM. Each VM begins at another host. */
+const GOOD_ENOUGH = 32;
+
+/** Hosts that are not chosen yet, best first. */
+function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge, kept: readonly Judged[]) {
+  const found: { id: number; isGood: boolean; points: number; isApart: boolean; lot: number }[] = [];
+  const all = [...state.hosts()];
+  const first = lot(vm, home) % all.length;
+  let [looks, good] = [0, 0];
+  for (const host of [...all.slice(first), ...all.slice(0, first)]) {
+    if (good >= GOOD_ENOUGH) break;
+    looks += 1;
+    const takes = kept.some(({ id }) => id === host.id) ? 'never' : judge.takes(host);
+    if (takes === 'never' || takes === 'back') continue;
+    if (takes === 'now') good += 1;
+    const isApart = hostZone(host) !== hostZone(home);
+    found.push({ id: host.id, isGood: takes === 'now', points: judge.points(host), isApart, lot: lot(vm, host) });
+  }
+  found.sort(
+    (a, b) =>
+      Number(b.isGood) - Number(a.isGood) ||
+      b.points - a.points ||
+      Number(b.isApart) - Number(a.isApart) ||
+      a.lot - b.lot,
+  );
+  const best = found.slice(0, STANDBY_WANTED);
+  return { looks, hosts: best.map(({ id, isGood }): Judged => ({ id, isGood, isReady: false, refuses: false })) };
+}
+
+function idsOf(hosts: readonly Judged[]): number[] {
+  return hosts.map(({ id }) => id).sort((a, b) => a - b);
+}
+
+/** The standby hosts that a VM should have. Undefined when it should keep what it has, whatever that is. */
+export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | undefined {
+  if (!needsStandby(vm)) return { hostIds: [], looks: 1 };
+  const home = state.host(vm.assignment?.hostId ?? 0);
+  const runner = wantedBuild(vm)?.runner;
+  // The old hosts may be about to take it. And after an update, they have most of what the next build will need.
+  if (home?.reachable !== true || runner === undefined) return undefined;
+  const judge = new StandbyJudge(state, vm, home);
+  const takes = (id: number): Takes => {
+    const host = state.host(id);
+    return host === undefined ? 'never' : judge.takes(host);
+  };
+  let looks = 1 + STANDBY_WANTED + (vm.spec.placement.near === undefined ? 0 : state.indexes.onHost(home.id).size);
+  const shared = followed(state, vm, home)?.standbyHosts?.filter(({ hostId }) => takes(hostId) !== 'never') ?? [];
+  if (shared.length > 0) return { hostIds: shared.map(({ hostId }) => hostId), looks };
+
+  let kept = (vm.standbyHosts ?? []).flatMap((entry): Judged[] => {
+    const [when, refuses] = [takes(entry.hostId), problemWith(entry, runner) !== undefined];
+    const isReady = holdsRunner(entry, runner);
+    return when === 'never' ? [] : [{ id: entry.hostId, isGood: when === 'now' && !refuses, isReady, refuses }];
+  });
+  if (kept.length > STANDBY_WANTED && kept.some(({ isGood, isReady }) => isGood && isReady)) {
+    const merit = ({ isGood, isReady }: Judged): number => 2 * Number(isGood) + Number(isReady);
+    kept = kept.sort((a, b) => merit(b) - merit(a)).slice(0, STANDBY_WANTED);
+  }
+  const hasGood = kept.some(({ isGood }) => isGood);
+  if (hasGood && kept.length >= STANDBY_WANTED) return { hostIds: idsOf(kept), looks };
+
+  const { hosts: others, looks: more } = candidates(state, vm, home, judge, kept);
+  looks += more;
+  if (kept.length < STANDBY_WANTED) return { hostIds: idsOf([...kept, ...others].slice(0, STANDBY_WANTED)), looks };
+  const [best] = others;
+  if (best?.isGood !== true) return { hostIds: idsOf(kept), looks };
+  // Hosts that refuse stay in the list. Otherwise they would be chosen again, and refuse again, without end.
+  const spare = kept.length < STANDBY_MAX ? undefined : kept.find(({ refuses }) => !refuses);
+  return { hostIds: idsOf([...kept.filter((one) => one !== spare), best].slice(0, STANDBY_MAX)), looks };
+}
