@@ -50,6 +50,7 @@ import { rollers as makeRollers } from './workloads/rollouts.ts';
 import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
+import { StandbyParts } from './workloads/standby.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -101,6 +102,7 @@ class Run {
     this.#rollouts.applied(changes);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
+    this.#standby?.rules.applied(changes, proposal);
   });
   readonly #trace: Trace;
   readonly #history: History;
@@ -111,6 +113,7 @@ class Run {
   readonly #once: VmOnce;
   readonly #volumeData: VolumeData;
   readonly #data: DataRules | undefined;
+  readonly #standby: StandbyParts | undefined;
   readonly #leftAlone = new LeftAlone();
   readonly #others = new OthersLeftAlone();
   readonly #rules: MembershipRules;
@@ -151,6 +154,7 @@ class Run {
     this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
+    this.#standby = options.workload.standby && new StandbyParts(() => this.#world, this.#random.fork('standby'));
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -206,7 +210,7 @@ class Run {
         this.#aimed,
         ...this.#misbehaving,
       ]),
-      tampering: tampering ?? {},
+      tampering: this.#standby?.stores.around(tampering ?? {}) ?? tampering ?? {},
       onNetworkEvent: (event) => {
         this.#trace.network(event);
         this.#rules.network(event);
@@ -346,13 +350,13 @@ class Run {
     if (workload.collections === true) appliers.start();
     const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload.data);
     if (workload.data !== undefined) savers.start();
+    this.#standby?.start(this.#trace);
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
     const users = [clients, membership, locks, networks, placers, casualties, movers, rollers, volumeKeepers];
     for (const group of [...users, attachers, keepers, adopters, reinstalls, secrets, appliers, savers]) group.finish();
-    this.#agents?.finish();
-    this.#access?.finish();
+    for (const group of [this.#agents, this.#access, this.#standby]) group?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
     this.#dead = casualties.dead;
     this.#changes = membership.changes;
@@ -402,7 +406,8 @@ class Run {
   #whyNotConverged(): string | undefined {
     const state = this.#state;
     if (state === undefined) return 'there is no state yet';
-    return whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
+    const why = whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
+    return why ?? this.#standby?.rules.whyNotSettled(state);
   }
 
   #until(ready: () => boolean, limitMs: number, why: () => string): void {
@@ -476,6 +481,7 @@ class Run {
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
         ...this.#data?.counts,
+        ...this.#standby?.rules.counts,
         ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),

@@ -28,6 +28,7 @@ import { ROLLOUT_MUTATIONS } from './rollouts.ts';
 import { SECRET_MUTATIONS } from './secrets.ts';
 import { SET_MUTATIONS } from './sets.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
+import { STANDBY_MUTATIONS } from './standby.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
@@ -67,4 +68,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...COLLECTION_MUTATIONS,
   ...VOLUME_SNAPSHOT_MUTATIONS,
   ...REPLICA_MUTATIONS,
+  ...STANDBY_MUTATIONS,
 ];

@@ -105,6 +105,8 @@ export interface Workload {
   readonly collections?: true;
   /** Pools can take snapshots. Adds users who mostly work with those, or with replicas. */
   readonly data?: 'snapshots' | 'replicas';
+  /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
+  readonly standby?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

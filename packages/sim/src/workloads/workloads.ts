@@ -384,6 +384,19 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', reinstalls: true, next: vmRead },
     aims: { step: 20 },
   },
+  standby: {
+    ...{ name: 'standby', summary: 'VMs that are updated and fail over, on hosts with small Nix stores' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, standby: true, voters: 3, casualties: true, next: vmRead },
+  },
+  'standby-moves': {
+    ...{ name: 'standby-moves', summary: 'like standby, while hosts are drained, join and leave' },
+    ...{ clients: 1, pauseMs: 3_000, membership: true, standby: true, moves: true, next: vmRead },
+  },
+  'standby-replicas': {
+    ...{ name: 'standby-replicas', summary: 'like standby, with VMs that continue from replicas' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, standby: true, data: 'replicas', next: vmRead },
+    aims: { step: 10, outages: true },
+  },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },
     ...{ clients: 1, pauseMs: 3_000, membership: false },

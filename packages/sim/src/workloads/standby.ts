@@ -1,0 +1,67 @@
+/** The parts of a run with standby hosts: Nix stores, their rules, and users whose VMs get new runners. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { StandbyRules } from '../checkers/standby.ts';
+import type { Trace } from '../trace/trace.ts';
+import { SimulatedStores } from '../world/simulated-stores.ts';
+import type { World } from '../world/world.ts';
+import { Asker } from './asker.ts';
+
+const VMS = 6;
+
+type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetPower' | 'vmDelete' }>;
+
+/** Mostly leaves VMs alone, so that they live to see a failover. Large ones do not fit on every standby host. */
+function choose(state: ClusterState, random: Random): Asked[] {
+  const number = random.below(VMS);
+  const name = `app-${number}`;
+  const vm = state.vm(name);
+  if (vm === undefined) {
+    const placement = number === 1 ? { strategy: 'round-robin' } : {};
+    const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: number < 4 ? 1 : 9, placement });
+    return [{ type: 'vmCreate', name, uid: `a${random.below(2 ** 30)}`, spec, power: 'running' }];
+  }
+  if (vm.power === 'stopped') return [{ type: 'vmSetPower', name, power: 'running' }];
+  const asked: readonly Asked[] = [
+    { type: 'vmUpdate', name, spec: vm.spec, rebuild: true },
+    { type: 'vmUpdate', name, spec: vm.spec, rebuild: true },
+    { type: 'vmRollback', name },
+    { type: 'vmSetPower', name, power: 'stopped' },
+    { type: 'vmDelete', name },
+  ];
+  return [asked[random.below(5 * asked.length)] ?? []].flat();
+}
+
+/** The parts. */
+export class StandbyParts {
+  readonly stores: SimulatedStores;
+  readonly rules: StandbyRules;
+  readonly #world: () => World;
+  readonly #random: Random;
+  #users: Asker<Asked> | undefined;
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random.fork('users');
+    this.rules = new StandbyRules(world, () => this.stores);
+    this.stores = new SimulatedStores(world, random.fork('stores'), (...found) => this.rules.found(...found));
+  }
+
+  /** The users begin. */
+  start(trace: Trace): void {
+    this.#users = new Asker(this.#world(), this.#random, trace, {
+      ...{ name: 'standby', pauseMs: 250 },
+      choose: (state) => choose(state, this.#random),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  /** The users stop, and copies no longer fail. */
+  finish(): void {
+    this.#users?.finish();
+    this.stores.isFlaky = false;
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * The Nix stores of all machines. Each has runners, roots and a garbage collector, and some have little space. They sit
+ * between a loop and its driver: a build looks into the store, then asks other hosts, and only then builds.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { CANCELLED, type DriverOutcome, type DriverVm, type ObservedVm } from '@n3x/core/ports/driver';
+import type { Ports } from '@n3x/core/ports/ports';
+import { type HeldRunner, NOT_COPIED, OVER_LIMIT, type StandbyPort } from '@n3x/core/ports/standby';
+import { refusal } from './driver-failures.ts';
+import type { ObservedHost } from './observer.ts';
+import type { Tampering } from './tampering.ts';
+import type { World } from './world.ts';
+
+/** Longest time in ms between two garbage collections of a machine. */
+const COLLECT_MS = 1_500;
+/** Longest time in ms for a copy, and the time after which a silent peer is given up. */
+const COPY_MS = 600;
+const SILENCE_MS = 5_000;
+/** Longest time in ms between the order to build and the look into the store. */
+const LOOK_MS = 1_500;
+
+/** The store of one machine. It outlasts daemons and power cuts. */
+export interface Store {
+  readonly paths: Set<string>;
+  /** Runners that are held in advance, by the name of their VM. */
+  readonly held: Map<string, string>;
+  /** Every runner that was ever held. */
+  readonly everHeld: Set<string>;
+  /** Most runners that may be held. */
+  readonly limit: number;
+}
+
+/** Where a host found the runner of a VM that had been built before. */
+export type RunnerSource = 'store' | 'peer' | 'build';
+
+/** The stores. */
+export class SimulatedStores {
+  /** Whether copies fail and hang at random. */
+  isFlaky = true;
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #onRunner: (host: ObservedHost, vm: DriverVm, source: RunnerSource) => void;
+  readonly #stores = new WeakMap<ObservedHost, Store>();
+
+  constructor(
+    world: () => World,
+    random: Random,
+    onRunner: (host: ObservedHost, vm: DriverVm, source: RunnerSource) => void,
+  ) {
+    this.#world = world;
+    this.#random = random;
+    this.#onRunner = onRunner;
+  }
+
+  /** The store of a machine. */
+  of(host: ObservedHost): Store {
+    const known = this.#stores.get(host);
+    if (known !== undefined) return known;
+    const limit = this.#random.below(3) === 0 ? this.#random.below(3) : Number.POSITIVE_INFINITY;
+    const store: Store = { paths: new Set(), held: new Map(), everHeld: new Set(), limit };
+    this.#stores.set(host, store);
+    this.#collectLater(host, store);
+    return store;
+  }
+
+  /** Gives each machine its store. `planted` changes ports and inputs after that. */
+  around(planted: Tampering): Tampering {
+    return {
+      ...planted,
+      ports: (host, ports, deliver) => {
+        const own = { ...ports, driver: this.#driver(host, ports), standby: this.#standby(host, deliver) };
+        return planted.ports?.(host, own, deliver) ?? own;
+      },
+      input: (host, given) => {
+        const input =
+          given.type === 'observed' ? { ...given, vms: given.vms.map((vm) => this.#built(host, vm)) } : given;
+        return planted.input?.(host, input) ?? [input];
+      },
+    };
+  }
+
+  #built(host: ObservedHost, vm: ObservedVm): ObservedVm {
+    if (vm.currentRunner === undefined) return vm;
+    this.of(host).paths.add(vm.currentRunner);
+    return { ...vm, built: { runner: vm.currentRunner, pins: [] } };
+  }
+
+  #collectLater(host: ObservedHost, store: Store): void {
+    this.#world().timeline.after(1 + this.#random.below(COLLECT_MS), () => {
+      const machine = this.#world().hosts.find((one) => one === host);
+      if (machine?.isRetired === true) return;
+      const roots = new Set([
+        ...store.held.values(),
+        ...[...(machine?.driver.vms.values() ?? [])].map((vm) => vm.runner),
+      ]);
+      for (const path of store.paths) if (!roots.has(path)) store.paths.delete(path);
+      this.#collectLater(host, store);
+    });
+  }
+
+  /** Whether a daemon that the host can reach has the runner. */
+  #isOffered(to: ObservedHost, runner: string): boolean {
+    const { hosts, network } = this.#world();
+    return hosts.some(
+      (peer) =>
+        peer !== to &&
+        peer.isUp &&
+        !peer.isStalled &&
+        network.isOpen(peer.id, to.id) &&
+        this.of(peer).paths.has(runner),
+    );
+  }
+
+  #driver(host: ObservedHost, { driver }: Ports): Ports['driver'] {
+    const cancels = new Map<number, boolean>();
+    return {
+      watch: (vms) => driver.watch(vms),
+      cancel: (token) => (cancels.has(token) ? cancels.set(token, true) : driver.cancel(token)),
+      perform: (token, action) => {
+        const runner = action.type === 'build' ? action.vm.made?.runner : undefined;
+        if (action.type !== 'build' || runner === undefined) return driver.perform(token, action);
+        const { loop } = host;
+        cancels.set(token, false);
+        this.#world().timeline.after(this.#random.below(LOOK_MS), () => {
+          if (host.loop !== loop) return;
+          const source = this.of(host).paths.has(runner) ? 'store' : this.#isOffered(host, runner) ? 'peer' : 'build';
+          this.#onRunner(host, action.vm, source);
+          driver.perform(token, action);
+          if (cancels.get(token) === true) driver.cancel(token);
+          cancels.delete(token);
+        });
+      },
+    };
+  }
+
+  #standby(host: ObservedHost, deliver: (input: LoopInput) => void): StandbyPort {
+    const store = this.of(host);
+    const { timeline } = this.#world();
+    const running = new Set<number>();
+    const tell = (): void =>
+      deliver({ type: 'standbyObserved', held: [...store.held].map(([name, runner]) => ({ name, runner })) });
+    timeline.after(0, tell);
+    return {
+      perform: (token, action) => {
+        const { loop } = host;
+        const hangs = action.type === 'hold' && this.isFlaky && this.#random.below(20) === 0;
+        running.add(token);
+        timeline.after(hangs ? SILENCE_MS : 1 + this.#random.below(action.type === 'hold' ? COPY_MS : 10), () => {
+          if (host.loop !== loop || !running.delete(token)) return;
+          if (action.type === 'release') store.held.delete(action.name);
+          const outcome: DriverOutcome = action.type === 'hold' ? this.#hold(host, action, hangs) : { ok: true };
+          if (outcome.ok) tell();
+          deliver({ type: 'standbyDone', token, outcome });
+        });
+      },
+      cancel: (token) => {
+        const outcome = refusal(CANCELLED, 'it is no longer needed');
+        if (running.delete(token)) timeline.after(1, () => deliver({ type: 'standbyDone', token, outcome }));
+      },
+    };
+  }
+
+  #hold(host: ObservedHost, { name, runner }: HeldRunner, hasHung: boolean): DriverOutcome {
+    const { paths, held, everHeld, limit } = this.of(host);
+    if (!paths.has(runner) && (hasHung || !this.#isOffered(host, runner))) return refusal(NOT_COPIED, 'got no runner');
+    // The real message has a number that changes, too.
+    const message = `is full at ${this.#world().timeline.nowMs}`;
+    if (held.size - Number(held.has(name)) >= limit) return refusal(OVER_LIMIT, message);
+    paths.add(runner);
+    everHeld.add(runner);
+    held.set(name, runner);
+    return { ok: true };
+  }
+}

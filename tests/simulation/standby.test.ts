@@ -1,0 +1,14 @@
+/** Standby hosts in simulated clusters. `docs/simulation.md` says how to run more seeds. */
+import t from 'tap';
+import { holds } from './holds.ts';
+
+t.setTimeout(30 * 60_000);
+
+t.test('failovers go to hosts that hold the runner, also when some hosts are full', async (t) => {
+  holds(t, 'standby', ['default', 'default'], { failoversToReady: 3, holdsRefused: 1 }, 45_000);
+});
+
+t.test('runners follow moves, new hosts and replicas', async (t) => {
+  holds(t, 'standby-moves', ['leases'], { failoversToReady: 1, runnersFromPeers: 1 }, 45_000);
+  holds(t, 'standby-replicas', ['calm'], { runnersHeld: 6 }, 45_000);
+});
