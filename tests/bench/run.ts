@@ -24,6 +24,7 @@ import { benchPlacing } from './placing.ts';
 import { benchReplicas } from './replicas.ts';
 import { benchSimulator } from './simulator.ts';
 import { benchSnapshots } from './snapshots.ts';
+import { benchStandby } from './standby.ts';
 import { benchTraces } from './traces.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
@@ -56,6 +57,7 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   replicas: benchReplicas,
   simulator: benchSimulator,
   snapshots: benchSnapshots,
+  standby: benchStandby,
   traces: benchTraces,
 };
 

@@ -207,7 +207,8 @@ export class MicrovmDriver implements DriverPort {
         microvm: settings.microvm,
         journal: this.#options.journal,
         fetchPath: (name, path, signal) => this.#fetchPath(name, path, signal),
-        buildSlot: (work, signal) => slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
+        buildSlot: (work, signal) =>
+          slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
         clusterVms: () => options.member?.()?.state.vms() ?? [],
       }),
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,

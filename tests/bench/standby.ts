@@ -1,0 +1,23 @@
+/** The time from a power cut until a VM's process runs on another host, when its flake takes a minute and is gone. */
+import { Lab } from '../hosts/lab.ts';
+import { createSlowVm, evaluated, failOver } from '../hosts/standby.ts';
+import type { Figure } from './figure.ts';
+import { round } from './statistics.ts';
+
+const FLAKE_SECONDS = 60;
+
+/** One failover in a lab of three containers, with the default lease. It needs root. */
+export async function benchStandby(): Promise<Figure[]> {
+  const lab = await Lab.start({ hosts: 3 });
+  try {
+    await lab.form();
+    const { vm, ms } = await failOver(lab, await createSlowVm(lab, FLAKE_SECONDS));
+    const traces = await evaluated(lab.host(vm.hostName ?? ''));
+    return [
+      { name: 'power cut until the process runs elsewhere', value: round(ms, 0), unit: 'ms', aim: 'at most 8000' },
+      { name: 'store paths there that come from an evaluation', value: traces.length, unit: '', aim: '0' },
+    ];
+  } finally {
+    await lab.destroy();
+  }
+}
