@@ -34,7 +34,7 @@ t.test('a killed npm leaves no cluster, lab or test behind', async (t) => {
   for (const name of ['start', 'hosts', 'test', 'test:system', 'test:nightly', 'test:machines']) {
     const npm = spawn('npm', ['run', '-s', name], { cwd: directory, env, stdio: ['ignore', 'pipe', 'inherit'] });
     const lines = createInterface({ input: npm.stdout })[Symbol.asyncIterator]();
-    const pid = Number(/pid (\d+)/.exec((await lines.next()).value)?.[1]);
+    const pid = Number(/pid (\d+)/.exec((await lines.next()).value ?? '')?.[1]);
     t.ok(isAlive(pid), `${name} runs`);
     // npm starts the script first, and then listens for signals. One that comes in between ends only npm. Both happen
     // in one turn of its event loop, so an answer from a later turn shows that it listens.
