@@ -71,6 +71,19 @@ class Host {
   }
 }
 
+t.test('a build that waits for memory says so', async (t) => {
+  const host = new Host();
+  host.update({ memoryMib: 1024 });
+  const [build] = host.look().actions;
+  if (build === undefined) throw new Error('a build');
+  host.inFlight.set('web', build);
+  const found = host.driver.observe().map((vm) => ({ ...vm, buildWaits: 'waits for memory' }));
+  host.driver.observe = () => found;
+  t.match(host.look().reports[0]?.status, { phase: 'running', message: /next build is made, which waits for memory$/ });
+  host.driver.observe = () => found.map(({ process: _process, ...vm }) => vm);
+  t.match(host.look().reports[0]?.status, { phase: 'building', reason: 'WaitsForMemory', message: 'waits for memory' });
+});
+
 t.test('another build is made beside the process, which then makes way for it', (t) => {
   const host = new Host();
   t.match(host.update({ memoryMib: 1024 }), { ok: true, changed: true, values: { generation: 2 } });

@@ -17,7 +17,7 @@ import { wantedBuild } from '../model/wanted-build.ts';
 import { hostPoints, zonePoints } from './score.ts';
 
 /** Whether a host would take the VM: `now`, once it has `room`, once it is `back` in service, or `never`. */
-export type Takes = 'now' | 'room' | 'back' | 'never';
+type Takes = 'now' | 'room' | 'back' | 'never';
 
 const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
   ...{ pinned: 'never', leaving: 'never', taken: 'never', labels: 'never', system: 'never', features: 'never' },
@@ -30,16 +30,25 @@ const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
 const WORST_FIRST: readonly Takes[] = ['never', 'back', 'room'];
 
 /** Judges hosts for one VM, as if its own host were lost. */
-export class StandbyJudge {
+class StandbyJudge {
   readonly #home: Host;
   readonly #needs: Needs;
-  readonly #loads: Loads;
+  readonly #state: ClusterState;
+  readonly #vm: Vm;
+  #without: Loads | undefined;
 
   /** `home` is the host of `vm`. */
   constructor(state: ClusterState, vm: Vm, home: Host) {
     this.#home = home;
     this.#needs = needsOf({ ...vm, assignment: null });
-    this.#loads = loadsWithout(state, vm);
+    this.#state = state;
+    this.#vm = vm;
+  }
+
+  /** The loads without the VM itself. They are costly to make. */
+  get #loads(): Loads {
+    this.#without ??= loadsWithout(this.#state, this.#vm);
+    return this.#without;
   }
 
   takes(host: Host): Takes {
@@ -47,8 +56,9 @@ export class StandbyJudge {
     // A runner is made for the architecture of the host that built it.
     if (host.id === this.#home.id || facts === undefined || facts.system !== this.#home.facts?.system) return 'never';
     if (facts.commandFormats[1] < STANDBY_SINCE) return 'never';
+    // The usual case: it fits even beside itself.
+    if (misfitsOf(this.#needs, host, this.#state.indexes, this.#state.load(host.id)).length === 0) return 'now';
     const against = misfitsOf(this.#needs, host, this.#loads, this.#loads.of(host.id));
-    if (against.length === 0) return 'now';
     const found = against.map(({ rule }) => (rule === 'data' && this.#getsData(host) ? 'now' : BY_RULE[rule]));
     return WORST_FIRST.find((one) => found.includes(one)) ?? 'now';
   }

@@ -7,6 +7,7 @@ import { forecastDeaths, forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
+import { ClusterState } from '@n3x/core/machine/state/state';
 import t from 'tap';
 import { answer } from './answer.ts';
 import { Original } from './twin.ts';
@@ -34,6 +35,22 @@ t.test('a death takes at least a lease, and leaves data behind', async (t) => {
   t.match(got.summary, /^the cluster goes on; 1 of 2 VMs would run again within \d+ to \d+ s$/);
   t.match(got, { ok: false, runs: 2, vms: [{ name: 'db', reason: 'HasData' }, { outcome: 'moves' }] });
   t.ok((got.vms[1]?.downMs?.[0] ?? 0) > 6_000);
+});
+
+t.test('a death says which VMs must be built, and counts no build on a ready host', async (t) => {
+  const question = { type: 'dies', host: 'n1' } as const;
+  const moved = ({ vms }: WhatifAnswer) => vms.find(({ outcome }) => outcome === 'moves');
+  t.match(moved(ask(question)), { runner: 'builds' });
+  const vm = [...original.state.vmsOnHost(1)].find(({ name }) => name !== 'db');
+  assert(vm !== undefined, 'n1 has a VM of the set');
+  const state = ClusterState.fromRecords(original.state.index, original.state.records());
+  const built = { runner: '/nix/store/web', pins: [], generation: 1, rebuilds: 0 };
+  state.put({ ...vm, status: { ...vm.status, built }, standbyHosts: [{ hostId: 3, runner: built.runner }] });
+  const slow = new Original(state, 'n1', original.atMs);
+  Object.assign(slow.paces.get(vm.name) ?? {}, { buildMs: [600_000, 600_001] });
+  const got = moved(answer(slow, question, 1));
+  t.match(got, { runner: 'ready', hosts: ['n3'] });
+  t.ok((got?.downMs?.[1] ?? 600_000) < 600_000);
 });
 
 t.test('a VM with a fresh replica fails over with its data, as the quick forecast says', async (t) => {
