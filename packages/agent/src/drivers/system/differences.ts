@@ -2,12 +2,13 @@
  * Finds out what a new system changes on its host, and whether it needs a reboot. The running system cannot take over
  * another kernel or initrd, nor parts that switch-to-configuration refuses to replace.
  */
-import { readdir, readFile, realpath } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { isMissing } from '../microvm/layout.ts';
 import { packageChanges, packageOf } from './packages.ts';
 import type { SystemPlaces } from './places.ts';
+import { changedUnits } from './unit-differences.ts';
 
 /** Longest description, in characters. */
 export const CHANGES_LIMIT = 2048;
@@ -83,32 +84,6 @@ async function inhibitors(current: string, to: string): Promise<string[]> {
   if (before === undefined || after === undefined) return [];
   const differ = (name: string): boolean => JSON.stringify(before[name]) !== JSON.stringify(after[name]);
   return Object.keys(before).filter((name) => name in after && differ(name));
-}
-
-/** Units whose files differ between two systems. Their services are restarted, started or stopped. */
-async function changedUnits(before: string, after: string): Promise<string[]> {
-  const [old, next] = await Promise.all([before, after].map((system) => unitFiles(system)));
-  if (old === undefined || next === undefined) return [];
-  return [...new Set([...old.keys(), ...next.keys()])].sort().flatMap((name) => {
-    const [was, is] = [old.get(name), next.get(name)];
-    if (was === is) return [];
-    return [was === undefined ? `${name} is new` : is === undefined ? `${name} goes` : name];
-  });
-}
-
-/** The text of each unit file of a system. */
-async function unitFiles(system: string): Promise<Map<string, string>> {
-  const directory = join(system, 'etc/systemd/system');
-  const files = new Map<string, string>();
-  try {
-    for (const name of await readdir(directory)) {
-      if (/\.(?:service|socket|timer|path|mount)$/.test(name))
-        files.set(name, await readFile(join(directory, name), 'utf8'));
-    }
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
-  return files;
 }
 
 /** As many items as fit, and how many more there are. */

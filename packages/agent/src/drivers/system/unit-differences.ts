@@ -1,0 +1,92 @@
+/**
+ * Finds the units that differ between two systems. NixOS links the unit file of a package as it is, and puts its own settings
+ * and triggers into drop-ins. Mounts come from fstab. So the unit files alone would hide the riskiest changes.
+ */
+import { readdir, readFile, realpath } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isMissing } from '../microvm/layout.ts';
+
+const TYPES = 'service|socket|timer|path|mount|automount|swap|target|slice|scope';
+const UNIT = new RegExp(`\\.(?:${TYPES})$`);
+/** Drop-ins of one unit, of all with a prefix like `user-.slice`, or of a whole type. */
+const DROP_INS = new RegExp(`^((?:.*\\.)?(?:${TYPES}))\\.d$`);
+const DEPENDENCIES = /\.(?:wants|requires|upholds)$/;
+
+/** Everything that defines a thing, by the name that people see. */
+type Definitions = Map<string, string>;
+
+/** Names what is new, goes or changes. File systems and systemd's own settings come first, the units of users last. */
+export async function changedUnits(before: string, after: string): Promise<string[]> {
+  const readers = [
+    (system: string) => fileSystems(system),
+    (system: string) => managerSettings(system),
+    (system: string) => units(join(system, 'etc/systemd/system'), ''),
+    (system: string) => units(join(system, 'etc/systemd/user'), ' of users'),
+  ];
+  const changes: string[] = [];
+  for (const read of readers) {
+    const [old, next] = await Promise.all([read(before), read(after)]);
+    for (const name of [...new Set([...old.keys(), ...next.keys()])].sort()) {
+      const [was, is] = [old.get(name), next.get(name)];
+      if (was !== is) changes.push(was === undefined ? `${name} is new` : is === undefined ? `${name} goes` : name);
+    }
+  }
+  return changes;
+}
+
+async function fileSystems(system: string): Promise<Definitions> {
+  const found: Definitions = new Map();
+  for (const line of (await textOf(join(system, 'etc/fstab'))).split('\n')) {
+    const [device = '', path, type, options] = line.trim().split(/\s+/);
+    if (path === undefined || device.startsWith('#')) continue;
+    found.set(type === 'swap' ? `swap ${device}` : `mount ${path}`, `${device} ${type} ${options}`);
+  }
+  return found;
+}
+
+async function managerSettings(system: string): Promise<Definitions> {
+  const path = join(system, 'etc/systemd/system.conf');
+  return new Map([['systemd itself (system.conf)', `${await textOf(path)}${await dropIns(`${path}.d`)}`]]);
+}
+
+async function units(directory: string, suffix: string): Promise<Definitions> {
+  const found: Definitions = new Map();
+  const masked: string[] = [];
+  const add = (unit: string, text: string): void => {
+    if (text !== '') found.set(`${unit}${suffix}`, `${found.get(`${unit}${suffix}`) ?? ''}${text}`);
+  };
+  for (const name of await namesIn(directory)) {
+    const path = join(directory, name);
+    const extended = DROP_INS.exec(name)?.[1];
+    if (extended !== undefined) {
+      add(UNIT.test(extended) ? extended : `every ${extended}`, await dropIns(path));
+    } else if (DEPENDENCIES.test(name)) {
+      // A unit that is newly wanted starts, although its file is the same.
+      for (const unit of await namesIn(path)) add(unit, `\n${name}\n`);
+    } else if (UNIT.test(name)) {
+      if ((await realpath(path).catch(orNothing)) === '/dev/null') masked.push(name);
+      else add(name, await textOf(path));
+    }
+  }
+  for (const unit of masked) found.delete(`${unit}${suffix}`);
+  return found;
+}
+
+async function dropIns(directory: string): Promise<string> {
+  const files = (await namesIn(directory)).filter((name) => name.endsWith('.conf'));
+  return (await Promise.all(files.map((name) => textOf(join(directory, name))))).join('');
+}
+
+async function namesIn(directory: string): Promise<string[]> {
+  return ((await readdir(directory).catch(orNothing)) ?? []).sort();
+}
+
+async function textOf(path: string): Promise<string> {
+  return (await readFile(path, 'utf8').catch(orNothing)) ?? '';
+}
+
+/** Links of a system may lead nowhere. */
+function orNothing(error: unknown): undefined {
+  if (!isMissing(error)) throw error;
+  return undefined;
+}
