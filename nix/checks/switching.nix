@@ -36,14 +36,28 @@ let
       wantedBy = if wanted == null then [ ] else wanted;
     };
 
+  # `NAME.d/overrides.conf` is the drop-in that NixOS makes for NAME.
+  unitsOf = lib.mapAttrs' (
+    file: unit:
+    let
+      name = lib.removeSuffix ".d/overrides.conf" file;
+    in
+    lib.nameValuePair name (unitOf unit // lib.optionalAttrs (name != file) { overrideStrategy = "asDropin"; })
+  );
+
   # All units of one side of the table.
   side = which: {
-    systemd.units = lib.mkMerge (map (row: builtins.mapAttrs (_: unitOf) row.${which}) table.units);
+    systemd.units = lib.mkMerge (map (row: unitsOf row.${which}) table.units);
     system.activationScripts.said = "echo activate >>/run/said";
   };
 
   configurationOf = settings: {
-    systemd.units = builtins.mapAttrs (_: unitOf) (settings.units or { });
+    systemd.units = unitsOf (settings.units or { });
+    systemd.user.units = unitsOf (settings.userUnits or { });
+    systemd.settings.Manager = settings.manager or { };
+    # A test's machine takes its file systems from here.
+    virtualisation.fileSystems = settings.fileSystems or { };
+    systemd.services.systemd-logind.enable = lib.mkIf (lib.elem "no-logind" (settings.faults or [ ])) false;
     system = {
       activationScripts = lib.optionalAttrs (settings ? activation) { said = settings.activation; };
       preSwitchChecks = lib.optionalAttrs (settings ? check) { said = settings.check; };
@@ -107,8 +121,15 @@ in
     for number, row in enumerate(table["switches"]):
         with subtest(row["rule"]):
             same(switch_to(f"from-{number}")[0], 0, "before")
+            machine.succeed(row.get("first", "true"))
             code, output = switch_to(f"to-{number}")
-            same(code, row["exit"], f"{row['rule']}: {output}")
+            if row["exit"] is None:
+                assert code != 0, f"{row['rule']}: {output}"
+            else:
+                same(code, row["exit"], f"{row['rule']}: {output}")
+            for part in row.get("says", []):
+                assert part in output, f"{row['rule']}: no {part!r} in {output}"
+            machine.succeed(row.get("holds", "true"))
             current = system(f"to-{number}" if row["isCurrent"] else f"from-{number}")
             same(machine.succeed("readlink /run/current-system").strip(), current, row["rule"])
   '';

@@ -26,7 +26,11 @@ interface Table {
     readonly rule: string;
     readonly before?: Settings;
     readonly after: Settings;
-    readonly exit: number;
+    /** Null: any code but 0. */
+    readonly exit: number | null;
+    readonly first?: string;
+    readonly holds?: string;
+    readonly says?: readonly string[];
     /** Whether the host runs the new system afterwards. */
     readonly isCurrent: boolean;
   }[];
@@ -120,13 +124,17 @@ await t.test('units', async (t) => {
   }
 });
 
-for (const [i, { rule, before, exit, isCurrent }] of table.switches.entries()) {
+for (const [i, { rule, before, first, exit, isCurrent, says = [], holds }] of table.switches.entries()) {
   await t.test(rule, async (t) => {
     if (before !== undefined) t.equal((await switchTo(system(`from-${i}`))).code, 0);
+    if (first !== undefined) await host.must(['sh', '-c', first]);
     const from = await running();
     const to = system(`to-${i}`);
     const { code, stderr } = await switchTo(to);
-    t.equal(code, exit, stderr);
+    if (exit === null) t.not(code, 0, stderr);
+    else t.equal(code, exit, stderr);
+    for (const part of says) t.match(stderr, part);
+    if (holds !== undefined) t.match(await host.run(['sh', '-c', holds]), { code: 0 }, holds);
     t.equal(await running(), isCurrent ? to : from);
   });
 }

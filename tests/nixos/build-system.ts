@@ -2,7 +2,7 @@
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Base, BuildSettings } from './settings.ts';
-import { etcFiles, installLinks, NO_NETWORK, unitFiles } from './system-units.ts';
+import { etcFiles, installLinks, maskedUnits, NO_NETWORK, unitFiles } from './system-units.ts';
 
 /** A variable of the build. */
 function variable(name: string): string {
@@ -61,7 +61,11 @@ for (const [path, target] of Object.entries(links)) {
   const isThere = !target.startsWith('../') || target.slice(3) in units;
   if (isThere && !(path in units)) link(`system-units/${path}`, target);
 }
+for (const unit of maskedUnits(settings)) link(`system-units/${unit}`, '/dev/null');
 link('etc/systemd/system', `${out}/system-units`);
+mkdirSync(join(out, 'user-units'));
+for (const [unit, text] of Object.entries(settings.userUnits ?? {})) put(`user-units/${unit}`, text);
+link('etc/systemd/user', `${out}/user-units`);
 for (const [path, text] of Object.entries(etcFiles(base, settings))) put(`etc/${path}`, text);
 
 const activation = [
@@ -118,7 +122,12 @@ exec /usr/lib/systemd/systemd "$@"
   true,
 );
 put(
+  'pre-switch-checks',
+  `#!/bin/sh\n(\n${settings.check ?? 'true'}\n) >&2 && exit\necho "Pre-switch check 'said' failed" >&2\nexit 1\n`,
+  true,
+);
+put(
   'bin/switch-to-configuration',
-  `#!/bin/sh\nexport TOPLEVEL=${out} TOOLS=${base.tools} NODE=${base.node}\nexec ${base.tools}/switch-to-configuration.sh "$@"\n`,
+  `#!/bin/sh\nexport PRE_SWITCH_CHECK='${out}/pre-switch-checks'\nexport TOPLEVEL=${out} TOOLS=${base.tools} NODE=${base.node}\nexec ${base.tools}/switch-to-configuration.sh "$@"\n`,
   true,
 );

@@ -49,6 +49,8 @@ export async function makeNixos(root: string, name: string, machine?: MachineBoo
     if (entry.isSymbolicLink()) links[unit] = (await readlink(path)).replace(/^\/etc\/systemd\/system\//, '../');
     else if (entry.isFile()) units[unit] = await readFile(path, 'utf8');
   }
+  // Other hosts of the lab do without it, but switch-to-configuration cannot.
+  delete links['systemd-logind.service'];
   const settings = join(root, 'etc/n3x/n3xd.toml');
   const base: Base = {
     system: process.arch === 'arm64' ? 'aarch64-linux' : 'x86_64-linux',
@@ -56,7 +58,10 @@ export async function makeNixos(root: string, name: string, machine?: MachineBoo
     ...{
       units,
       links,
-      etc: { 'n3x/n3xd.toml': (await readFile(settings, 'utf8')).replaceAll(`"${name}"`, '"@name@"') },
+      etc: {
+        'n3x/n3xd.toml': (await readFile(settings, 'utf8')).replaceAll(`"${name}"`, '"@name@"'),
+        'systemd/system.conf': await readFile(join(root, 'etc/systemd/system.conf'), 'utf8'),
+      },
     },
     ...(machine === undefined ? {} : { machine }),
   };

@@ -12,6 +12,7 @@ import { z } from 'zod';
  * - `unit-fails`, `unit-fails-later`: one of its units fails immediately, or after 20 s
  * - `no-network`: its settings leave the host without an address
  * - `no-network-after-boot`: the same, but only once it has booted
+ * - `no-bus`, `no-logind`: it has no D-Bus, or no logind
  * - `no-daemon`: it has no n3xd
  * - `daemon-fails`: its n3xd ends immediately, each time
  * - `no-boot`: its kernel panics, and the host starts again
@@ -20,7 +21,7 @@ import { z } from 'zod';
 export const faultSchema = z.enum([
   ...['no-evaluation', 'no-build', 'locked', 'loader-full', 'hangs-before', 'hangs-after', 'activation-fails'],
   ...['unit-fails', 'unit-fails-later', 'no-network', 'no-network-after-boot', 'no-daemon', 'daemon-fails'],
-  ...['no-boot', 'hangs-at-boot'],
+  ...['no-boot', 'hangs-at-boot', 'no-bus', 'no-logind'],
 ] as const);
 /** A way to misbehave. */
 export type Fault = z.infer<typeof faultSchema>;
@@ -43,8 +44,19 @@ export const settingsSchema = z.strictObject({
   kernelParams: z.array(z.string()).optional(),
   /** Version of systemd. */
   systemd: z.string().optional(),
-  /** Text of further unit files, by name. `null` removes a unit that every host has. `[Install] WantedBy=` works. */
+  /**
+   * Text of further unit files, by name. `null` removes a unit that every host has. `[Install] WantedBy=` works,
+   * and so do drop-ins, as `NAME.d/overrides.conf`.
+   */
   units: z.record(z.string(), z.string().nullable()).optional(),
+  /** Text of the unit files of users, by name. */
+  userUnits: texts.optional(),
+  /** Lines of /etc/fstab, by mount point. In a container, systemd ignores those with a device in /dev. */
+  fileSystems: z
+    .record(z.string(), z.strictObject({ device: z.string(), fsType: z.string(), options: z.array(z.string()) }))
+    .optional(),
+  /** Further settings of systemd's `[Manager]`. */
+  manager: texts.optional(),
   /** Text of further files below /etc. */
   etc: texts.optional(),
   /** Versions of packages that the system contains, by name. */

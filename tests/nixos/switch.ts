@@ -5,6 +5,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, realpathSync } from 'node:fs';
 import { install } from './boot-loader.ts';
+import { connect, users } from './bus.ts';
+import { collectMounts } from './fstab.ts';
 import type { BuildSettings } from './settings.ts';
 import { activeUnits, isActive, runJobs, tell } from './systemd.ts';
 import { UnitChanges } from './unit-changes.ts';
@@ -13,6 +15,8 @@ import { flag, isThere, readUnit } from './unit-file.ts';
 const CURRENT = '/run/current-system';
 /** Longest time to wait for units to settle after the last job, and the pause between two looks, in ms. */
 const [SETTLE_MS, LOOK_MS] = [90_000, 250];
+/** The real program ends some fatal errors with whatever errno was last. This one looks like the code for failed units. */
+const EINTR = 4;
 
 const [action = ''] = process.argv.slice(2);
 const system = process.env['TOPLEVEL'] ?? '';
@@ -49,11 +53,10 @@ function inhibitors(): string[] {
 }
 
 function preSwitchChecks(): void {
-  const found = action === 'boot' ? [] : inhibitors();
+  const found = action === 'boot' || action === 'dry-activate' ? [] : inhibitors();
   for (const key of found) say(`The switch inhibitor ${key} has changed.`);
   if (found.length > 0) say("Run 'nixos-rebuild boot' and reboot, or set NIXOS_NO_CHECK=1 to switch anyway.");
-  const { check } = settings;
-  const isRefused = check !== undefined && run('/bin/sh', '-c', check, 'check', system, action) !== 0;
+  const isRefused = run(process.env['PRE_SWITCH_CHECK'] ?? '', system, action) !== 0;
   if (found.length === 0 && !isRefused) return;
   say('Pre-switch checks failed');
   process.exit(1);
@@ -89,12 +92,17 @@ if (text(`${CURRENT}/init-interface-version`) !== text(`${system}/init-interface
 }
 
 const isDry = action === 'dry-activate';
+const stillConnected = connect();
+const previous = realpathSync(CURRENT);
 const before = activeUnits();
 const changes = new UnitChanges(isDry);
 changes.collect(system, before);
+collectMounts(changes, text('/etc/fstab'), text(`${system}/etc/fstab`));
 const { stop, skip, quiet, start, restart, reload } = changes;
 const shown = (units: Iterable<string>): string[] => [...units].filter((unit) => !quiet.has(unit));
-const isOtherSystemd = realpathSync(`${CURRENT}/systemd`) !== realpathSync(`${system}/systemd`);
+const isOtherSystemd =
+  realpathSync(`${CURRENT}/systemd`) !== realpathSync(`${system}/systemd`) ||
+  text('/etc/systemd/system.conf') !== text(`${system}/etc/systemd/system.conf`);
 
 if (isDry) {
   sayUnits('would stop', shown(stop));
@@ -110,14 +118,33 @@ if (isDry) {
 
 let code = 0;
 function jobs(job: 'start' | 'restart' | 'reload', units: Iterable<string>): void {
-  for (const failure of runJobs(job, units)) {
+  const failures = runJobs(job, units);
+  stillConnected();
+  for (const failure of failures) {
     say(failure);
+    code = 4;
+  }
+}
+
+function switchUsers(): void {
+  const all = users();
+  if (all === undefined) {
+    say('Unable to list users with logind: the name is not activatable');
+    process.exit(EINTR);
+  }
+  for (const { uid, name } of all) {
+    say(`reloading user units for ${name}...`);
+    const env = { PATH: '/usr/bin', XDG_RUNTIME_DIR: `/run/user/${uid}`, TOPLEVEL: system, OLD_TOPLEVEL: previous };
+    const program = ['--no-warnings', `${import.meta.dirname}/user-switch.ts`];
+    if (spawnSync(process.execPath, program, { uid, env, stdio: 'inherit' }).status === 0) continue;
+    say(`warning: user activation for ${name} failed`);
     code = 4;
   }
 }
 
 sayUnits('stopping', shown(stop));
 const unstopped = runJobs('stop', stop);
+stillConnected();
 if (skip.size > 0) say(`NOT restarting the following changed units: ${[...skip].sort().join(', ')}`);
 say('activating the configuration...');
 if (run(`${system}/activate`, system) !== 0) {
@@ -130,6 +157,7 @@ if (isOtherSystemd) {
 }
 tell('reset-failed');
 tell('daemon-reload');
+switchUsers();
 say('restarting sysinit-reactivation.target');
 jobs('restart', ['sysinit-reactivation.target']);
 
@@ -155,6 +183,7 @@ for (const failure of unstopped) {
 }
 
 const after = settle();
+stillConnected();
 const failed = [...after]
   .filter(([, { state, subState, exitCode }]) => state === 'failed' || (subState === 'auto-restart' && exitCode !== 0))
   .map(([unit]) => unit)

@@ -1,6 +1,9 @@
 /** systemd of this host, as switch-to-configuration sees it. */
 import { spawnSync } from 'node:child_process';
 
+/** Whose systemd this process switches. */
+export const SCOPE = process.env['OLD_TOPLEVEL'] === undefined ? 'system' : 'user';
+
 /** A unit that is not inactive. */
 export interface ActiveUnit {
   readonly state: string;
@@ -15,7 +18,7 @@ const PROPERTIES = ['Id', 'ActiveState', 'SubState', 'FragmentPath', 'Following'
 
 /** All units that are not inactive, by name. */
 export function activeUnits(): Map<string, ActiveUnit> {
-  const { stdout } = spawnSync('systemctl', ['show', '*', `--property=${PROPERTIES.join(',')}`], {
+  const { stdout } = spawnSync('systemctl', [`--${SCOPE}`, 'show', '*', `--property=${PROPERTIES.join(',')}`], {
     encoding: 'utf8',
     maxBuffer: 2 ** 26,
   });
@@ -36,7 +39,7 @@ export function activeUnits(): Map<string, ActiveUnit> {
 
 /** Whether a unit runs or is about to. */
 export function isActive(unit: string): boolean {
-  const { stdout } = spawnSync('systemctl', ['is-active', unit], { encoding: 'utf8' });
+  const { stdout } = spawnSync('systemctl', [`--${SCOPE}`, 'is-active', '--', unit], { encoding: 'utf8' });
   return ['active', 'activating'].includes(stdout.trim());
 }
 
@@ -44,7 +47,7 @@ export function isActive(unit: string): boolean {
 export function runJobs(job: 'stop' | 'start' | 'restart' | 'reload', units: Iterable<string>): string[] {
   const names = [...units];
   if (names.length === 0) return [];
-  const { stderr } = spawnSync('systemctl', ['--no-ask-password', job, '--', ...names], {
+  const { stderr } = spawnSync('systemctl', [`--${SCOPE}`, '--no-ask-password', job, '--', ...names], {
     encoding: 'utf8',
     env: { ...process.env, LC_ALL: 'C' },
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -56,11 +59,13 @@ export function runJobs(job: 'stop' | 'start' | 'restart' | 'reload', units: Ite
   });
   return failures.map((line) => {
     const [, unit] = /([\w@:.\\-]+\.[a-z]+)/.exec(line) ?? [];
-    return `Failed to ${job} ${unit ?? line}`;
+    // Only a job that systemd refuses has a reason.
+    const why = line.startsWith('Failed to') ? line.slice(line.indexOf(': ')) : '';
+    return `Failed to ${job} ${SCOPE === 'user' ? 'user unit ' : ''}${unit ?? line}${why}`;
   });
 }
 
 /** A command to systemd that ends before this returns. */
 export function tell(...command: string[]): void {
-  spawnSync('systemctl', command, { stdio: ['ignore', 'inherit', 'inherit'] });
+  spawnSync('systemctl', [`--${SCOPE}`, ...command], { stdio: ['ignore', 'inherit', 'inherit'] });
 }

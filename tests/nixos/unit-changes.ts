@@ -1,10 +1,12 @@
 /** Which units a switch stops, reloads, restarts and starts, by the rules of NixOS's switch-to-configuration. */
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ActiveUnit } from './systemd.ts';
-import { compare, flag, isThere, locate, readUnit, type UnitFile } from './unit-file.ts';
+import { type ActiveUnit, SCOPE } from './systemd.ts';
+import { compare, dropIns, flag, isThere, locate, readUnit, type UnitFile } from './unit-file.ts';
 
-const UNITS = '/etc/systemd/system';
+const UNITS = `/etc/systemd/${SCOPE}`;
+/** Directory of the lists of jobs. */
+export const LISTS = `${SCOPE === 'user' ? process.env['XDG_RUNTIME_DIR'] : '/run'}/nixos`;
 /** Targets that no switch may restart. */
 const NEVER = new Set(['sysinit.target', 'basic.target', 'multi-user.target', 'graphical.target']);
 
@@ -15,7 +17,7 @@ export class JobList {
   readonly #units: Set<string>;
 
   constructor(name: string, isDry: boolean) {
-    this.#file = `/run/nixos/${name}-list`;
+    this.#file = `${LISTS}/${name}-list`;
     this.#isDry = isDry;
     this.#units = new Set(this.#read());
   }
@@ -72,20 +74,23 @@ export class UnitChanges {
     this.reload = new JobList('reload', isDry);
   }
 
-  /** Compares every unit that runs from a file of the old system with its file in `system`. */
-  collect(system: string, active: ReadonlyMap<string, ActiveUnit>): void {
+  /** Compares every unit that runs from a file of the old system with its file in `system`. `old`: the root of the old /etc. */
+  collect(system: string, active: ReadonlyMap<string, ActiveUnit>, old = '/'): void {
     const next = join(system, UNITS);
     for (const [unit, { state, file }] of active) {
       if (!file.startsWith(UNITS)) continue;
-      const { before, after } = locate(unit, UNITS, next);
+      const { before, after } = locate(unit, join(old, UNITS), next);
       if (!isThere(before.path) || (state !== 'active' && state !== 'activating')) continue;
-      if (!isThere(after.path)) {
-        if (flag(readUnit(before.path), 'Unit', 'X-StopOnRemoval', true)) this.stop.add(unit);
+      // An instance that the configuration has declared is a drop-in, and goes with it.
+      const isDropped =
+        before.own !== before.path && dropIns(before.own).some(isThere) && !dropIns(after.own).some(isThere);
+      if (isDropped || !isThere(after.path)) {
+        if (flag(readUnit(before.path, before.own), 'Unit', 'X-StopOnRemoval', true)) this.stop.add(unit);
       } else if (unit.endsWith('.target')) {
         this.#target(unit, readUnit(after.path));
       } else {
-        const changed = readUnit(after.path);
-        const needs = compare(readUnit(before.path), changed);
+        const changed = readUnit(after.path, after.own);
+        const needs = compare(readUnit(before.path, before.own), changed);
         if (needs === 'restart') this.#changed(unit, after.stem, changed, next, active);
         else if (needs === 'reload' && !this.restart.has(unit)) this.reload.add(unit);
       }
@@ -103,7 +108,7 @@ export class UnitChanges {
   }
 
   #changed(unit: string, stem: string, file: UnitFile, next: string, active: ReadonlyMap<string, ActiveUnit>): void {
-    if (NEVER.has(unit) || /\.(slice|socket)$/.test(unit)) return;
+    if (NEVER.has(unit) || /\.(path|slice|socket)$/.test(unit)) return;
     if (unit.endsWith('.mount')) {
       (unit === '-.mount' || unit === 'nix.mount' ? this.reload : this.restart).add(unit);
       return;
@@ -132,11 +137,11 @@ export class UnitChanges {
       .filter((one) => one !== '');
     let isSocketActivated = false;
     for (const socket of named.length > 0 ? named : [`${stem}.socket`]) {
+      const stays = isThere(join(next, socket));
+      isSocketActivated ||= stays;
       if (!active.has(socket)) continue;
       this.stop.add(socket);
-      if (!isThere(join(next, socket))) continue;
-      this.start.add(socket);
-      isSocketActivated = true;
+      if (stays) this.start.add(socket);
     }
     if (!isSocketActivated || flag(file, 'Service', 'X-NotSocketActivated', false)) this.start.add(unit);
     this.stop.add(unit);

@@ -31,6 +31,8 @@ function readInto(sections: Map<string, Map<string, string[]>>, text: string): v
 export interface FoundUnit {
   /** The file, which for an instance may be its template's. */
   readonly path: string;
+  /** The path with the unit's own name. An instance has its own drop-ins there. */
+  readonly own: string;
   /** Name without instance and type, to which `.socket` can be added. */
   readonly stem: string;
 }
@@ -40,8 +42,9 @@ export function locate(unit: string, before: string, after: string): { before: F
   const [, template, type] = /^(.*)@[^.]*\.(.*)$/.exec(unit) ?? [];
   const hasOwn = existsSync(join(before, unit)) || existsSync(join(after, unit));
   const file = template === undefined || hasOwn ? unit : `${template}@.${type}`;
-  const stem = file.replace(/\.[a-z]*$/, '');
-  return { before: { path: join(before, file), stem }, after: { path: join(after, file), stem } };
+  const stem = file.replace(/@?\.[a-z]*$/, '');
+  const within = (directory: string): FoundUnit => ({ path: join(directory, file), own: join(directory, unit), stem });
+  return { before: within(before), after: within(after) };
 }
 
 /** Whether a system has a unit there; a masked one counts as missing. */
@@ -49,10 +52,16 @@ export function isThere(path: string): boolean {
   return existsSync(path) && realpathSync(path) !== '/dev/null';
 }
 
+/** The drop-ins of a unit file. */
+export function dropIns(path: string): string[] {
+  return globSync(`${path}.d/*.conf`).sort();
+}
+
 /** A unit with everything that is added to it in `.d` directories. */
-export function readUnit(path: string): UnitFile {
+export function readUnit(path: string, own = path): UnitFile {
   const sections = new Map<string, Map<string, string[]>>();
-  for (const file of [path, ...globSync(`${path}.d/*.conf`).sort()]) readInto(sections, readFileSync(file, 'utf8'));
+  for (const file of [path, ...dropIns(path), ...(own === path ? [] : dropIns(own))])
+    readInto(sections, readFileSync(file, 'utf8'));
   return sections;
 }
 
