@@ -98,6 +98,12 @@ export class Rollouts {
     return Object.fromEntries(hosts.map(({ host, step }) => [host, step]));
   }
 
+  /** Why a host has its step in a rollout. */
+  async reason(name: string, host: Host): Promise<string> {
+    const { hosts } = await this.#first.ask<Rollout>(`/v1/rollouts/${name}`);
+    return hosts.find((one) => one.host === host.name)?.message ?? '';
+  }
+
   /** A host takes a new system, and must return to its previous one. `meanwhile` happens after the start. */
   async mustReturn(
     t: Judge,

@@ -69,6 +69,12 @@ t.test('a directory of this machine is no flake for other hosts', async (t) => {
       hint: new RegExp(`--flake path:${directory}$`),
     });
   }
+  mkdirSync(join(directory, '.git'));
+  t.throws(() => rolloutRequest([], { flake: directory }, { cwd, home: cwd }), {
+    hint: new RegExp(
+      `--flake path:${directory}, or --flake git\\+file://${directory} if the repository belongs to root$`,
+    ),
+  });
   t.throws(() => rolloutRequest([], { flake: './nothing' }, { cwd, home: cwd }), { message: /there is no directory/ });
   for (const flake of ['path:/etc/nixos', 'git+file:///etc/nixos', 'infra', 'git+ssh://git@example.org/infra']) {
     t.match(rolloutRequest([], { flake }, BASE), { flake }, 'taken as it is, also if this machine does not have it');

@@ -77,9 +77,12 @@ export function parseHostsFlake(flag: string, text: string, base: PathBase): str
   if (/^(?:path|git\+file):(?:\/\/)?\//.test(text)) return text;
   const ref = absoluteFlake(flag, text, base);
   if (!/^(?:path|git\+file):/.test(ref)) return ref;
+  // Hosts build as root, for whom Git refuses the repositories of other users.
+  const asPath = ref.replace(/^git\+file:\/\//, 'path:');
+  const ofGit = asPath === ref ? '' : `, or --flake ${ref} if the repository belongs to root`;
   throw new UsageError(
     `${flag}: ${text} is a directory on this machine, and each host has to fetch the flake itself`,
-    `push it, and name for example github:me/infra. If every host has it at the same path: --flake ${ref}`,
+    `push it, and name for example github:me/infra. If every host has it at the same path: --flake ${asPath}${ofGit}`,
   );
 }
 

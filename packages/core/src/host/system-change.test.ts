@@ -4,18 +4,18 @@ import { sampleRolloutSpec, sampleSystem } from '../machine/sample-rollout.ts';
 import type { Rollout } from '../model/rollout.ts';
 import type { RolloutHost } from '../model/rollout-host.ts';
 import type { ObservedChange, ObservedSystem } from '../ports/system.ts';
-import { nextSystemStep } from './system-change.ts';
+import { nextSystemStep, type SystemStep } from './system-change.ts';
 
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
 const CHANGE: ObservedChange = { token: 9, decision: 'open', armed: true, isOver: false, message: '' };
 const OK = { ok: true, message: '' };
 
-/** The next step, as text, of a host with this record and this change on its disk. */
-function next(
+/** The next step of a host with this record and this change on its disk. */
+function stepOf(
   host: Partial<RolloutHost> | undefined,
   change: Partial<ObservedChange> | undefined,
   more: { readonly system?: Partial<ObservedSystem>; readonly rollout?: Partial<Rollout> } = {},
-): string {
+): SystemStep | undefined {
   const { state } = new SampleCluster();
   if (host !== undefined) {
     state.put({
@@ -30,7 +30,12 @@ function next(
     });
   }
   const found = change === undefined ? {} : { change: { ...CHANGE, ...change } };
-  const step = nextSystemStep(state, 1, { running: OLD, next: OLD, ...found, ...more.system });
+  return nextSystemStep(state, 1, { running: OLD, next: OLD, ...found, ...more.system });
+}
+
+/** The same, as text. */
+function next(...args: Parameters<typeof stepOf>): string {
+  const step = stepOf(...args);
   if (step === undefined) return '-';
   if (step.type === 'act') return 'reason' in step.action ? `back: ${step.action.reason}` : step.action.type;
   const { report } = step;
@@ -110,6 +115,19 @@ t.test('a system that somebody else has switched is left alone', (t) => {
     /^ended old: the host runs another system/,
   );
   t.equal(next({ step: 'keeping' }, undefined), 'ended old: the record of the change was lost');
+  t.end();
+});
+
+t.test('a code says whether the new system was at fault, and no wording does', (t) => {
+  const over = { decision: 'back', isOver: true } as const;
+  t.match(stepOf({}, { ...over, message: 'power cut', interrupted: 'restarted' }), { report: { interrupted: true } });
+  t.notMatch(stepOf({}, { ...over, message: 'somebody else owns port 80' }), { report: { interrupted: true } });
+  t.match(stepOf({ step: 'keeping' }, undefined), { report: { interrupted: true } });
+  t.match(stepOf({}, { armed: false }), { action: { interrupted: 'restarted' } });
+  t.match(stepOf(undefined, {}), { action: { interrupted: 'aborted' } });
+  const changed = { ok: false, message: '', interrupted: 'changed' } as const;
+  t.match(stepOf({}, { activated: changed }), { action: { interrupted: 'changed' } });
+  t.match(stepOf({}, { activated: OK, checked: changed }), { action: { interrupted: 'changed' } });
   t.end();
 });
 

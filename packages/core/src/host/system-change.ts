@@ -13,16 +13,12 @@ import { activeOf } from '../machine/rollout/rollout.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Rollout } from '../model/rollout.ts';
 import type { RolloutHost } from '../model/rollout-host.ts';
-import type { ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../ports/system.ts';
+import type { Interruption, ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../ports/system.ts';
 
 /** The next step: an action on the host, or a report to the cluster. */
 export type SystemStep =
   | { readonly type: 'act'; readonly action: SystemAction }
   | { readonly type: 'report'; readonly rollout: Rollout; readonly report: RolloutReport };
-
-/** Messages of changes that ended for another reason than the new system. Some come from `change.sh`. */
-const NOT_ITS_FAULT =
-  /^(?:the rollout (?:was aborted|has ended)|the host (?:restarted before|runs another system)|the record of|somebody else)/;
 
 function act(action: SystemAction): SystemStep {
   return { type: 'act', action };
@@ -32,7 +28,7 @@ function act(action: SystemAction): SystemStep {
 function cleanUp({ token, decision, isOver }: ObservedChange): SystemStep {
   if (isOver) return act({ type: 'forget', token });
   if (decision === 'keep') return act({ type: 'commit', token });
-  return act({ type: 'back', token, reason: 'the rollout has ended without this host' });
+  return act({ type: 'back', token, reason: 'the rollout has ended without this host', interrupted: 'aborted' });
 }
 
 /** All hosts build the same revision of the flake, also when its branch moves on meanwhile. */
@@ -66,16 +62,17 @@ function allowed({ createdIndex, spec }: Rollout, { token, from, to, way }: Roll
 /** The next step of a change that is neither kept nor taken back yet. */
 function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, found: ObservedChange): SystemStep {
   const { token } = change;
-  const back = (reason: string): SystemStep => act({ type: 'back', token, reason });
-  if (rollout.state === 'returning' && one.back !== true) return back('the rollout was aborted');
+  const back = (reason: string, interrupted?: Interruption): SystemStep =>
+    act({ type: 'back', token, reason, ...(interrupted === undefined ? {} : { interrupted }) });
+  if (rollout.state === 'returning' && one.back !== true) return back('the rollout was aborted', 'aborted');
   // A restart of the host has ended the timer, so nothing would take the host back any more.
-  if (!found.armed) return back('the host restarted before the change was complete');
+  if (!found.armed) return back('the host restarted before the change was complete', 'restarted');
   if (one.step === 'keeping') return act({ type: 'keep', token });
   const { activated, checked } = found;
   if (activated === undefined) return act({ type: 'activate', change });
-  if (!activated.ok) return back(activated.message);
+  if (!activated.ok) return back(activated.message, activated.interrupted);
   if (checked === undefined) return act({ type: 'check', change });
-  if (!checked.ok) return back(checked.message);
+  if (!checked.ok) return back(checked.message, checked.interrupted);
   if (rollout.spec.action === 'test') return back('');
   return { type: 'report', rollout, report: { type: 'passed', token } };
 }
@@ -83,11 +80,11 @@ function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, fou
 function goOn(rollout: Rollout, one: RolloutHost, change: SystemChange, system: ObservedSystem): SystemStep {
   const { token } = change;
   const found = system.change;
-  const ended = (kept: boolean, message: string): SystemStep => ({
+  const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => ({
     ...{ type: 'report', rollout },
     report: {
       ...{ type: 'ended', token, kept, message: message.slice(0, 1024) },
-      ...(!kept && NOT_ITS_FAULT.test(message) ? { interrupted: true } : {}),
+      ...(!kept && isInterrupted ? { interrupted: true } : {}),
     },
   });
   if (found === undefined) {
@@ -97,7 +94,8 @@ function goOn(rollout: Rollout, one: RolloutHost, change: SystemChange, system: 
   }
   if (found.decision === 'open') return whileOpen(rollout, one, change, found);
   // A system that was kept has a message only if the host still runs another one.
-  if (found.isOver) return ended(found.decision === 'keep' && found.message === '', found.message);
+  if (found.isOver)
+    return ended(found.decision === 'keep' && found.message === '', found.message, found.interrupted !== undefined);
   return found.decision === 'keep'
     ? act({ type: 'commit', token })
     : act({ type: 'back', token, reason: found.message });

@@ -125,11 +125,15 @@ export class SystemAgent {
     this.#ports.system.perform(token, action);
   }
 
-  /** Reports a change that can never begin. Nothing was changed. */
+  /** Reports a change that can never begin. Nothing was changed, so the new system may be tried again. */
   #giveUp(state: ClusterState, token: number, message: string, nowMs: number): void {
     for (const rollout of state.table('rollout').all()) {
       if (rollout.finishedAtMs !== undefined || !rollout.hosts.includes(this.#hostId)) continue;
-      this.#report(rollout, { type: 'ended', token, kept: false, message: message.slice(0, 1024) }, nowMs);
+      this.#report(
+        rollout,
+        { type: 'ended', token, kept: false, message: message.slice(0, 1024), interrupted: true },
+        nowMs,
+      );
     }
   }
 }

@@ -22,6 +22,14 @@ export interface SystemChange {
   readonly timeoutSeconds: number;
 }
 
+/**
+ * What ends a change without a fault of the new system, which may then be tried again. `aborted`: the rollout does not want
+ * it any more. `restarted`: the host has. `changed`: somebody else has switched the host.
+ */
+export const INTERRUPTIONS = ['aborted', 'restarted', 'changed'] as const;
+/** One of `INTERRUPTIONS`. */
+export type Interruption = (typeof INTERRUPTIONS)[number];
+
 /** One action. The host has at most one in progress; only `back` may interrupt `activate` and `check`, which then end. */
 export type SystemAction =
   /** Find the revision that a flake reference means now. */
@@ -44,7 +52,7 @@ export type SystemAction =
   /** After `keep`: make the new system the boot default, run it if it does not run, and disarm the timer. */
   | { readonly type: 'commit'; readonly token: number }
   /** Decide `back`, unless `keep` was decided, and return to the previous system. The timer does the same. */
-  | { readonly type: 'back'; readonly token: number; readonly reason: string }
+  | { readonly type: 'back'; readonly token: number; readonly reason: string; readonly interrupted?: Interruption }
   /** Remove the record of a finished change. */
   | { readonly type: 'forget'; readonly token: number };
 
@@ -71,6 +79,8 @@ export interface PartOutcome {
   readonly ok: boolean;
   /** One line for people. */
   readonly message: string;
+  /** Set when it failed without a fault of the new system. */
+  readonly interrupted?: Interruption;
 }
 
 /** The change on a host's disk. */
@@ -87,6 +97,8 @@ export interface ObservedChange {
   readonly isOver: boolean;
   /** Why it went back. Empty when a rollout only tried the system. */
   readonly message: string;
+  /** Set when it was not kept, without a fault of the new system. */
+  readonly interrupted?: Interruption;
 }
 
 /** The system of a host as found. */

@@ -9,6 +9,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { RolloutWay } from '@n3x/core/model/rollout-host';
 import type {
   BuiltSystem,
+  Interruption,
   LockedFlake,
   ObservedChange,
   ObservedSystem,
@@ -46,6 +47,7 @@ interface Record {
   decision: 'open' | 'keep' | 'back';
   activated?: PartOutcome;
   message: string;
+  interrupted?: Interruption;
   /** Whether observers know that it is over. */
   isToldOver?: true;
 }
@@ -119,11 +121,12 @@ export class SimulatedSystem {
   /** The record on the disk. */
   get change(): ObservedChange | undefined {
     if (this.#record === undefined) return undefined;
-    const { change, decision, activated, message } = this.#record;
+    const { change, decision, activated, message, interrupted } = this.#record;
     const wanted = decision === 'keep' ? change.to : change.from;
     return {
       ...{ token: change.token, decision, message, armed: this.#timerMs !== undefined },
       ...(activated === undefined ? {} : { activated }),
+      ...(interrupted === undefined ? {} : { interrupted }),
       ...(this.#checked === undefined ? {} : { checked: this.#checked }),
       isOver: decision !== 'open' && this.#running === wanted && this.#next === wanted && this.#timerMs === undefined,
     };
@@ -251,7 +254,7 @@ export class SimulatedSystem {
         this.#commit(action.token, later, done);
         return;
       case 'back':
-        if (this.#record?.change.token === action.token) this.#goBack(this.#record, action.reason, done);
+        if (this.#record?.change.token === action.token) this.#goBack(this.#record, action, done);
         else done();
         return;
       case 'forget':
@@ -319,7 +322,7 @@ export class SimulatedSystem {
   }
 
   /** The way back, also without a daemon. */
-  #goBack(record: Record, reason: string, done: () => void): void {
+  #goBack(record: Record, { reason, interrupted }: Why, done: () => void): void {
     if (record.decision === 'keep') {
       done();
       return;
@@ -327,6 +330,7 @@ export class SimulatedSystem {
     if (record.decision === 'open') {
       record.decision = 'back';
       record.message = reason;
+      if (interrupted !== undefined) record.interrupted = interrupted;
     }
     const boot = this.#boot;
     const turn = ++this.#switch;
@@ -367,7 +371,7 @@ export class SimulatedSystem {
     if (leftMs > 0) {
       this.#time.after(this.#clock.trueMs(Math.min(leftMs, LOOK_MS)), () => this.#look(timerMs, boot));
     } else if (this.#record?.decision === 'open') {
-      this.#goBack(this.#record, 'the change was not complete in time', () => undefined);
+      this.#goBack(this.#record, { reason: 'the change was not complete in time' }, () => undefined);
     }
   }
 
@@ -387,4 +391,5 @@ export class SimulatedSystem {
   }
 }
 
+type Why = Pick<Extract<SystemAction, { type: 'back' }>, 'reason' | 'interrupted'>;
 type Later = (ms: readonly [number, number], run: () => void) => void;

@@ -1,6 +1,6 @@
 /**
- * Activates the new system in a separate service, which continues when n3xd is replaced. Judges the result by the link to
- * the running system and by the failed units.
+ * Activates the new system in a separate service, which continues when n3xd is replaced. `change.sh` takes the host back
+ * if the switch itself fails. This file judges what it leaves: the link to the running system, and the units.
  */
 import { describeError } from '@n3x/core/base/errors';
 import type { PartOutcome } from '@n3x/core/ports/system';
@@ -44,24 +44,37 @@ export async function activate(host: ActivationHost, record: ChangeRecord, signa
     }
   }
   if ((await record.decision()) !== 'open') return;
-  const problem = way === 'live' ? await liveProblem(host, record) : await rebootProblem(host, record, signal);
-  const outcome: PartOutcome = { ok: problem === undefined, message: problem ?? '' };
+  const outcome: PartOutcome =
+    way === 'live'
+      ? await liveOutcome(host, record)
+      : { ok: false, message: await rebootProblem(host, record, signal) };
   await record.write('activated', JSON.stringify(outcome));
 }
 
-/** What is wrong after a live activation. */
-async function liveProblem({ places, units }: ActivationHost, record: ChangeRecord): Promise<string | undefined> {
-  const { from, to, failed } = record.recorded;
+async function liveOutcome({ places, units }: ActivationHost, record: ChangeRecord): Promise<PartOutcome> {
+  const { from, to } = record.recorded;
   const { running } = await systemsOf(places);
-  const code = await record.text('switched');
   if (running !== to && running !== from) return changedByOthers(running);
+  const problem = await liveProblem(units, record, running);
+  return { ok: problem === undefined, message: problem ?? '' };
+}
+
+/** What is wrong after a live activation. */
+async function liveProblem(units: Units, record: ChangeRecord, running: string): Promise<string | undefined> {
+  const { to, failed } = record.recorded;
+  const code = await record.text('switched');
   if (code === undefined) return `the activation was ended before it was complete: ${LOG}`;
-  if (running === from && from !== to) return `the new system refused to start (exit code ${code}): ${LOG}`;
+  if (running !== to) return `the new system refused to start (exit code ${code}): ${LOG}`;
   // Services that fail at first get another chance until the checks.
-  const broken = newlyFailed(await units.failed(), failed);
+  const failedNow = await units.failed();
+  const broken = newlyFailed(failedNow, failed);
   if (broken !== undefined) return broken;
-  // 4: units that had failed before.
-  return code === '0' || code === '4' ? undefined : `the activation failed in part (exit code ${code}): ${LOG}`;
+  if (code !== '0' && code !== '4') return `the activation failed in part (exit code ${code}): ${LOG}`;
+  // The script of an older n3xd has no list `failed`, and does not look for failed jobs. Only a failing unit explains its 4.
+  if (code === '4' && !(await record.has('failed')) && failedNow.length + (await units.restarting()).length === 0) {
+    return `a job of the switch to the new system failed: ${LOG}`;
+  }
+  return leftStopped((await units.stopped(await record.active())).filter(({ isQueued }) => !isQueued));
 }
 
 /** Restarts the host into the new system, once. Resolves only when that is impossible. */
@@ -96,15 +109,29 @@ async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal:
   return `the host did not restart within ${REBOOT_MS / 60_000} min`;
 }
 
-/** The message for a system that is neither the previous nor the new one. */
-export function changedByOthers(system: string): string {
-  return `somebody else has changed this host to ${system} meanwhile`;
+/** The outcome for a system that is neither the previous nor the new one. */
+export function changedByOthers(system: string): PartOutcome {
+  return { ok: false, message: `somebody else has changed this host to ${system} meanwhile`, interrupted: 'changed' };
 }
 
 /** Names the units that have failed and had not before. */
 export function newlyFailed(now: readonly string[], before: readonly string[]): string | undefined {
-  const failed = now.filter((unit) => !before.includes(unit));
-  if (failed.length === 0) return undefined;
-  const more = failed.length > 5 ? ` and ${failed.length - 5} more` : '';
-  return `failed on the new system: ${failed.slice(0, 5).join(', ')}${more}`;
+  return named(
+    'failed on the new system',
+    now.filter((unit) => !before.includes(unit)),
+  );
+}
+
+/** Names the units that ran before, and that the new system wants and does not run. */
+export function leftStopped(stopped: readonly { readonly unit: string }[]): string | undefined {
+  return named(
+    'no longer running on the new system',
+    stopped.map(({ unit }) => unit),
+  );
+}
+
+function named(what: string, units: readonly string[]): string | undefined {
+  if (units.length === 0) return undefined;
+  const more = units.length > 5 ? ` and ${units.length - 5} more` : '';
+  return `${what}: ${units.slice(0, 5).join(', ')}${more}`;
 }

@@ -1,9 +1,9 @@
-/** Checks a host on its new system: with the rollout's checks, and for failed units. */
+/** Checks a host on its new system: with the rollout's checks, and for units that have failed or stopped. */
 import type { RolloutCheck } from '@n3x/core/model/rollout';
 import type { PartOutcome } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec } from '../exec.ts';
 import { pause } from '../microvm/console-log.ts';
-import { changedByOthers, newlyFailed } from './activation.ts';
+import { changedByOthers, leftStopped, newlyFailed } from './activation.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';
 import { tell } from './rollout-log.ts';
@@ -42,9 +42,11 @@ export async function checkHost(
     signal.throwIfAborted();
     const { running, next } = await systemsOf(host.places);
     const { to, default: stays } = record.recorded;
-    if (running !== to) return { ok: false, message: changedByOthers(running) };
-    if (next !== stays && next !== to) return { ok: false, message: changedByOthers(next) };
-    const problem = await firstProblem(host, record.recorded.failed, checks, signal);
+    if (running !== to) return changedByOthers(running);
+    if (next !== stays && next !== to) return changedByOthers(next);
+    const problem =
+      (await firstProblem(host, record.recorded.failed, checks, signal)) ??
+      leftStopped(await host.units.stopped(await record.active()));
     passed = problem === undefined ? passed + 1 : 0;
     if (passed === ROUNDS) {
       await tell(host, createdIndex, 'the checks passed');

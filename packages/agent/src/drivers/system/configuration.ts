@@ -11,6 +11,10 @@ import { callNix, type NixOptions } from '../microvm/nix-calls.ts';
 import { classify } from '../microvm/nix-failure.ts';
 import { type SystemPlaces, switcherOf } from './places.ts';
 
+/** How Nix's libgit2 and git itself refuse a repository of another user. */
+const OF_ANOTHER_USER =
+  /repository path '(.+?)' is not owned by current user|dubious ownership in repository at '(.+?)'/;
+
 /** What the questions need. */
 export interface ConfigurationOptions {
   readonly places: SystemPlaces;
@@ -96,6 +100,9 @@ export class HostConfiguration {
       const message = `cannot run nixos-rebuild (${result.spawnError}): set system.tools.nixos-rebuild.enable on this host`;
       throw new DriverFailure('NixMissing', message, false);
     }
+    const [, byNix, byGit] = OF_ANOTHER_USER.exec(result.stderr) ?? [];
+    const repository = byNix ?? byGit;
+    if (repository !== undefined) throw ofAnotherUser(flake, repository.replace(/\/(?:\.git\/?)?$/, ''));
     const attribute = this.#options.hostName();
     // nixos-rebuild repeats its long call of Nix after the error. The log has that line, and the message needs none.
     const stderr = result.stderr.replace(/^Command '.*' returned non-zero exit status \d+\.$/m, '');
@@ -104,4 +111,17 @@ export class HostConfiguration {
     const message = `${flake} has no nixosConfigurations.${attribute}: a host takes the configuration with its own name`;
     throw new DriverFailure('AttributeMissing', message, false);
   }
+}
+
+/** The refusal protects root from the settings of a repository, so n3x explains it and does not turn it off. */
+function ofAnotherUser(flake: string, repository: string): DriverFailure {
+  const path = `path:${encodeURI(repository)}`;
+  const url = URL.parse(flake);
+  const inside = url?.searchParams.get('dir');
+  const isTheFlake = url?.protocol === 'git+file:' && url.pathname.replace(/\/$/, '') === encodeURI(repository);
+  const way = isTheFlake
+    ? `use --flake ${path}${inside ? `?dir=${encodeURI(inside)}` : ''}`
+    : `name it as ${path} in the flake`;
+  const message = `systems are built as root, and Git refuses ${repository} because it belongs to another user: ${way}, which copies untracked files into the Nix store too, or give the repository to root`;
+  return new DriverFailure('FlakeNotFound', message, false);
 }

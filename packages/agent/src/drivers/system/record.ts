@@ -5,16 +5,22 @@
 import { mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
-import type { SystemChange } from '@n3x/core/ports/system';
+import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../store/atomic-file.ts';
 import { scriptText } from '../inline-script.ts';
 import { exists, isMissing } from '../microvm/layout.ts';
 import { journalName, type SystemPlaces, textOf } from './places.ts';
+import { preSwitchCheckOf } from './pre-switch-checks.ts';
 
 const SCRIPT = scriptText(new URL('change.sh', import.meta.url));
 
-const outcomeSchema = z.object({ ok: z.boolean(), message: z.string() });
+const interruptionSchema = z.enum(INTERRUPTIONS);
+const outcomeSchema = z.object({
+  ok: z.boolean(),
+  message: z.string(),
+  interrupted: interruptionSchema.exactOptional(),
+});
 const recordSchema = z.object({
   token: z.int(),
   createdIndex: z.int(),
@@ -83,6 +89,7 @@ export class ChangeRecord {
     const { current, booted, profiles, boot: loader, path } = places;
     const variables = {
       log: journalName(createdIndex),
+      check: (await preSwitchCheckOf(to)).join(' '),
       ...{ here: directory, from, to, default: boot.default, way, seconds: String(timeoutSeconds), since: boot.since },
       ...{ current, booted, profiles, boot: loader, PATH: path },
     };
@@ -90,7 +97,9 @@ export class ChangeRecord {
     // The braces make the shell read everything before it runs anything: the record may be removed meanwhile.
     const script = `${head.join('')}export PATH\n{\n${SCRIPT}\nexit\n}\n`;
     await writeFileAtomically(join(draft, 'change.sh'), script, 0o700);
-    await writeFileAtomically(join(draft, 'active'), active.map((unit) => `${unit}\n`).join(''), 0o600);
+    for (const [name, units] of Object.entries({ active, failed })) {
+      await writeFileAtomically(join(draft, name), units.map((unit) => `${unit}\n`).join(''), 0o600);
+    }
     await writeFileAtomically(join(draft, 'change.json'), JSON.stringify(recorded), 0o600);
     await writeFileAtomically(join(draft, 'open'), '', 0o600);
     await rename(draft, directory);
@@ -110,8 +119,11 @@ export class ChangeRecord {
   }
 
   /** Decides, unless that has happened. `reason`: why the host goes back. */
-  async decide(decision: 'keep' | 'back', reason?: string): Promise<void> {
-    if (reason !== undefined && (await this.has('open'))) await this.write('reason', reason);
+  async decide(decision: 'keep' | 'back', reason?: string, interrupted?: Interruption): Promise<void> {
+    if (reason !== undefined && (await this.has('open'))) {
+      await this.write('reason', reason);
+      if (interrupted !== undefined) await this.write('interrupted', interrupted);
+    }
     try {
       await rename(join(this.#directory, 'open'), join(this.#directory, decision));
     } catch (error) {
@@ -139,6 +151,16 @@ export class ChangeRecord {
   async activated(): Promise<z.infer<typeof outcomeSchema> | undefined> {
     const text = await this.text('activated');
     return text === undefined ? undefined : outcomeSchema.parse(JSON.parse(text));
+  }
+
+  /** What has ended the change, if that was not the new system. */
+  async interrupted(): Promise<Interruption | undefined> {
+    return interruptionSchema.safeParse(await this.text('interrupted')).data;
+  }
+
+  /** Units that were active before the change. */
+  async active(): Promise<string[]> {
+    return ((await this.text('active')) ?? '').split('\n').filter((unit) => unit !== '');
   }
 
   /** Removes the record. */

@@ -11,6 +11,7 @@ import { findBootLoader, loaderChange } from './boot-loader.ts';
 import { type ConfigurationOptions, HostConfiguration } from './configuration.ts';
 import { compareSystems, type Differences, describeChanges, rebootReasons } from './differences.ts';
 import { systemsOf } from './places.ts';
+import { mustPassPreSwitchChecks } from './pre-switch-checks.ts';
 import { recordDirectory } from './record.ts';
 import { beginLog } from './rollout-log.ts';
 import { whatWentWrong } from './units.ts';
@@ -43,19 +44,21 @@ export class SystemBuild {
     const { places } = this.#options;
     const { running, next } = await systemsOf(places);
     try {
-      if (spec.action === 'reboot' || spec.flake === undefined) {
-        await this.#mustBeAbleToTry(running, next);
-        const message = await this.#describe(running, next, await rebootReasons(places, next));
-        return { createdIndex, to: next, way: 'reboot', message };
-      }
       const { flake } = spec;
-      const to = await this.#logged(createdIndex, (log) => this.#configuration.build(flake, 'build', { log, signal }));
-      const otherLoader = await loaderChange(running, to);
-      if (otherLoader !== undefined) throw new DriverFailure('Unsupported', otherLoader, false);
-      const reasons = await rebootReasons(places, to);
-      if (reasons.length > 0) await this.#mustBeAbleToTry(running, to, reasons);
-      const message = await this.#describe(running, to, reasons);
-      return { createdIndex, to, way: reasons.length > 0 ? 'reboot' : 'live', message };
+      return await this.#logged(createdIndex, async (log) => {
+        const isRestart = spec.action === 'reboot' || flake === undefined;
+        const to = isRestart ? next : await this.#configuration.build(flake, 'build', { log, signal });
+        const otherLoader = isRestart ? undefined : await loaderChange(running, to);
+        if (otherLoader !== undefined) throw new DriverFailure('Unsupported', otherLoader, false);
+        const reasons = await rebootReasons(places, to);
+        const way = isRestart || reasons.length > 0 ? 'reboot' : 'live';
+        if (way === 'reboot' && running !== to) {
+          await this.#mustBeAbleToTry(to, isRestart ? [] : reasons);
+          // Now, so that no VM leaves the host for nothing. `change.sh` asks again at the host's turn.
+          await mustPassPreSwitchChecks({ places, exec: this.#exec }, to, { log, signal });
+        }
+        return { createdIndex, to, way, message: await this.#describe(running, to, reasons) };
+      });
     } catch (error) {
       if (!(error instanceof DriverFailure) || error.retriable) throw error;
       return { createdIndex, to: null, way: 'live', message: error.message.slice(0, 1024) };
@@ -80,8 +83,7 @@ export class SystemBuild {
   }
 
   /** Refuses a reboot if the host could not return from the new system without help. */
-  async #mustBeAbleToTry(running: string, to: string, reasons: readonly string[] = []): Promise<void> {
-    if (running === to) return;
+  async #mustBeAbleToTry(to: string, reasons: readonly string[]): Promise<void> {
     const { places } = this.#options;
     const why = reasons.length === 0 ? '' : ` It needs a reboot: ${reasons.join(', ')}.`;
     const refuse = (text: string): DriverFailure => new DriverFailure('Unsupported', `${text}.${why}`, false);

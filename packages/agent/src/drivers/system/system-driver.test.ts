@@ -148,9 +148,13 @@ t.test('what somebody else does to the host stays', { buffered: true }, async (t
   await host.link('profiles/system', 'other');
   t.same(await host.perform({ type: 'check', change }), OK);
   const message = `somebody else has changed this host to ${other} meanwhile`;
-  t.same(host.system?.change?.checked, { ok: false, message });
-  t.same(await host.perform({ type: 'back', token: 7, reason: message }), OK);
-  t.match(host.system, { running: other, next: other, change: { decision: 'back', isOver: true } });
+  t.same(host.system?.change?.checked, { ok: false, message, interrupted: 'changed' });
+  t.same(await host.perform({ type: 'back', token: 7, reason: message, interrupted: 'changed' }), OK);
+  t.match(host.system, {
+    running: other,
+    next: other,
+    change: { decision: 'back', isOver: true, interrupted: 'changed' },
+  });
   t.equal(host.system?.change?.message.match(/somebody else/g)?.length, 1, 'it is said once');
   t.same(await host.calls(), ['test new']);
 });
@@ -205,6 +209,17 @@ t.test('a configuration that cannot be built is told from a network that fails',
   t.match(host.system?.built, { to: null, message: /has no nixosConfigurations\.n1/ });
   t.same(await build('broken'), OK);
   t.match(host.system?.built, { to: null, message: /builder for 'x\.drv' failed with exit code 1$/ });
+  const flake = 'git+file:///etc/nixos/infra?dir=hosts';
+  t.same(await host.perform({ type: 'build', name: 'r1', createdIndex: 5, spec: { ...SPEC, flake } }), OK);
+  t.match(host.system?.built, {
+    to: null,
+    message: /belongs to another user: use --flake path:\/etc\/nixos\/infra\?dir=hosts,/,
+  });
+  t.same(await build('input'), OK);
+  t.match(host.system?.built, {
+    to: null,
+    message: /belongs to another user: name it as path:\/srv\/lib in the flake/,
+  });
   const installer = (name: string): string =>
     `\nexport INSTALL_BOOTLOADER='/nix/store/${'0'.repeat(32)}-install-${name}.sh'`;
   await appendFile(join(host.path('old'), 'bin/switch-to-configuration'), installer('systemd-boot'));

@@ -180,7 +180,7 @@ export class SystemDriver implements SystemPort {
       case 'commit':
         return await this.#carryOut(record);
       case 'back':
-        await record.decide('back', action.reason);
+        await record.decide('back', action.reason, action.interrupted);
         return await this.#carryOut(record);
       case 'forget':
         this.#checked = undefined;
@@ -263,8 +263,10 @@ export class SystemDriver implements SystemPort {
     const armed = await this.#host.units.runs(GUARD_UNIT);
     const activated = (await record.activated()) ?? (await this.#bootedInto(record));
     const checked = this.#checked?.token === token ? this.#checked.outcome : undefined;
+    const interrupted = await record.interrupted();
     return {
       ...{ token, decision, armed },
+      ...(interrupted === undefined ? {} : { interrupted }),
       ...(activated === undefined ? {} : { activated }),
       ...(checked === undefined ? {} : { checked }),
       isOver: decision !== 'open' && !armed && (await record.has('over')),
@@ -280,12 +282,12 @@ export class SystemDriver implements SystemPort {
   }
 }
 
-/** Why the host went back, and whether somebody else has changed it since. */
+/** Why the host went back, and what else happened on its way. */
 async function whyBack(record: ChangeRecord): Promise<string> {
   const reason = (await record.text('reason')) ?? 'the change was not complete in time';
-  // The text of `over` says what somebody else did, which may be the reason too.
+  // The text of `over` may say what somebody else did, which may be the reason too.
   const others = (await record.text('over')) ?? '';
-  return (others !== '' && reason.startsWith('somebody else') ? [others] : [reason, others])
+  return (others !== '' && (await record.interrupted()) === 'changed' ? [others] : [reason, others])
     .filter((text) => text !== '')
     .join('; ')
     .slice(0, MESSAGE_LIMIT);

@@ -16,15 +16,18 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'systemd-run': `
     for arg; do
       case $arg in
+        --wait) waits=yes ;;
         --unit=*) unit=\${arg#--unit=}.service ;;
         --property=SyslogIdentifier=*) name=\${arg#--property=SyslogIdentifier=} ;;
       esac
       case $arg in --*) shift ;; *) break ;; esac
     done
+    [ -z "$waits" ] || exec "$@"
     runs "$unit" && exit 1
     setsid "$@" >>"$D/journal-$name" 2>&1 </dev/null &
     echo $! >"$D/units/$unit"`,
   // `states` has a file with the state of each unit, and `units` one with the pid of each transient service.
+  // `properties` has further lines of `systemctl show`.
   systemctl: `
     state() {
       if [ -e "$D/units/$1" ]; then
@@ -35,12 +38,22 @@ const PROGRAMS: Readonly<Record<string, string>> = {
     case "$*" in
       *list-units*--state=failed*) grep -lx failed "$D"/states/* | sed 's|.*/||' ;;
       *list-units*--state=auto-restart*) grep -lx 'restarting [0-9]*' "$D"/states/* | sed 's|.*/||' ;;
+      *list-units*--state=active,activating*) grep -lxE 'active|activating' "$D"/states/* | sed 's|.*/||' ;;
       *list-units*) grep -lx active "$D"/states/* | sed 's|.*/||' ;;
+      *--property=Id,*)
+        shift 3
+        for unit; do
+          cat "$D/properties/$unit" 2>/dev/null
+          printf 'Id=%s\\nLoadState=loaded\\nActiveState=%s\\n\\n' "$unit" "$(state "$unit")"
+        done ;;
+      *--property=Requires*) echo '-.mount mnt-data.mount' ;;
       *--property=ActiveState*) state "$unit" ;;
       *--property=ExecMainStatus*) sed 's/.* //' "$D/states/$unit" ;;
       *--property=LoadState*) [ "$unit" = none.service ] && echo not-found || echo loaded ;;
       *--property=Job*) ;;
       *is-active*) [ "$(state "$unit")" = active ] || exit 3 ;;
+      'stop -- '* | *try-re*) echo "$*" | sed 's/--[a-z-]* //g' >>"$D/calls" ;;
+      daemon-reload | reset-failed | list-jobs*) ;;
       stop*) [ ! -e "$D/units/$unit" ] || kill -- "-$(cat "$D/units/$unit")" 2>/dev/null ;;
       start*) echo active >"$D/states/$unit" ;;
       reboot*) echo reboot >>"$D/calls" ;;
@@ -58,6 +71,8 @@ const PROGRAMS: Readonly<Record<string, string>> = {
     case "$*" in *--requisites*) cat "$system/closure" ;; esac`,
   'nixos-rebuild': `
     case $3 in
+      git+file:*) echo "error: opening Git repository \\"/etc/nixos/infra\\": repository path '/etc/nixos/infra/' is not owned by current user" >&2; exit 1 ;;
+      *input#*) printf '%s\\n' "fatal: detected dubious ownership in repository at '/srv/lib/.git'" "error: program 'git' failed with exit code 128" >&2; exit 1 ;;
       *missing#*) echo "error: flake does not provide attribute" >&2; exit 1 ;;
       *offline#*) echo "error: unable to download 'https://example.org': timed out" >&2; exit 1 ;;
       *broken#*)
@@ -130,14 +145,19 @@ const COMMON = `runs() {
   [ -e "$D/units/$1" ] && grep -q '^State:.[^ZX]' "/proc/$(cat "$D/units/$1")/status" 2>/dev/null
 }`;
 
-/** Activates its own system. Runs $D/misdeeds/SYSTEM before. */
+/** Activates its own system. Runs $D/misdeeds/SYSTEM before, which may set `code`, and `says` for the end of the output. */
 const SWITCHER = `
 system=$(readlink -f "$(dirname "$0")/..")
 name=$(basename "$system")
 echo "$1 $name" >>"$D/calls"
 [ ! -e "$D/misdeeds/$name" ] || . "$D/misdeeds/$name"
 [ "$1" = test ] || exit \${code-0}
+echo 'activating the configuration...' >&2
 ln -sfn "$system" "$D/current"
+echo 'restarting sysinit-reactivation.target' >&2
+printf '%b\\n' "$says" >&2
+failing=$(grep -lxE 'failed|restarting [1-9]' "$D"/states/* | sed 's|.*/||' | xargs)
+[ -z "$failing" ] || echo "warning: the following units failed: $failing" >&2
 exit \${code-0}
 `;
 
@@ -155,6 +175,7 @@ export class TestNixos {
   system: ObservedSystem | undefined;
   readonly #waiting = new Map<number, (outcome: SystemOutcome) => void>();
   #token = 0;
+  #isGone = false;
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -173,7 +194,7 @@ export class TestNixos {
 
   static async create(): Promise<TestNixos> {
     const host = new TestNixos(await realpath(await mkdtemp(join(tmpdir(), 'n3x-nixos-'))));
-    for (const name of ['bin', 'units', 'states', 'misdeeds', 'profiles', 'gcroots', 'store']) {
+    for (const name of ['bin', 'units', 'states', 'properties', 'misdeeds', 'profiles', 'gcroots', 'store']) {
       await mkdir(join(host.directory, name));
     }
     for (const [name, text] of Object.entries(PROGRAMS)) await host.#program(join(host.directory, 'bin', name), text);
@@ -198,6 +219,7 @@ export class TestNixos {
       `ExecStart=sh ${this.places.directory}/change\n`,
     );
     await this.#program(join(path, 'bin/switch-to-configuration'), SWITCHER);
+    await this.#program(join(path, 'activate'), `echo 'activate ${name}' >>"$D/calls"; ln -sfn '${path}' "$D/current"`);
     return path;
   }
 
@@ -214,6 +236,20 @@ export class TestNixos {
   /** Makes a system run this shell code before it is activated (`$1` is `test`) or installed (`boot`). */
   async misbehave(name: string, code: string): Promise<void> {
     await this.write(`misdeeds/${storeName(name)}`, code);
+  }
+
+  /** Shortens the pauses between attempts. */
+  async hurry(): Promise<void> {
+    await this.#program(
+      join(this.directory, 'bin/sleep'),
+      'case $1 in ? | [1-3]?) set 0.1 ;; esac; exec /bin/sleep "$1"',
+    );
+  }
+
+  /** Waits until something was done to the host, or the host is gone. */
+  async called(call: string): Promise<void> {
+    while (!this.#isGone && !(await this.calls()).includes(call))
+      await new Promise((resolve) => setTimeout(resolve, 50));
   }
 
   async write(path: string, text: string): Promise<void> {
@@ -302,6 +338,7 @@ export class TestNixos {
 
   /** Ends everything that was started here. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isGone = true;
     await this.driver.close();
     await this.#endProcesses();
     await rm(this.directory, { recursive: true, force: true });

@@ -8,7 +8,13 @@ export const SWITCH_UNIT = 'n3x-rollout-switch.service';
 
 const CALL_TIMEOUT_MS = 30_000;
 /** Kinds of units that stay active, and that can be started again. */
-const LASTING = ['--type=service,socket,timer,path', '--state=running,listening,waiting'];
+const LASTING = ['--type=service,socket,timer,path,mount,automount,swap,target', '--state=active'];
+/** Properties that name the units that want a unit. */
+const WANTED_BY = ['WantedBy', 'RequiredBy', 'UpheldBy', 'BoundBy'];
+/** Properties that name units in whose presence a unit may rest: they start it on demand, or they replace it. */
+const RELIEVED_BY = ['TriggeredBy', 'Conflicts', 'ConflictedBy'];
+/** Bytes kept of an answer of systemd. */
+const ANSWER_BYTES = 8 * 1_048_576;
 /** n3xd alone starts and stops microVMs. The others end with a session, or are transient. */
 const NOT_RESTORED = /^(?:microvm|n3x-|user@|user-runtime-dir@|run-)/;
 /**
@@ -48,6 +54,32 @@ export class Units {
     return units;
   }
 
+  /**
+   * Those of the units that are inactive, although the running system has them and an active unit wants them. No job and no
+   * unit fails when, for example, a service requires another one that is gone. `isQueued`: it waits for its start.
+   */
+  async stopped(units: readonly string[]): Promise<{ readonly unit: string; readonly isQueued: boolean }[]> {
+    const active = new Set(await this.#list(['--state=active']));
+    const others = units.filter((unit) => !active.has(unit) && !NOT_JUDGED.test(unit));
+    if (others.length === 0) return [];
+    const names = ['Id', 'LoadState', 'ActiveState', 'Job', 'Result', 'ConditionResult', 'ConditionTimestampMonotonic'];
+    const properties = `--property=${[...names, ...WANTED_BY, ...RELIEVED_BY].join(',')}`;
+    const { stdout } = await this.#must(['systemctl', 'show', properties, '--', ...others]);
+    return stdout.split('\n\n').flatMap((block) => {
+      const of = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(block)?.[1] ?? '';
+      const anyActive = (lists: readonly string[]): boolean =>
+        lists.some((list) => unitsIn(of(list)).some((unit) => active.has(unit)));
+      const isGone = ['not-found', 'masked'].includes(of('LoadState'));
+      // `ConditionResult` is also `no` for a unit whose conditions were never tested.
+      const isSkipped =
+        (of('ConditionResult') === 'no' && of('ConditionTimestampMonotonic') !== '0') ||
+        of('Result') === 'exec-condition';
+      if (of('ActiveState') !== 'inactive' || isGone || isSkipped || !anyActive(WANTED_BY) || anyActive(RELIEVED_BY))
+        return [];
+      return [{ unit: of('Id'), isQueued: !['', '0'].includes(of('Job')) }];
+    });
+  }
+
   /** The state of a unit, such as `active` or `inactive`. */
   async state(unit: string): Promise<string> {
     return (await this.show(unit, 'ActiveState')).trim();
@@ -73,10 +105,19 @@ export class Units {
   }
 
   async #must(argv: readonly [string, ...string[]]): Promise<RunResult> {
-    const result = await this.#exec(argv, { timeoutMs: CALL_TIMEOUT_MS, env: this.#environment });
+    const result = await this.#exec(argv, {
+      timeoutMs: CALL_TIMEOUT_MS,
+      env: this.#environment,
+      keepBytes: ANSWER_BYTES,
+    });
     if (result.code === 0) return result;
     throw new Error(`${argv.slice(0, 2).join(' ')}: ${whatWentWrong(result)}`);
   }
+}
+
+/** The names in a property of `systemctl show`, which quotes those with a backslash. */
+function unitsIn(list: string): string[] {
+  return list.split(' ').map((name) => name.replace(/^"|"$/g, '').replaceAll('\\\\', '\\'));
 }
 
 /** Why a program failed, in one line. */

@@ -1,0 +1,48 @@
+/**
+ * A system's `system.preSwitchChecks`. A live switch runs them itself. A reboot does not, and `switch-to-configuration check`
+ * would also refuse for the switch inhibitors that the reboot is meant to get past. So n3x calls their script with the action `boot`.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Exec } from '../exec.ts';
+import type { BuildLog } from '../microvm/build-log.ts';
+import { DriverFailure } from '../microvm/failure.ts';
+import { type SystemPlaces, switcherOf, textOf } from './places.ts';
+
+const LIMIT_SECONDS = 600;
+/** Last lines of the checks' output in a message. */
+const LINES = 3;
+
+/** The command of a system's checks, which the wrapper of its switch-to-configuration names. Empty when it has none. */
+export async function preSwitchCheckOf(system: string): Promise<string[]> {
+  const [, command = ''] = /PRE_SWITCH_CHECK['"= ]+([^'"\n]+)/.exec((await textOf(switcherOf(system))) ?? '') ?? [];
+  return command.split(/\s+/).filter((word) => word !== '');
+}
+
+/** Runs the checks of a system that the host is to reboot into. Rejects with a final `DriverFailure` when they refuse. */
+export async function mustPassPreSwitchChecks(
+  { places, exec }: { readonly places: SystemPlaces; readonly exec: Exec },
+  system: string,
+  { log, signal }: { readonly log: Pick<BuildLog, 'write'>; readonly signal: AbortSignal },
+): Promise<void> {
+  const check = await preSwitchCheckOf(system);
+  if (check.length === 0) return;
+  log.write(`$ ${check.join(' ')} ${system} boot\n`);
+  // As a service: the checks expect a root without the limits of n3xd's unit.
+  const service = [
+    ...['--quiet', '--collect', '--no-ask-password', '--wait', '--pipe', `--unit=n3x-rollout-check-${randomUUID()}`],
+    ...[`--property=RuntimeMaxSec=${LIMIT_SECONDS}`, `--setenv=PATH=${places.path}`, '--setenv=NIXOS_ACTION=boot'],
+  ];
+  const result = await exec(['systemd-run', ...service, ...check, system, 'boot'], {
+    timeoutMs: LIMIT_SECONDS * 1000,
+    signal,
+    onOutput: (chunk) => log.write(chunk),
+  });
+  signal.throwIfAborted();
+  if (result.code === 0) return;
+  const said = `${result.stdout}\n${result.stderr}`.split('\n').filter((line) => line.trim() !== '');
+  const why = result.timedOut
+    ? `no end after ${LIMIT_SECONDS} s`
+    : (result.spawnError ?? said.slice(-LINES).join(' | '));
+  const message = `the pre-switch checks of the new system failed (system.preSwitchChecks)${why === '' ? '' : `: ${why}`}`;
+  throw new DriverFailure('Unsupported', message, false);
+}
