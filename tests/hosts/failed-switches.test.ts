@@ -83,9 +83,8 @@ const CASES: Readonly<Record<string, Case>> = {
     problem: 'a file system hides the record of the change',
     settings: {
       fileSystems: { '/var/lib/n3x/rollout': { device: 'tmpfs', fsType: 'tmpfs', options: ['size=1m'] } },
-      activation: 'false',
     },
-    reason: /Failed to run activate script$/,
+    reason: /^the new system has mounted a file system over \/var\/lib\/n3x\/rollout\/change$/,
   },
   wrecked: {
     problem: 'only a reboot brings the bus back',
@@ -110,8 +109,11 @@ for (const [version, { problem, settings, reason, reboots = false }] of Object.e
 }
 
 await t.test('a system that needs a reboot must pass its pre-switch checks first', async (t) => {
-  const check = 'echo "no $2 today"; exit 1';
+  const check = 'test -e /run/allowed || { echo "no $2 today"; exit 1; }';
   await rollouts.start('checked', good({ kernelParams: ['quiet'], check }), [host]);
   t.same(await rollouts.ended(t, 'checked'), { n1: 'failed' });
   t.match(await rollouts.reason('checked', host), /^the pre-switch checks of the new system failed .*: no boot today/);
+  await host.must(['touch', '/run/allowed']);
+  await rollouts.start('allowed', good({ kernelParams: ['quiet'], check }), [host]);
+  t.same(await rollouts.ended(t, 'allowed'), { n1: 'updated' });
 });

@@ -85,6 +85,7 @@ refuse() {
 
 # The new system may mount another file system over the record.
 hold_record() {
+  record=$here
   cd "$here" && here=.
   ! is fallback || default=$from
 }
@@ -203,6 +204,8 @@ switch_live() {
       refuse "$(emergency)"
     elif [ -n "$failures" ]; then
       refuse "the switch to the new system failed (exit code $code): $failures"
+    elif ! [ "$record" -ef "$here" ]; then
+      refuse "the new system has mounted a file system over $record"
     else
       is_silent
     fi

@@ -73,6 +73,8 @@ export class SystemDriver implements SystemPort {
   #watched: { readonly createdIndex: number; readonly failed: readonly string[] } | undefined;
   #ill: ObservedSystem['ill'];
   #attempts = 0;
+  /** False once the host was seen with neither a record nor a guard. */
+  #mayChange = true;
   /** Builds under way, by token. */
   readonly #builds = new Map<number, AbortController>();
   /** Whether this is a NixOS host that n3x can change. Otherwise the driver observes nothing, so it has nothing to do. */
@@ -163,7 +165,7 @@ export class SystemDriver implements SystemPort {
     if (action.type === 'watch') return await this.#watch(action);
     if (action.type === 'arm') return await arm(this.#host, action.change);
     const token = 'change' in action ? action.change.token : action.token;
-    const record = await ChangeRecord.read(this.#options.places);
+    const record = await this.#record();
     // Without its record, the change is over.
     if (record?.recorded.token !== token) return;
     const { signal } = this.#end;
@@ -255,8 +257,18 @@ export class SystemDriver implements SystemPort {
     }
   }
 
-  async #change(): Promise<ObservedChange | undefined> {
+  /** Rejects while a guard runs whose record is out of sight: that change is not over. */
+  async #record(): Promise<ChangeRecord | undefined> {
     const record = await ChangeRecord.read(this.#options.places);
+    if (record === undefined && this.#mayChange && (await this.#host.units.runs(GUARD_UNIT))) {
+      throw new Error('a file system hides the record of the change, and the guard will take the host back');
+    }
+    this.#mayChange = record !== undefined;
+    return record;
+  }
+
+  async #change(): Promise<ObservedChange | undefined> {
+    const record = await this.#record();
     if (record === undefined) return undefined;
     const { token } = record.recorded;
     const decision = await record.decision();
