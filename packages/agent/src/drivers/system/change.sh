@@ -327,8 +327,8 @@ return_live() {
     "$from" | "$to" | "$default") ;;
     *) leave "$(running)" && return ;;
   esac
-  # A boot in between has started the default.
-  if is_later && [ "$(running)" = "$default" ] && [ "$default" != "$to" ]; then return 0; fi
+  # A boot in between has started the default. After a failed attempt, the link says nothing about that.
+  if [ -z "$stuck" ] && is_later && [ "$(running)" = "$default" ] && [ "$default" != "$to" ]; then return 0; fi
   if ! is untouched || [ "$(running)" != "$from" ]; then
     # An activation that was ended may have mounted the new /etc already. NixOS mounts the previous one again only if the
     # link to the running system says so.
