@@ -71,6 +71,7 @@ t.test('a directory of this machine is no flake for other hosts', async (t) => {
   }
   mkdirSync(join(directory, '.git'));
   t.throws(() => rolloutRequest([], { flake: directory }, { cwd, home: cwd }), {
+    message: /is a directory on this machine/,
     hint: new RegExp(
       `--flake path:${directory}, or --flake git\\+file://${directory} if the repository belongs to root$`,
     ),
