@@ -55,8 +55,8 @@ export class Units {
   }
 
   /**
-   * Those of the units that are inactive, although the running system has them and an active unit wants them. No job and no
-   * unit fails when, for example, a service requires another one that is gone. `isQueued`: it waits for its start.
+   * Selects the units that are inactive, although the running system has them and an active unit wants them. The switch
+   * reports no failure when, for example, a service is bound to a skipped unit. `isQueued`: it waits for its start.
    */
   async stopped(units: readonly string[]): Promise<{ readonly unit: string; readonly isQueued: boolean }[]> {
     const active = new Set(await this.#list(['--state=active']));
