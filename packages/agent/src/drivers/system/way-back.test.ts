@@ -127,6 +127,18 @@ t.test('a boot menu that cannot be written keeps no host on the new system', { b
   });
 });
 
+t.test('a change whose record is hidden is not over, and goes back', { buffered: true }, async (t) => {
+  const record = '"$D/data/rollout/change"';
+  const unhide = `until [ -e "$D/seen" ]; do sleep 1; done; mv "$D/hidden" ${record}`;
+  await using host = await switched(unhide, (host) => host.misbehave('new', `mv ${record} "$D/hidden"`));
+  await host.called('test old');
+  await host.driver.observe();
+  t.match(host.system?.change, { token: 7, isOver: false });
+  await host.write('seen', '');
+  while (!(await host.perform(BACK)).ok) await new Promise((resolve) => setTimeout(resolve, 50));
+  t.match(host.system, { running: host.path('old'), change: { isOver: true, message: /mounted a file system over/ } });
+});
+
 t.test('a power cut is not the fault of the new system', { buffered: true }, async (t) => {
   await using host = await switched('true');
   await host.reboot('old');
