@@ -64,7 +64,12 @@ export class SimulatedHosts {
         networks: { keep: () => undefined, hold: () => undefined },
         system: { perform: () => undefined, cancel: () => undefined },
         volumes: { perform: () => undefined },
-        driver: { perform: () => undefined, cancel: () => undefined, watch: () => undefined },
+        driver: {
+          perform: () => undefined,
+          cancel: () => undefined,
+          watch: () => undefined,
+          keepSources: () => undefined,
+        },
         fence: { arm: () => undefined },
         client: {
           commandDone: () => undefined,

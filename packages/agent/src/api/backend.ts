@@ -23,6 +23,7 @@ import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../access/access-host.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { BackupRunner } from '../backups/runner.ts';
+import type { SourceKeeper } from '../drivers/microvm/source-keeper.ts';
 import type { Compared, Comparison, SystemFacts } from '../drivers/system/inspection.ts';
 import type { HostMetrics } from '../metrics/scope.ts';
 import type { Keyring } from '../secrets/keyring.ts';
@@ -149,6 +150,8 @@ export interface ApiBackend extends AccessHost {
   /** The keys with which this member opens secrets. */
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
+  /** Looks up the latest sources for guests on this host. */
+  readonly findSources: SourceKeeper['latest'];
   readonly backups: Pick<BackupRunner, 'restic' | 'clients'>;
   readonly diagnosis: HostDiagnosis;
   readonly audit: AuditLog;

@@ -324,6 +324,10 @@ export class TestHost implements ApiBackend {
     backedUp: async () => undefined,
   };
 
+  readonly findSources: ApiBackend['findSources'] = async ({ nixpkgs = 'github:NixOS/nixpkgs' }) => ({
+    nixpkgs: { ref: nixpkgs },
+  });
+
   readonly adoption: HostAdoption = {
     found: async () => this.foundVms,
     adoptable: async (name) => {

@@ -243,6 +243,9 @@ export class DaemonBackend implements ApiBackend {
     neighbours: (network, signal) => findNeighbours(exec, network, signal),
   };
 
+  readonly findSources: ApiBackend['findSources'] = (asked, signal) =>
+    this.#daemon.driver.sources.latest(asked, signal);
+
   get adoption(): HostAdoption {
     return hostAdoption(this.#daemon.driver);
   }

@@ -427,10 +427,11 @@ export class Daemon {
   }
 
   #info(): HostInfo {
+    const { nixpkgs, microvm } = this.config.nix;
     return {
       addresses: this.addresses,
       settings: this.config.settings,
-      facts: { ...this.#facts, ...this.remote.facts },
+      facts: { ...this.#facts, ...this.remote.facts, sources: { nixpkgs, microvm } },
     };
   }
 

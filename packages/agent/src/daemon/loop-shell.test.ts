@@ -32,6 +32,7 @@ t.test('a VM is placed and built without waiting for a tick', async (t) => {
         perform: (_token, action) => void actions.push(action),
         cancel: () => undefined,
         watch: () => undefined,
+        keepSources: () => undefined,
       },
       fence: { arm: () => undefined },
       networks: { keep: () => undefined, hold: () => undefined },

@@ -7,6 +7,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
+import { namedPins } from '@n3x/core/host/sources';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { readyHosts } from '@n3x/core/machine/standby/readiness';
@@ -98,14 +99,14 @@ export interface HostInfo {
 /** Maximum number of hosts to ask for a store path. */
 const STORE_PEERS_MAX = 16;
 
-/** Whether a store path is the build of a VM or its source: of the named VM, or else of any. */
+/** Whether a store path is the build of a VM or its source: of the named VM, or else any that the log names. */
 function isOfVm(state: ClusterState, path: string, name?: string): boolean {
   for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     for (const built of [status.built, revision?.built]) {
       if (built?.runner === path || built?.pins.some((pin) => storedSource(pin) === path) === true) return true;
     }
   }
-  return false;
+  return name === undefined && [...namedPins(state)].some((pin) => storedSource(pin) === path);
 }
 
 /** A running member. */

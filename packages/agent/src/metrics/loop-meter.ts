@@ -108,6 +108,7 @@ export class LoopMeter {
         },
         cancel: (token) => driver.cancel(token),
         watch: (vms) => driver.watch(vms),
+        keepSources: (sources) => driver.keepSources(sources),
       },
     };
     return { ...ports, ...metered };

@@ -69,6 +69,7 @@ export class Tracing {
         },
         cancel: (token) => driver.cancel(token),
         watch: (vms) => driver.watch(vms),
+        keepSources: (sources) => driver.keepSources(sources),
       },
       volumes: {
         perform: (token, action) => {

@@ -14,6 +14,7 @@ export const OPERATIONS = {
   leaveCluster: { method: 'POST', path: '/v1/cluster/leave' },
   getBackup: { method: 'GET', path: '/v1/cluster/backup' },
   setCluster: { method: 'POST', path: '/v1/cluster/settings' },
+  updateSources: { method: 'POST', path: '/v1/cluster/sources' },
   listTokens: { method: 'GET', path: '/v1/tokens' },
   createToken: { method: 'POST', path: '/v1/tokens' },
   revokeToken: { method: 'DELETE', path: '/v1/tokens/:id' },

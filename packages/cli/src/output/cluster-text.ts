@@ -1,7 +1,10 @@
 /** The cluster as text for people. */
+
 import type { ClusterStatus } from '@n3x/core/api/schemas';
+import type { SourceRole } from '@n3x/core/model/built';
 import { leaseTimingOf } from '@n3x/core/model/lease-timing';
 import { restartLeaseSeconds } from '@n3x/core/model/restart-lease';
+import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
 import { formatAge, formatSpan } from './age.ts';
 import { hostTable } from './host-text.ts';
 import { printable, renderFields } from './table.ts';
@@ -52,6 +55,17 @@ function readsText({ name, reads }: ClusterStatus['local']): string {
     : `confirmed by a majority of the voters`;
 }
 
+/** The version of a source for new builds, and the hosts that have another one. */
+function sourceText({ cluster: { sources }, hosts }: ClusterStatus, role: SourceRole): string | undefined {
+  const pin = sources?.[role]?.pin;
+  if (pin === undefined) {
+    // Hosts report their sources once all of them are upgraded.
+    return hosts.some(({ facts }) => facts?.sources !== undefined) ? 'not chosen yet: the first build does' : undefined;
+  }
+  const others = otherSourcesText(sources, role, hosts);
+  return printable(others === undefined ? pinText(pin) : `${pinText(pin)}; ${others}`);
+}
+
 /** The whole status. */
 export function clusterText(
   status: ClusterStatus & { readonly coverage?: string | undefined },
@@ -76,6 +90,8 @@ export function clusterText(
     ['Leases', leasesText(cluster.settings)],
     ['Restarts', restartsText(cluster.settings)],
     ['Address', cluster.settings.address || undefined],
+    ['nixpkgs', sourceText(status, 'nixpkgs')],
+    ['microvm.nix', sourceText(status, 'microvm')],
     ['Reads', readsText(local)],
     ['Note', status.leader === null ? undefined : (status.quorum.note ?? undefined)],
     ['VMs', total === 0 ? 'none' : `${total}: ${detail}`],

@@ -1,6 +1,7 @@
 /** Routes of the cluster as a whole; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
+import { clusterSourcesSchema, sourceRefsSchema } from '../model/sources.ts';
 import { BACKUP_MEDIA_TYPE } from './backup-file.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import {
@@ -103,6 +104,27 @@ export const CLUSTER_ROUTES = {
     access: { action: 'govern', resource: 'cluster', verb: 'set' },
     body: clusterSetRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema },
+    errors: CHANGE,
+  },
+  updateSources: {
+    method: 'POST',
+    path: '/v1/cluster/sources',
+    tag: 'cluster',
+    summary: 'Move the cluster to the latest nixpkgs and microvm.nix for new builds of guests',
+    description:
+      'The host that answers looks up the references in the body, or its `nix.nixpkgs` and `nix.microvm` if the body is empty. That can take minutes. VMs that exist keep their builds until they are rebuilt.',
+    changes: true,
+    access: { action: 'govern', resource: 'cluster', verb: 'update-sources' },
+    body: sourceRefsSchema.partial(),
+    answer: {
+      type: 'json',
+      schema: changeResponseSchema.extend({
+        /** The host that looked them up. */
+        host: z.string(),
+        before: clusterSourcesSchema,
+        sources: clusterSourcesSchema,
+      }),
+    },
     errors: CHANGE,
   },
 } as const;

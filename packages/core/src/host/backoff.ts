@@ -2,6 +2,7 @@
  * Remembers a host's attempts: when the next one is due, and why the last one failed. The memory is lost with the
  * process. That is fine, because the next attempt is then made immediately.
  */
+import type { Pin } from '../model/built.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../ports/driver.ts';
 
 /** First delay in ms. */
@@ -33,6 +34,8 @@ export interface Attempt {
   readonly seenUpMs?: number;
   /** Absent when it succeeded. */
   readonly failure?: ActionFailure;
+  /** The sources that it has looked up. The build itself is still to come. */
+  readonly found?: readonly Pin[];
 }
 
 /** The part that the reconciler reads. */
@@ -91,6 +94,11 @@ export class Backoff implements BackoffView {
     // A cancelled action says nothing about the next attempt.
     if (!outcome.ok && outcome.reason === CANCELLED) return;
     const byType = this.#attempts.get(name) ?? new Map<DriverAction['type'], Attempt>();
+    if (outcome.ok && outcome.found !== undefined) {
+      byType.set(action.type, { purpose, attempts: 0, atMs: nowMs, notBeforeMs: nowMs, found: outcome.found });
+      this.#attempts.set(name, byType);
+      return;
+    }
     const before = this.attempt(name, action.type, purpose);
     const stood = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
     // A start that came too late for its host's lease is no attempt. The short pause is for a switch that lost its

@@ -4,8 +4,9 @@ import type { DriverVm } from '../ports/driver.ts';
 import { Host } from './model-host.test-data.ts';
 import { driverVm } from './want.ts';
 
-const PINS = [{ ref: 'github:NixOS/nixpkgs', locked: `github:NixOS/nixpkgs/${'a'.repeat(40)}` }];
-const LATER = [{ ref: 'github:NixOS/nixpkgs', locked: `github:NixOS/nixpkgs/${'b'.repeat(40)}` }];
+const role = 'nixpkgs' as const;
+const PINS = [{ ref: 'github:NixOS/nixpkgs', role, locked: `github:NixOS/nixpkgs/${'a'.repeat(40)}` }];
+const LATER = [{ ref: 'github:NixOS/nixpkgs', role, locked: `github:NixOS/nixpkgs/${'b'.repeat(40)}` }];
 
 /** The host's driver says what its runner was built from. */
 function tell(host: Host, pins: typeof PINS, more: { stateVersion?: string } = {}): void {

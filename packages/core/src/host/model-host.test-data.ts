@@ -2,6 +2,7 @@
 
 import type { LeaseState } from '../lease/host-lease.ts';
 import { SampleCluster } from '../machine/sample.ts';
+import type { SourceRefs } from '../model/sources.ts';
 import type { Vm } from '../model/vm.ts';
 import type { DriverAction } from '../ports/driver.ts';
 import { Backoff } from './backoff.ts';
@@ -15,6 +16,8 @@ export class Host {
   backoff = new Backoff();
   readonly inFlight = new Map<string, DriverAction>();
   readonly log: string[] = [];
+  /** Its `nix.nixpkgs` and `nix.microvm`. */
+  configured: SourceRefs | undefined;
   nowMs = 1_000_000;
   /** How far the wall clock is ahead of the other clocks. */
   aheadMs = 5e11;
@@ -40,7 +43,8 @@ export class Host {
     const { backoff, inFlight, nowMs, lease } = this;
     const volumes = { observed: new Map(), copies: new Map(), failure: () => undefined };
     const clocks = { nowMs, bootMs: nowMs, wallMs: nowMs + this.aheadMs };
-    return reconcile({ state, hostId: 1, observed, inFlight, backoff, volumes, networks: new Map(), ...clocks, lease });
+    const host = { hostId: 1, configured: this.configured };
+    return reconcile({ state, ...host, observed, inFlight, backoff, volumes, networks: new Map(), ...clocks, lease });
   }
 
   /**

@@ -35,6 +35,7 @@ import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
 import { snapshotHold } from './snapshots.ts';
+import { type Builder, type VmSourcesFound, withSources } from './sources.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
 import { type VolumeView, volumeHold } from './volume-gate.ts';
 import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
@@ -43,14 +44,11 @@ import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
 export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
 
 /** Input of a reconciliation. */
-export interface ReconcileInput extends Clocks {
-  readonly state: ClusterState;
-  readonly hostId: number;
+export interface ReconcileInput extends Clocks, Builder {
   /** Everything that the driver has found. Do not pass an empty list before the first look. */
   readonly observed: readonly ObservedVm[];
   /** Actions in progress, by VM name. */
   readonly inFlight: ReadonlyMap<string, DriverAction>;
-  readonly backoff: BackoffView;
   readonly volumes: VolumeView;
   /** The mirrors of this host, by name. Absent while it has not looked. */
   readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
@@ -74,6 +72,8 @@ export interface Reconciliation {
   readonly built: readonly VmMoveBuilt[];
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
+  /** Sources that the log must name before a build begins. */
+  readonly sources: readonly VmSourcesFound[];
   /** VMs whose current build must be cancelled, because nobody needs it any more. */
   readonly unwanted: readonly string[];
 }
@@ -161,6 +161,12 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const built: VmMoveBuilt[] = [];
   const back: VmDataFound[] = [];
   const ports: VmPortsInUse[] = [];
+  const sources: VmSourcesFound[] = [];
+  const act = (vm: Vm, action: DriverAction | undefined): void => {
+    const next = action === undefined ? undefined : withSources(input, vm, action);
+    if (next?.type === 'vmSourcesFound') sources.push(next);
+    else if (next !== undefined) actions.push(next);
+  };
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const hold = (vm: Vm) =>
     mirrorHold(state, vm, hostId, input.mirrors) ??
@@ -241,7 +247,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       if (inUse !== undefined) ports.push(inUse);
       // The VM will start with other ports, so do not report a failure to the user.
       report(vm, epoch, inUse === undefined ? step.seen : { ...step.seen, phase: 'starting' }, step.gate);
-      if (step.action !== undefined) actions.push(step.action);
+      act(vm, step.action);
     }
   }
   for (const vm of state.vmsMovingTo(hostId)) {
@@ -254,7 +260,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       continue;
     }
     const step = stepToPrepared(hostId, vm, move, found, backoff);
-    if (step.action !== undefined) actions.push(step.action);
+    act(vm, step.action);
     // The VM stops when this host reports the build, so that waits until most of its data is here.
     const waits = step.built?.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
     if (step.built !== undefined && !waits) built.push(step.built);
@@ -267,5 +273,5 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     if (vm === undefined || vm.uid !== found.managed?.uid || host === undefined || !inForce(state, 3)) continue;
     if (isBackHome(state, vm, host)) back.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
   }
-  return { actions, reports, removed, built, back, ports, unwanted: unwantedBuilds(state, hostId, inFlight) };
+  return { actions, reports, removed, built, back, ports, sources, unwanted: unwantedBuilds(state, hostId, inFlight) };
 }

@@ -4,6 +4,7 @@ import type { LeaseState } from '../lease/host-lease.ts';
 import { restartOf } from '../model/care.ts';
 import type { Halt } from '../model/health.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../model/vm.ts';
+import { ownPins } from '../model/vm-pins.ts';
 import { forwardsOldPorts, wantedBuild } from '../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../ports/driver.ts';
 import { type BackoffView, backoffDelay, purposeOf } from './backoff.ts';
@@ -73,15 +74,13 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
  */
 function knownBuild(vm: Vm): Pick<DriverVm, 'made' | 'pins'> {
   const { revision, status } = vm;
+  const pins = ownPins(vm);
+  const known = pins === undefined ? {} : { pins };
   const built = wantedBuild(vm);
-  if (built !== undefined) {
-    const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
-    const { pins } = made;
-    const evaluated = revision?.evaluated ?? status.evaluated;
-    return { pins, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
-  }
-  const before = revision?.built ?? status.built;
-  return before?.rebuilds === (revision?.rebuilds ?? 0) ? { pins: before.pins } : {};
+  if (built === undefined) return known;
+  const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
+  const evaluated = revision?.evaluated ?? status.evaluated;
+  return { ...known, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
 }
 
 /**

@@ -8,11 +8,14 @@ import { Backoff } from '../host/backoff.ts';
 import { withoutOthers } from '../host/marks.ts';
 import { reconcile } from '../host/reconcile.ts';
 import { type HostSelf, selfReport } from '../host/self-report.ts';
+import { keptSources } from '../host/sources.ts';
 import type { VolumeView } from '../host/volume-gate.ts';
 import { driverVm } from '../host/want.ts';
 import type { LeaseState } from '../lease/host-lease.ts';
+import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { HostFacts } from '../model/host.ts';
+import type { ClusterSources } from '../model/sources.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../ports/driver.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { MirrorAgent } from './mirror-agent.ts';
@@ -21,6 +24,8 @@ import type { OwnProposals } from './own-proposals.ts';
 
 /** Ticks between two checks of things that depend on time alone: back-off delays and boot times. */
 const LOOK_TICKS = 10;
+/** Time in ms after which the driver hears again which sources to keep, and repeats a copy that failed. */
+const KEEP_MS = 60_000;
 /** Most foreign microVMs that are reported. */
 const OTHERS_MAX = 64;
 /** Most VMs in one report. */
@@ -68,6 +73,7 @@ export class HostAgent {
   #dirty = true;
   #ticks = 0;
   #watched = '';
+  #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
 
   constructor(hostId: number, ports: Pick<Ports, 'driver' | 'journal'>, own: OwnProposals, parts: HostParts) {
     this.#hostId = hostId;
@@ -135,11 +141,13 @@ export class HostAgent {
     this.#ticks = 0;
     this.#reportHost(state, nowMs);
     this.#watch(state);
+    this.#keepSources(state, nowMs);
     if (this.#observed === null) return;
-    const { actions, reports, removed, built, back, ports, unwanted } = reconcile({
+    const { actions, reports, removed, built, back, ports, sources, unwanted } = reconcile({
       state,
       hostId: this.#hostId,
       observed: withoutOthers(state, this.#hostId, this.#observed),
+      configured: this.#info?.facts.sources,
       inFlight: this.#inFlight,
       backoff: this.#backoff,
       volumes: this.#volumes,
@@ -159,6 +167,7 @@ export class HostAgent {
     for (const command of removed) this.#own.offer(`vmRemoved/${command.uid}`, command, nowMs);
     for (const command of back) this.#own.offer(`vmDataFound/${command.uid}`, command, nowMs);
     for (const command of ports) this.#own.offer(`vmPortsInUse/${command.uid}`, command, nowMs);
+    for (const command of sources) this.#own.offer(`vmSourcesFound/${command.uid}`, command, nowMs);
     for (const command of built) this.#own.offer(`vmMoveBuilt/${command.uid}`, command, nowMs);
   }
 
@@ -204,6 +213,13 @@ export class HostAgent {
     const found = withoutOthers(state, this.#hostId, this.#observed);
     const vms = found.flatMap(({ name, leftBy }) => (leftBy === undefined ? [] : [name.slice(0, 64)])).sort();
     return vms.length === 0 && volumes === 0 ? 'none' : { vms: vms.slice(0, OTHERS_MAX), volumes };
+  }
+
+  #keepSources(state: ClusterState, nowMs: number): void {
+    const sources = state.cluster?.sources;
+    if (this.#kept !== undefined && nowMs - this.#kept.atMs < KEEP_MS && same(this.#kept.sources, sources)) return;
+    this.#kept = { atMs: nowMs, sources };
+    this.#ports.driver.keepSources(keptSources(state, this.#hostId));
   }
 
   #watch(state: ClusterState): void {

@@ -76,6 +76,7 @@ export class TestHost {
           perform: (token, action) => void this.actions.push({ token, action }),
           cancel: (token) => void this.cancelled.push(token),
           watch: () => undefined,
+          keepSources: () => undefined,
         },
         fence: {
           arm: (deadlineMs) => void this.arms.push(deadlineMs),

@@ -6,7 +6,12 @@ import { z } from 'zod';
 import { flakeRefSchema } from './names.ts';
 
 /** Most flake references of one VM: its modules, nixpkgs and microvm.nix. */
-const PINS_MAX = 18;
+export const PINS_MAX = 18;
+
+/** The sources that every inline VM needs. */
+export const SOURCE_ROLES = ['nixpkgs', 'microvm'] as const;
+/** One of the sources that every inline VM needs. */
+export type SourceRole = (typeof SOURCE_ROLES)[number];
 
 /** A flake reference and what it resolved to. */
 export const pinSchema = z.strictObject({
@@ -19,6 +24,8 @@ export const pinSchema = z.strictObject({
   locked: flakeRefSchema.optional(),
   /** The copy in the Nix store: a `path:` reference with its hash. */
   stored: flakeRefSchema.optional(),
+  /** The default that it stands for. Absent if the VM's spec names the reference. */
+  role: z.enum(SOURCE_ROLES).optional(),
 });
 /** A flake reference and what it resolved to. */
 export type Pin = z.infer<typeof pinSchema>;

@@ -1,4 +1,5 @@
 /** The cluster and its join tokens. */
+
 import { z } from 'zod';
 import { hostRoleSchema } from './host.ts';
 import { addressSchema } from './ip-schema.ts';
@@ -7,6 +8,7 @@ import { DEFAULT_STRATEGY, type Placement, type Strategy, strategySchema } from 
 import type { Project } from './project.ts';
 import { restartLeaseSchema } from './restarting.ts';
 import { recipientSchema } from './secret.ts';
+import { clusterSourcesSchema } from './sources.ts';
 
 /** Settings for voters, leases and placement. */
 export const clusterSettingsSchema = z.strictObject({
@@ -87,6 +89,8 @@ export const clusterSchema = z.strictObject({
   accessIndex: z.int().optional(),
   /** The public half of the key that opens the secrets in a backup. */
   recoveryRecipient: recipientSchema.optional(),
+  /** The versions of nixpkgs and microvm.nix for new builds. Absent before the first build. */
+  sources: clusterSourcesSchema.optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
   /** Oldest first; absent before the first. */

@@ -7,6 +7,7 @@ import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSche
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
 import { restartingSchema } from './restarting.ts';
 import { sealKeysSchema } from './secret.ts';
+import { sourceRefsSchema } from './sources.ts';
 import { trunkSchema } from './trunk.ts';
 
 /**
@@ -48,6 +49,8 @@ export const hostFactsSchema = z.strictObject({
   api: endpointSchema.optional(),
   /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
   policyLanguage: z.int().optional(),
+  /** Its `nix.nixpkgs` and `nix.microvm`. */
+  sources: sourceRefsSchema.optional(),
 });
 /** The capability of a host whose system n3x can change. */
 export const NIXOS = 'nixos';

@@ -1,5 +1,7 @@
 /** VM sets. A set keeps a number of VMs, and brings them all to the same revision of one template. */
+
 import { z } from 'zod';
+import { PINS_MAX, pinSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { LABELS_MAX } from './names.ts';
 import { REVISIONS_MAX } from './revision.ts';
@@ -39,6 +41,8 @@ export const templateRevisionSchema = z.strictObject({
   template: templateSchema,
   /** How often a rebuild of the same source was requested; 0 when absent. */
   rebuilds: z.int().min(1).optional(),
+  /** The versions of the sources that all its members are built from, as far as they are known. */
+  pins: z.array(pinSchema).max(PINS_MAX).optional(),
   /** `pending`: some member has not been ready with it yet. `failed`: a member did not get ready with it. */
   outcome: z.enum(['pending', 'ready', 'failed', 'replaced']),
   message: z.string().max(1024).optional(),

@@ -41,7 +41,7 @@ export interface DriverVm {
   };
   /** The result of this build on the VM's previous host. The same result must run here. */
   readonly made?: Built & { readonly evaluated?: Evaluated };
-  /** Flake references pinned by the previous build, for the flake that n3x writes. */
+  /** Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. */
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
@@ -58,9 +58,10 @@ export interface DriverVm {
 export type DriverAction =
   /**
    * Evaluate and build the runner, protect it from garbage collection and make it `current`. This starts nothing. A
-   * process of the previous runner keeps running, and that runner stays protected too.
+   * process of the previous runner keeps running, and that runner stays protected too. `sourcesOnly`: only look up the
+   * sources that have no pin, and return all pins. That leaves nothing of the VM on the host.
    */
-  | { readonly type: 'build'; readonly vm: DriverVm }
+  | { readonly type: 'build'; readonly vm: DriverVm; readonly sourcesOnly?: true }
   /**
    * Start the `current` runner. Done once its process runs; readiness is observed separately. `again`: this is a
    * restart after the process has ended, so its time is added to `managed.again`. Any other start clears that list.
@@ -82,7 +83,8 @@ export type DriverAction =
 
 /** The outcome of an action. */
 export type DriverOutcome =
-  | { readonly ok: true }
+  /** `found`: the result of a build with `sourcesOnly`. */
+  | { readonly ok: true; readonly found?: readonly Pin[] }
   | {
       readonly ok: false;
       /**
@@ -161,6 +163,14 @@ export interface LastExit {
   readonly unhealthy?: true;
 }
 
+/** Sources of guests, each as the `stored` of a pin. */
+export interface KeptSources {
+  /** Protect these from garbage collection, and release all others. */
+  readonly keep: readonly string[];
+  /** Copy these from other hosts, if they are missing. */
+  readonly copy: readonly string[];
+}
+
 /** What the host must implement to run microVMs. */
 export interface DriverPort {
   /** The `driverDone` input repeats `token`. */
@@ -170,6 +180,8 @@ export interface DriverPort {
    * CANCELLED}, or its result if it finished first. Any other token has no effect.
    */
   cancel(token: number): void;
+  /** Tells the driver which sources to keep. It tries once, in the background. */
+  keepSources(sources: KeptSources): void;
   /** Tells the driver which VMs to probe, and how. Replaces the previous list. */
   watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void;
 }

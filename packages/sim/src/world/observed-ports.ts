@@ -19,6 +19,7 @@ export function observedPorts(ports: Ports, host: ObservedHost, observer: WorldO
       },
       cancel: (token) => ports.driver.cancel(token),
       watch: (vms) => ports.driver.watch(vms),
+      keepSources: (sources) => ports.driver.keepSources(sources),
     },
     transport: {
       send: (to, message) => {

@@ -276,6 +276,7 @@ export class SimulatedDriver {
         if (incarnation === this.#incarnation) this.#cancel(incarnation, token);
       },
       watch: () => undefined,
+      keepSources: () => undefined,
     };
   }
 

@@ -1,6 +1,9 @@
 /** The settings of the cluster, and the user's own access. */
+
 import type { ClusterStatus } from '@n3x/core/api/schemas';
+import type { SourceRole } from '@n3x/core/model/built';
 import { leaseTimingOf } from '@n3x/core/model/lease-timing';
+import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
 import { session } from '../api/session.ts';
 import { caller, seesCluster } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
@@ -10,12 +13,18 @@ import { age, box, card, code, fields, type View } from '../parts/elements.ts';
 import { loaded, page } from '../parts/page.ts';
 
 function clusterCards({
-  cluster: { settings, name, id, createdAtMs, commandFormat },
+  cluster: { settings, name, id, createdAtMs, commandFormat, sources },
+  hosts,
   local,
   leader,
   index,
 }: ClusterStatus): View {
   const { ttlMs, clockError, fenceMarginMs } = leaseTimingOf(settings);
+  const source = (role: SourceRole): string => {
+    const pin = sources?.[role]?.pin;
+    const others = otherSourcesText(sources, role, hosts);
+    return pin === undefined ? 'not chosen yet' : `${pinText(pin)}${others === undefined ? '' : `; ${others}`}`;
+  };
   return box(
     'columns',
     card(
@@ -45,6 +54,11 @@ function clusterCards({
         'Command format': commandFormat,
         'Answered by': `${local.name}, n3xd ${local.version}`,
       }),
+    ),
+    card(
+      'Sources of guests',
+      command(ctl('cluster update-sources')),
+      fields({ nixpkgs: source('nixpkgs'), 'microvm.nix': source('microvm') }),
     ),
   );
 }

@@ -1,8 +1,10 @@
 /** Creating, joining and leaving a cluster, and join tokens. */
+
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Call } from '../call.ts';
 import { tokenView } from '../views.ts';
+import { updateSources } from './sources.ts';
 
 /** `POST /v1/cluster/init` */
 async function initCluster(call: Call<'initCluster'>): Promise<RouteResult<'initCluster'>> {
@@ -89,6 +91,7 @@ export const MEMBERSHIP_HANDLERS = {
   joinCluster,
   leaveCluster,
   setCluster,
+  updateSources,
   listTokens,
   createToken,
   revokeToken,

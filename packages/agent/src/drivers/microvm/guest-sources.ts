@@ -2,7 +2,9 @@
  * Turns the flake references of an inline VM into exact ones: `path:` references to the Nix store, with their hash. Nix
  * needs no network for those, and the flake that n3x writes needs no lock file.
  */
-import type { Pin } from '@n3x/core/model/built';
+
+import type { Pin, SourceRole } from '@n3x/core/model/built';
+import { type Need, pinFor } from '@n3x/core/model/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { DriverFailure } from './failure.ts';
 import { storedSource } from './flake-lock.ts';
@@ -39,27 +41,34 @@ export interface ExactSources {
  */
 export async function exactSources(context: SourcesContext, vm: DriverVm, signal: AbortSignal): Promise<ExactSources> {
   const { source } = vm.spec;
-  const found = new Map<string, Pin>();
-  const urlOf = async (ref: string): Promise<string> => {
-    const known = vm.pins?.find((pin) => pin.ref === ref);
-    const pin =
-      found.get(ref) ??
-      (known === undefined
-        ? await resolve(context, vm, ref, vm.rebuilds > 0, signal)
-        : await provide(context, vm, known, signal));
-    found.set(ref, pin);
+  const pins: Pin[] = [];
+  const looked = new Map<string, Pin>();
+  const find = async (need: Need, ref: string): Promise<Pin> => {
+    const known = pinFor(need, vm.pins ?? []);
+    if (known !== undefined) return await provide(context, vm, known, signal);
+    const pin = looked.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
+    looked.set(ref, pin);
+    return need.role === undefined ? pin : { ...pin, role: need.role };
+  };
+  const urlOf = async (need: Need, ref: string): Promise<string> => {
+    const pin = pinFor(need, pins) ?? (await find(need, ref));
+    if (!pins.includes(pin)) pins.push(pin);
     return pin.stored ?? pin.locked ?? pin.ref;
   };
   const inline = source.kind === 'inline' ? source : undefined;
-  const nixpkgs = await urlOf(inline?.nixpkgs ?? context.nixpkgs);
-  const microvm = await urlOf(inline?.microvm ?? context.microvm);
+  const named = (ref: string) => urlOf({ ref }, ref);
+  const urlFor = (role: SourceRole) => {
+    const own = inline?.[role];
+    return own === undefined ? urlOf({ role }, context[role]) : named(own);
+  };
+  const [nixpkgs, microvm] = [await urlFor('nixpkgs'), await urlFor('microvm')];
   const modules = new Map<string, string>();
-  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await urlOf(one.ref));
-  return { nixpkgs, microvm, modules, pins: [...found.values()] };
+  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await named(one.ref));
+  return { nixpkgs, microvm, modules, pins };
 }
 
-/** What a reference means now. */
-async function resolve(
+/** What a reference means now. Its source is then in the store, and rooted. */
+export async function resolveSource(
   { nix, layout, sources }: SourcesContext,
   vm: Pick<DriverVm, 'name'>,
   ref: string,
@@ -77,18 +86,19 @@ async function provide(context: SourcesContext, vm: DriverVm, pin: Pin, signal: 
   const path = storedSource(pin);
   const origin = pin.locked ?? pin.ref;
   // Earlier versions recorded only the revision.
-  if (path === undefined) return { ...(await resolve(context, vm, origin, false, signal)), ...pin };
+  if (path === undefined) return { ...(await resolveSource(context, vm, origin, false, signal)), ...pin };
   if (await context.sources.hold(path, () => context.fetchPath(vm.name, path, signal))) return pin;
   let why: string;
   try {
-    if (storedSource(await resolve(context, vm, origin, false, signal)) === path) return pin;
+    if (storedSource(await resolveSource(context, vm, origin, false, signal)) === path) return pin;
     why = `${origin} has other content now`;
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof DriverFailure) || !['FlakeNotFound', 'BuildFailed'].includes(error.reason)) throw error;
     why = error.message;
   }
-  const wayOut = `bring back a host that has it, or build from current sources with \`n3xctl vm update ${vm.name} --rebuild\``;
+  const moveOn = pin.role === undefined ? '' : '`n3xctl cluster update-sources` and ';
+  const wayOut = `bring back a host that has it, or build from current sources with ${moveOn}\`n3xctl vm update ${vm.name} --rebuild\``;
   const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${wayOut} (${why})`;
   throw new DriverFailure('SourceUnreachable', message, true);
 }

@@ -10,6 +10,7 @@ import {
   type DriverOutcome,
   type DriverPort,
   type DriverVm,
+  type KeptSources,
   type ObservedVm,
 } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -41,7 +42,7 @@ import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.t
 import { readRunner } from './runner.ts';
 import type { SecretDisks } from './secrets-link.ts';
 import { Slots } from './slots.ts';
-import { SourceStore } from './source-store.ts';
+import { SourceKeeper } from './source-keeper.ts';
 import { fetchPath, type StorePeer, serveStore } from './store-exchange.ts';
 import type { Supervisor, SupervisorKind } from './supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './systemd-supervisor.ts';
@@ -112,7 +113,7 @@ export class MicrovmDriver implements DriverPort {
   #actions: VmActions;
   #settings: BuildSettings;
   readonly #observer: Observer;
-  readonly #sources: SourceStore;
+  readonly sources: SourceKeeper;
   readonly #queue = new KeyedQueue();
   readonly #room = new BuildRoom(() => this.observeAgain());
   /** The VM of each action, by the signal that its builds pass on. */
@@ -135,7 +136,11 @@ export class MicrovmDriver implements DriverPort {
   private constructor(options: MicrovmDriverOptions, layout: Layout, choice: SupervisorChoice) {
     this.#options = options;
     this.#layout = layout;
-    this.#sources = new SourceStore(options.gcrootsDir);
+    const { stateDir, gcrootsDir, journal, storePeers } = options;
+    this.sources = new SourceKeeper({
+      ...{ stateDir, gcrootsDir, journal, storePeers, settings: () => this.#settings, signal: this.#abort.signal },
+      checkStateDirectory: async () => await options.marks?.checkStateDirectory(stateDir),
+    });
     this.choice = choice;
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
@@ -201,7 +206,7 @@ export class MicrovmDriver implements DriverPort {
       builder: new VmBuilder({
         layout: this.#layout,
         nix: new Nix(settings.nix),
-        sources: this.#sources,
+        sources: this.sources.store,
         system: this.#options.system,
         nixpkgs: settings.nixpkgs,
         microvm: settings.microvm,
@@ -366,7 +371,10 @@ export class MicrovmDriver implements DriverPort {
       try {
         const signal = AbortSignal.any([this.#abort.signal, cancelled.signal]);
         this.#vmOf.set(signal, name);
-        const act = () => this.#actions.perform(action, signal);
+        const act = async (): Promise<void> => {
+          if (action.type !== 'build' || action.sourcesOnly !== true) await this.#actions.perform(action, signal);
+          else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal) };
+        };
         const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
         const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());
         const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
@@ -391,6 +399,10 @@ export class MicrovmDriver implements DriverPort {
 
   cancel(token: number): void {
     this.#builds.get(token)?.abort();
+  }
+
+  keepSources(sources: KeptSources): void {
+    this.sources.keep(sources);
   }
 
   watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void {
@@ -464,7 +476,7 @@ export class MicrovmDriver implements DriverPort {
     this.#observer.stop();
     this.usage.close();
     await this.#buildersGone;
-    await this.#queue.idle();
+    await Promise.all([this.#queue.idle(), this.sources.idle()]);
     await this.#direct.close();
   }
 

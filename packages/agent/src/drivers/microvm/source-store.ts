@@ -2,7 +2,7 @@
  * The sources of guests in this host's Nix store. Each has a root in one directory, named like its store path, so the
  * garbage collector leaves it alone.
  */
-import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { lstat, lutimes, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { KeyedQueue } from './keyed-queue.ts';
 import { exists } from './layout.ts';
@@ -11,6 +11,8 @@ import { exists } from './layout.ts';
 const ROOTS = '.sources';
 /** Ending of the file that marks a copy in progress. Nix unpacks in place, so a crash can leave half a source. */
 const COPYING = '.copying';
+/** Time in ms for which a source stays rooted after its last use. The log names it only when its build has ended. */
+const GRACE_MS = 3_600_000;
 
 /** The sources that this host holds. */
 export class SourceStore {
@@ -30,6 +32,7 @@ export class SourceStore {
     return this.#turns.run(root, async () => {
       await mkdir(this.#roots, { recursive: true });
       if (!(await exists(root))) await symlink(path, root);
+      await lutimes(root, new Date(), new Date());
       const mark = `${root}${COPYING}`;
       if ((await exists(path)) && !(await exists(mark))) return true;
       if (copy === undefined) return false;
@@ -38,5 +41,18 @@ export class SourceStore {
       if (isCopied || !(await exists(path))) await rm(mark, { force: true });
       return isCopied;
     });
+  }
+
+  /** Roots these paths, and releases the others unless they were in use lately. */
+  async keepOnly(paths: ReadonlySet<string>): Promise<void> {
+    for (const path of paths) await this.hold(path);
+    const kept = new Set([...paths].map((path) => basename(path)));
+    for (const name of (await exists(this.#roots)) ? await readdir(this.#roots) : []) {
+      if (kept.has(name) || name.endsWith(COPYING)) continue;
+      const root = join(this.#roots, name);
+      await this.#turns.run(root, async () => {
+        if (Date.now() - (await lstat(root)).mtimeMs > GRACE_MS) await rm(root);
+      });
+    }
   }
 }

@@ -27,6 +27,19 @@ export function addCluster(program: Command, terminal: Terminal): void {
     load: async () => (await import('./verbs.ts')).set,
   }).argument('<setting...>', 'KEY=VALUE');
   add({
+    name: 'update-sources',
+    description: 'move the cluster to the latest nixpkgs and microvm.nix for its guests',
+    examples: [
+      'n3xctl cluster update-sources',
+      'n3xctl cluster update-sources --nixpkgs github:NixOS/nixpkgs/nixos-unstable',
+    ],
+    notes:
+      'Without a flag, it takes nix.nixpkgs and nix.microvm of the host that answers.\nVMs that exist keep their builds until "n3xctl vm update NAME --rebuild".',
+    load: async () => (await import('./sources.ts')).updateSources,
+  })
+    .option('--nixpkgs <ref>', 'take nixpkgs from this flake reference')
+    .option('--microvm <ref>', 'take microvm.nix from this flake reference');
+  add({
     name: 'rebalance',
     description: 'move VMs that would run better on other hosts',
     examples: ['n3xctl cluster rebalance --dry-run', 'n3xctl cluster rebalance --max 3'],

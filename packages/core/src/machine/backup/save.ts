@@ -43,7 +43,8 @@ function save(
   const host = tx.state.host(dataHostId(vm) ?? 0);
   const refusal = queueRefusal(tx.state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
-  const pins = vm.status.built?.pins ?? [];
+  // Earlier versions must be able to read the backup, and know no roles.
+  const pins = (vm.status.built?.pins ?? []).map(({ role: _, ...pin }) => pin);
   const saved = { name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });
   const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: tx.index, quiesce });

@@ -1,14 +1,31 @@
 /** Commands about the cluster, and commands that work on several kinds of objects. */
+
 import { z } from 'zod';
+import { PINS_MAX, pinSchema } from '../../model/built.ts';
 import { clusterSettingsSchema } from '../../model/cluster.ts';
 import { eventKindSchema } from '../../model/event.ts';
 import { annotationChangesSchema } from '../../model/names.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
+import { uid } from '../command-fields.ts';
 
 /** Commands about the cluster, and commands that work on several kinds of objects. */
 export const CLUSTER_COMMANDS = [
   /** Changes the named settings only. */
   z.strictObject({ type: z.literal('clusterSet'), settings: clusterSettingsSchema.partial() }),
+  /** Moves the named sources to other versions, for builds from now on. */
+  z.strictObject({
+    type: z.literal('clusterSourcesSet'),
+    nixpkgs: pinSchema.optional(),
+    microvm: pinSchema.optional(),
+  }),
+  /** A host has looked up the sources of a VM that the cluster, or the VM's set, has no version of. */
+  z.strictObject({
+    type: z.literal('vmSourcesFound'),
+    name: vmNameSchema,
+    uid,
+    generation: z.int().min(1),
+    pins: z.array(pinSchema).max(PINS_MAX),
+  }),
   /** Proposed by the leader once all relevant hosts read this format. It is in force from the next entry on. */
   z.strictObject({ type: z.literal('commandFormatRaise'), format: z.int().min(1).max(255) }),
   /** Sets and removes annotations of a VM, host or project. */

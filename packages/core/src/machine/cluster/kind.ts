@@ -1,16 +1,20 @@
 /** The cluster, and commands that work on several kinds of objects. */
+
 import { applyAnnotate } from '../annotate.ts';
 import { kind } from '../kind.ts';
 import { done } from '../verdict.ts';
 import { applyClusterSet } from './cluster.ts';
 import { applyCommandFormatRaise } from './command-format.ts';
 import { CLUSTER_COMMANDS } from './commands.ts';
+import { applyClusterSourcesSet, applyVmSourcesFound } from './sources.ts';
 
 /** The cluster, and commands that work on several kinds of objects. */
 export const CLUSTER = kind({
   commands: CLUSTER_COMMANDS,
   rules: {
     clusterSet: { since: 1, needs: 'govern', apply: applyClusterSet },
+    clusterSourcesSet: { since: 6, needs: 'govern', apply: applyClusterSourcesSet },
+    vmSourcesFound: { since: 6, needs: 'server', apply: applyVmSourcesFound },
     commandFormatRaise: { since: 1, needs: 'server', apply: applyCommandFormatRaise },
     annotate: { since: 1, needs: 'write', apply: applyAnnotate },
     eventRecord: {

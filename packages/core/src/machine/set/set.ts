@@ -5,6 +5,7 @@ import { REVISIONS_MAX } from '../../model/revision.ts';
 import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import { firstPins } from '../cluster/sources.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { missingSecret } from '../secret/uses.ts';
@@ -63,7 +64,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
     ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
     ...{ replicas, span: replicas, maxUnavailable, onFailure, current: 1, good: 1, deleting: false },
     ...(power === undefined ? {} : { power }),
-    revisions: [{ number: 1, atMs: tx.atMs, template, outcome: 'pending' }],
+    revisions: [{ number: 1, atMs: tx.atMs, template, ...firstPins(tx.state, template, 'new'), outcome: 'pending' }],
   });
   tx.event(aboutSet(name), 'Created', `created, to have ${replicas} VMs${power === undefined ? '' : ', not started'}`);
   return done();
@@ -153,6 +154,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
     atMs: tx.atMs,
     template,
     ...(rebuilds === 0 ? {} : { rebuilds }),
+    ...firstPins(tx.state, template, rebuild ? 'rebuild' : now),
     outcome: 'pending',
   };
   // Until the first revision has been ready there is nothing to fall back to, so new members get the newest one.

@@ -1,0 +1,22 @@
+/** The cluster's revision of nixpkgs and microvm.nix. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
+import { inForce } from '@n3x/core/machine/in-force';
+import { isConfined } from '@n3x/core/machine/user/guarded';
+import type { Call } from '../call.ts';
+
+/** `POST /v1/cluster/sources` */
+export async function updateSources(call: Call<'updateSources'>): Promise<RouteResult<'updateSources'>> {
+  const state = await call.stateFor('linearizable');
+  const before = state.cluster.sources ?? {};
+  // A download takes minutes. If the command will be refused anyway, it says why at once.
+  if (!inForce(state, SOURCES_SINCE) || isConfined(state, call.backend.local().hostId ?? 0)) {
+    await call.command({ type: 'clusterSourcesSet' });
+    throw new N3xError('N3X_CONFLICT', 'the cluster has changed during the request: try again');
+  }
+  const found = await call.backend.findSources(call.body, call.signal);
+  const { changed, index } = await call.command({ type: 'clusterSourcesSet', ...found });
+  const { sources = {} } = (await call.stateAt(index)).cluster;
+  return { changed, index, host: call.backend.local().name, before, sources };
+}

@@ -1,0 +1,39 @@
+/** `cluster update-sources`. */
+
+import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
+import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
+import { absoluteFlake } from '../../arguments/flake-reference.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { printable } from '../../output/table.ts';
+
+/** Time limit in ms when `--timeout` does not say. The host may have to download nixpkgs. */
+const UPDATE_TIMEOUT_MS = 900_000;
+
+/** `cluster update-sources`. */
+export async function updateSources(
+  context: Context,
+  _args: readonly string[],
+  options: { readonly nixpkgs?: string; readonly microvm?: string },
+): Promise<void> {
+  context.refuseStale();
+  const body: { [Role in SourceRole]?: string } = {};
+  for (const role of SOURCE_ROLES) {
+    const ref = options[role];
+    if (ref?.includes('#')) throw new UsageError(`--${role}: "${ref}" has an attribute; name only the flake`);
+    if (ref !== undefined) body[role] = absoluteFlake(`--${role}`, ref, context.pathBase);
+  }
+  const answer = await context.client.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
+  const text = (): string => {
+    const lines = SOURCE_ROLES.flatMap((role) => {
+      const [before, now] = [answer.before[role], answer.sources[role]];
+      if (now === undefined) return [];
+      const change =
+        before === undefined ? 'new' : before.atMs === now.atMs ? 'unchanged' : `was ${revisionText(before.pin)}`;
+      return [printable(`${SOURCE_NAMES[role]}: ${pinText(now.pin)} (${change})`)];
+    });
+    if (answer.changed) lines.push('VMs that exist keep their builds until: n3xctl vm update NAME --rebuild');
+    return `${lines.join('\n')}\n`;
+  };
+  await context.show(answer, { names: [], text });
+}

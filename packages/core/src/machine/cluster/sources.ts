@@ -1,0 +1,109 @@
+/**
+ * The sources that guests share. The cluster has one version of nixpkgs and microvm.nix, and each revision of a set has
+ * one version of everything that its template needs. The first entry in the log that names a version decides.
+ */
+import { type Pin, SOURCE_ROLES } from '../../model/built.ts';
+import type { Cluster } from '../../model/cluster.ts';
+import { pinText, revisionText, SOURCE_NAMES } from '../../model/source-text.ts';
+import { clusterPins, isDirectory } from '../../model/sources.ts';
+import type { Vm, VmSpec } from '../../model/vm.ts';
+import { ownPins, pinFor, pinsFor } from '../../model/vm-pins.ts';
+import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import { inForce } from '../in-force.ts';
+import type { Entry } from '../kind.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
+import { isConfined } from '../user/guarded.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import type { ClusterCommand } from './commands.ts';
+
+/** The first command format with shared sources. */
+export const SOURCES_SINCE = 6;
+
+/** The set of a member, and the revision that the member has. */
+export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; revision: TemplateRevision } | undefined {
+  const set = vm.memberOf === undefined ? undefined : state.table('vmset').get(vm.memberOf.set);
+  const revision = set !== undefined && isMember(set, vm) ? templateRevision(set, vm.memberOf.template) : undefined;
+  return set === undefined || revision === undefined ? undefined : { set, revision };
+}
+
+/**
+ * The pins of a set's revision. A set from before format 6 has none on record, so those of a member count. Confined
+ * hosts have no say in what other hosts build.
+ */
+export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
+  if (revision.pins !== undefined) return revision.pins;
+  for (let ordinal = 0; ordinal < set.span; ordinal++) {
+    const vm = state.vm(memberName(set.name, ordinal));
+    if (!isMember(set, vm) || vm.memberOf.template !== revision.number) continue;
+    const pins = vm.assignment !== null && isConfined(state, vm.assignment.hostId) ? undefined : ownPins(vm);
+    if (pins !== undefined) return pins;
+  }
+  return [];
+}
+
+/** The pins of a new revision: those of the one before, or the cluster's for a new set and for a rebuild. */
+export function firstPins(
+  state: ClusterState,
+  template: VmSpec,
+  before: TemplateRevision | 'new' | 'rebuild',
+): Pick<TemplateRevision, 'pins'> {
+  if (!inForce(state, SOURCES_SINCE) || template.source.kind !== 'inline') return {};
+  if (typeof before === 'object') return before.pins === undefined ? {} : { pins: pinsFor(template, before.pins) };
+  const pins = clusterPins(state.cluster?.sources).filter(({ ref }) => before === 'new' || !isDirectory(ref));
+  return { pins: pinsFor(template, pins) };
+}
+
+/** Gives the cluster these versions, by their roles. Returns whether any is new. */
+function take(tx: Transaction, cluster: Cluster, pins: readonly Pin[]): boolean {
+  const sources = { ...cluster.sources };
+  for (const role of SOURCE_ROLES) {
+    const found = pinFor({ role }, pins);
+    if (found === undefined) continue;
+    const { role: _, ...pin } = found;
+    const before = sources[role]?.pin;
+    if (same(before, pin)) continue;
+    sources[role] = { pin, atMs: tx.atMs };
+    const earlier = before === undefined ? '' : `; ${revisionText(before)} before`;
+    const message = clip(`new builds use ${SOURCE_NAMES[role]} ${pinText(pin)}${earlier}`, 1024);
+    tx.event({ kind: 'cluster', name: cluster.name }, 'SourcesChanged', message);
+  }
+  if (same(sources, cluster.sources ?? {})) return false;
+  tx.put({ ...cluster, sources });
+  return true;
+}
+
+/** `clusterSourcesSet`. No VM changes. */
+export function applyClusterSourcesSet(
+  tx: Transaction,
+  { nixpkgs, microvm }: ClusterCommand<'clusterSourcesSet'>,
+  { cluster }: Entry,
+): Verdict {
+  const pins: Pin[] = [];
+  if (nixpkgs !== undefined) pins.push({ ...nixpkgs, role: 'nixpkgs' });
+  if (microvm !== undefined) pins.push({ ...microvm, role: 'microvm' });
+  return take(tx, cluster, pins) ? done() : unchanged();
+}
+
+/** `vmSourcesFound`. It only fills gaps, so of two hosts that have looked at the same time, the second changes nothing. */
+export function applyVmSourcesFound(
+  tx: Transaction,
+  { name, uid, generation, pins }: ClusterCommand<'vmSourcesFound'>,
+  { cluster }: Entry,
+): Verdict {
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid || vm.generation !== generation) return unchanged();
+  const first = pins.filter(({ role }) => role !== undefined && cluster.sources?.[role] === undefined);
+  const isTaken = take(tx, cluster, first);
+  const member = revisionOfMember(tx.state, vm);
+  if (member === undefined) return isTaken ? done() : unchanged();
+  const { set, revision } = member;
+  const shared = clusterPins(cluster.sources);
+  // A rebuild reads a directory again.
+  const fixed = shared.filter(({ ref }) => revision.rebuilds === undefined || !isDirectory(ref));
+  const all = pinsFor(vm.spec, [...revisionPins(tx.state, set, revision), ...fixed, ...pins, ...shared]);
+  if (same(all, revision.pins)) return isTaken ? done() : unchanged();
+  tx.put({ ...set, revisions: set.revisions.map((one) => (one === revision ? { ...one, pins: all } : one)) });
+  return done();
+}

@@ -1,0 +1,57 @@
+/** Which sources a VM needs, and which versions of them its own builds have pinned. */
+import { type KnownBuild, type Pin, SOURCE_ROLES } from './built.ts';
+import { buildGeneration, type Vm, type VmSpec } from './vm.ts';
+
+/** A source that a spec needs: a default one by its role, or one that the spec names. */
+export type Need = Pick<Pin, 'role'> & { readonly ref?: string };
+
+/** The sources of an inline spec, in the order of its pins. A flake source has none. */
+export function needsOfSpec({ source }: VmSpec): Need[] {
+  if (source.kind !== 'inline') return [];
+  const refs = [source.nixpkgs, source.microvm, ...source.modules.map((one) => ('ref' in one ? one.ref : undefined))];
+  return [
+    ...SOURCE_ROLES.filter((role) => source[role] === undefined).map((role) => ({ role })),
+    ...[...new Set(refs)].flatMap((ref) => (ref === undefined ? [] : [{ ref }])),
+  ];
+}
+
+/** The first pin for a need. */
+export function pinFor({ role, ref }: Need, pins: readonly Pin[]): Pin | undefined {
+  return pins.find((pin) => pin.role === role && (role !== undefined || pin.ref === ref));
+}
+
+/** The first pin for each need of a spec, as far as there is one. */
+export function pinsFor(spec: VmSpec, pins: readonly Pin[]): Pin[] {
+  return needsOfSpec(spec).flatMap((need) => pinFor(need, pins) ?? []);
+}
+
+/** The build of the VM that the log knows best: the wanted one, else the one before. */
+export function latestBuild(vm: Vm): KnownBuild | undefined {
+  const { revision, status } = vm;
+  return status.built?.generation === buildGeneration(vm) ? status.built : (revision?.built ?? status.built);
+}
+
+/** The pins that the VM's next build must keep. Undefined before its first build, and after a request to rebuild. */
+export function ownPins(vm: Vm): readonly Pin[] | undefined {
+  const built = latestBuild(vm);
+  if (built === undefined || built.rebuilds !== (vm.revision?.rebuilds ?? 0)) return undefined;
+  const past = vm.revisions?.find((one) => one.built?.generation === built.generation);
+  return withRoles(built.pins, past?.spec ?? vm.spec);
+}
+
+/**
+ * Pins from before command format 6 have no roles. Those that their spec does not name belong to its defaults, in order.
+ * A single one stands for both.
+ */
+function withRoles(pins: readonly Pin[], spec: VmSpec): readonly Pin[] {
+  if (pins.some(({ role }) => role !== undefined)) return pins;
+  const needs = needsOfSpec(spec);
+  const unnamed = pins.filter((pin) => !needs.some(({ ref }) => ref === pin.ref));
+  const roles = needs.flatMap(({ role }) => role ?? []);
+  if (roles.length === 0) return pins;
+  const defaults = roles.flatMap((role, at) => {
+    const pin = unnamed[at] ?? unnamed[0];
+    return pin === undefined ? [] : [{ ...pin, role }];
+  });
+  return [...defaults, ...pins.filter((pin) => !unnamed.includes(pin))];
+}
