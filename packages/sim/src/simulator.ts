@@ -51,6 +51,7 @@ import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { StandbyParts } from './workloads/standby.ts';
+import { startSourceUsers } from './workloads/sources.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -192,6 +193,7 @@ class Run {
       ...{ cluster, clusterId: '5'.repeat(32), formats: profile.upgradesFrom ?? COMMAND_FORMATS },
       stateCodec: this.#stateCodec,
       snapshots: (host) => poolsOf(options.workload, seed, host),
+      hasSources: options.workload.sources === true,
       clocksAgree: clocksAgree(options.workload, this.#random.fork('wall clocks')),
       observer: new Observers([
         this.#trace,
@@ -326,6 +328,8 @@ class Run {
     if (workload.attachers === true) attachers.start();
     const keepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
     if (workload.sets === true) keepers.start();
+    const loadEndsMs = world.timeline.nowMs + this.#options.durationMs;
+    if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), loadEndsMs);
     const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#leftAlone);
     if (workload.adoption === true) adopters.start();
     const reinstalls = new Reinstalls({
@@ -469,6 +473,7 @@ class Run {
         ...this.#locks?.counts,
         ...(this.#networks === undefined ? {} : { ...this.#checkers.addresses.counts, ...this.#networks.counts }),
         ...(this.#options.workload.sets === true ? { memberUpdates: this.#checkers.sets.updates } : {}),
+        ...(this.#options.workload.sources === true ? { reportsWithSources: this.#checkers.sources.builds } : {}),
         historiesSearched: this.#linearizable.searched,
         historiesGivenUp: this.#linearizable.gaveUp,
         ...this.#restarts.counts,

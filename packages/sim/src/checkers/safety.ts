@@ -1,4 +1,5 @@
 /** Combines the safety checkers and calls them in the right order. */
+
 import type { HostLoop, LoopStatus } from '@n3x/core/loop/host-loop';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
 import type { CommandOutcome } from '@n3x/core/ports/client';
@@ -21,6 +22,7 @@ import { Quorums } from './quorums.ts';
 import { ReferenceMachine, type Watch } from './reference-machine.ts';
 import { SecretRules } from './secrets.ts';
 import { SetRules } from './sets.ts';
+import { SourceRules } from './sources.ts';
 
 /** The state of a host at the last check. */
 interface Seen {
@@ -38,6 +40,8 @@ export class SafetyCheckers implements WorldObserver {
   readonly addresses = new AddressRules();
   /** Checks the updates of sets of VMs. */
   readonly sets = new SetRules();
+  /** Checks the sources that guests are built from. */
+  readonly sources = new SourceRules();
   /** Checks each change against the rights of its sender. */
   readonly access = new AccessRules();
   /** Checks the proposals of agents. */
@@ -89,6 +93,7 @@ export class SafetyCheckers implements WorldObserver {
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);
+        this.sources.applied(changes);
         this.#applied(changes, proposal);
       });
     }

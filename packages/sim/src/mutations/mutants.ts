@@ -1,4 +1,5 @@
 /** All planted bugs. */
+
 import { ACCESS_MUTATIONS } from './access.ts';
 import { ADOPTION_MUTATIONS } from './adoption.ts';
 import { ATTACHING_MUTATIONS } from './attaching.ts';
@@ -29,6 +30,7 @@ import { SECRET_MUTATIONS } from './secrets.ts';
 import { SET_MUTATIONS } from './sets.ts';
 import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { STANDBY_MUTATIONS } from './standby.ts';
+import { SOURCE_MUTATIONS } from './sources.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
@@ -57,6 +59,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...MEMBERSHIP_MUTATIONS,
   ...PROJECT_MUTATIONS,
   ...SET_MUTATIONS,
+  ...SOURCE_MUTATIONS,
   ...VOLUME_MUTATIONS,
   ...VOLUME_COPY_MUTATIONS,
   ...ATTACHING_MUTATIONS,

@@ -93,6 +93,8 @@ export interface Workload {
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */
   readonly sets?: true;
+  /** Builds have sources, and users move the cluster's on. */
+  readonly sources?: true;
   /** Adds users who get rights, use them and lose them. */
   readonly access?: true;
   /** Least number of agents at the start. */

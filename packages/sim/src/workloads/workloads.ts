@@ -228,6 +228,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'sets', summary: 'sets of VMs that are created, scaled, updated and reverted; some templates are bad' },
     ...{ clients: 1, pauseMs: 500, membership: false, sets: true, next: token },
   },
+  sources: {
+    ...{ name: 'sources', summary: "VMs and a set that are updated while the cluster's sources move on" },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, sources: true, next: vmRead },
+  },
   healing: {
     ...{ name: 'healing', summary: 'three voters; machines fail permanently, and others replace them' },
     ...{ clients: 4, pauseMs: 100, membership: false, voters: 3, casualties: true, next: token },

@@ -1,4 +1,5 @@
 /** The parts of a simulated host. */
+
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
 import type { VolumeRequest } from '@n3x/core/host/volume-serving';
@@ -14,6 +15,7 @@ import type { SimNetwork } from './network.ts';
 import type { Violation, WorldObserver } from './observer.ts';
 import type { Source } from './pool-disk.ts';
 import type { DriverProfile } from './simulated-driver.ts';
+import type { SimulatedSources } from './simulated-sources.ts';
 import type { Tampering } from './tampering.ts';
 import type { Timeline } from './timeline.ts';
 
@@ -43,6 +45,8 @@ export interface HostParts<Host> {
   readonly settings: HostSettings;
   /** Called when a rule is violated. */
   readonly onViolation: (violation: Violation) => void;
+  /** Without it, its builds have no sources. */
+  readonly sources: SimulatedSources | undefined;
   /** What its pools can do. Without it, the host knows no snapshots. */
   readonly snapshots: PoolAbilities['snapshots'] | undefined;
   /** Whether its wall clock begins less than a second from the other wall clocks. */

@@ -21,7 +21,7 @@ import { Inbox } from './inbox.ts';
 import { observedPorts } from './observed-ports.ts';
 import { type ObservedHost, Violation } from './observer.ts';
 import { OrderlyStop } from './orderly-stop.ts';
-import { SimulatedDriver } from './simulated-driver.ts';
+import { type DriverListener, SimulatedDriver } from './simulated-driver.ts';
 import { SimulatedFence } from './simulated-fence.ts';
 import { SimulatedNetworks } from './simulated-networks.ts';
 import { SimulatedSnapshots } from './simulated-snapshots.ts';
@@ -170,7 +170,8 @@ export class SimulatedHost implements ObservedHost {
 
   /** What it reports about itself. */
   get facts(): HostFacts {
-    return factsOf(this.#formats, this.#parts.snapshots);
+    const facts = factsOf(this.#formats, this.#parts.snapshots);
+    return this.#parts.sources?.facts(facts) ?? facts;
   }
 
   /** Installs this build, or else a later build with one more format, and restarts it like a supervisor. */
@@ -453,10 +454,11 @@ export class SimulatedHost implements ObservedHost {
       onMessage: (from, message) => deliver({ type: 'received', from, message }),
       onPeer: (id, connected) => deliver({ type: 'peer', id, connected }),
     });
-    const driver = this.driver.attach({
+    const listener: DriverListener = {
       observed: (vms) => deliver({ type: 'observed', vms }),
       done: (token, outcome) => deliver({ type: 'driverDone', token, outcome }),
-    });
+    };
+    const driver = this.#parts.sources?.attach(this.driver, listener) ?? this.driver.attach(listener);
     const volumes = this.volumes.attach({
       observed: (volumes, copies) => deliver({ type: 'volumesObserved', volumes, copies }),
       done: (token, outcome) => deliver({ type: 'volumeDone', token, outcome }),

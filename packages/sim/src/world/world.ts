@@ -2,6 +2,7 @@
  * A cluster of simulated hosts, created as an operator would do it: the first host founds it, and the others join
  * through the log with a token. Everything happens in virtual time and follows from one seed.
  */
+
 import { assert } from '@n3x/core/base/assert';
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
@@ -25,6 +26,7 @@ import type { Violation, WorldObserver } from './observer.ts';
 import type { Source } from './pool-disk.ts';
 import type { DriverProfile } from './simulated-driver.ts';
 import { SimulatedHost } from './simulated-host.ts';
+import { SimulatedSources } from './simulated-sources.ts';
 import type { Tampering } from './tampering.ts';
 import { Timeline } from './timeline.ts';
 
@@ -38,6 +40,8 @@ export interface WorldOptions {
   readonly cluster: ClusterSettings;
   /** Command formats that the first hosts read. Default: the formats of this build. */
   readonly formats?: FormatRange;
+  /** Whether builds have sources. */
+  readonly hasSources?: boolean;
   /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
   readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
   /** Whether the wall clocks begin less than a second apart. By default they differ by hours. */
@@ -237,6 +241,7 @@ export class World {
       ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
       ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation },
       snapshots: this.#options.snapshots?.(name),
+      sources: this.#options.hasSources === true ? new SimulatedSources(this.timeline, name) : undefined,
       clocksAgree: this.#options.clocksAgree === true,
       read: (reader, sourceId, what, base) => this.#read(reader, sourceId, what, base),
     });

@@ -1,0 +1,58 @@
+/**
+ * The rules for the sources of guests, checked on the builds that hosts report. The code follows the promises, not
+ * `apply`.
+ */
+import type { Pin } from '@n3x/core/model/built';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Vm } from '@n3x/core/model/vm';
+import { Violation } from '../world/observer.ts';
+
+/** Name of the rule. */
+export const SOURCES = 'sources';
+
+/** Follows the cluster's sources and all builds. */
+export class SourceRules {
+  /** Every version that the cluster has had. */
+  readonly #shared = new Set<string>();
+  /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */
+  readonly #versions = new Map<string, string | undefined>();
+  #builds = 0;
+
+  /** Number of reports of a build with sources. */
+  get builds(): number {
+    return this.#builds;
+  }
+
+  /** Processes the changes of one entry. Throws `Violation`. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object } of changes) {
+      if (object?.kind !== 'cluster') continue;
+      for (const source of Object.values(object.sources ?? {})) this.#shared.add(source?.pin.stored ?? '');
+    }
+    for (const { object } of changes) if (object?.kind === 'vm') this.#vm(object);
+  }
+
+  #vm({ name, uid, status: { built }, revision, memberOf }: Vm): void {
+    if (built === undefined || built.generation !== (revision?.generation ?? 1)) return;
+    this.#builds += 1;
+    const [owner, whose] =
+      memberOf === undefined
+        ? [`${uid}/${built.rebuilds}`, 'its build before had']
+        : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
+    for (const pin of built.pins) {
+      if (pin.role !== undefined && !this.#shared.has(pin.stored ?? '')) {
+        throw new Violation(SOURCES, `${name} is built from ${pin.stored}, which the cluster never had`);
+      }
+      const before = this.#first(owner, pin);
+      if (before !== pin.stored) {
+        throw new Violation(SOURCES, `${name} is built from ${pin.stored}, but ${whose} ${before}`);
+      }
+    }
+  }
+
+  #first(owner: string, { role, ref, stored }: Pin): string | undefined {
+    const key = `${owner}/${role ?? ref}`;
+    if (!this.#versions.has(key)) this.#versions.set(key, stored);
+    return this.#versions.get(key);
+  }
+}

@@ -1,0 +1,39 @@
+/** Users who create and update VMs and sets, while an administrator moves the cluster's sources on. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import type { World } from '../world/world.ts';
+
+/** Mean time between two requests, and the time limit for one, in ms. */
+const PAUSE_MS = 700;
+const TIMEOUT_MS = 5_000;
+const MODULE = { kind: 'flake', ref: 'github:someone/module', attribute: 'default' } as const;
+
+function specOf(version: number): VmSpec {
+  return vmSpecSchema.parse({ source: { kind: 'inline', modules: [MODULE] }, vcpu: 1, memoryMib: 64 + (version % 64) });
+}
+
+function choose(random: Random, sequence: number): Command {
+  const name = `guest-${random.below(3)}`;
+  const [spec, rebuild] = [specOf(sequence), random.below(3) === 0];
+  const wish = sequence === 1 ? 0 : random.below(12);
+  const limits = { replicas: 3, maxUnavailable: 2, onFailure: 'pause' } as const;
+  if (wish < 1) return { type: 'vmSetCreate', name: 'green', uid: `green${sequence}`, template: spec, ...limits };
+  if (wish < 3) return { type: 'vmSetScale', name: 'green', replicas: 1 + random.below(4) };
+  if (wish < 4) return { type: 'vmSetUpdate', name: 'green', template: spec, rebuild };
+  if (wish < 7) return { type: 'vmCreate', name, uid: `guest${sequence}`, spec, power: 'running' };
+  if (wish < 10) return { type: 'vmUpdate', name, spec, rebuild };
+  const pin = { ref: 'github:admin/source', stored: `path:/nix/store/admin-${sequence}` };
+  return { type: 'clusterSourcesSet', nixpkgs: pin, ...(wish === 10 ? { microvm: pin } : {}) };
+}
+
+/** Sends requests through random hosts until `untilMs` of the world's time. */
+export function startSourceUsers(world: World, random: Random, untilMs: number, sequence = 1): void {
+  world.timeline.after(random.below(2 * PAUSE_MS), () => {
+    if (world.timeline.nowMs >= untilMs) return;
+    const up = world.hosts.filter((host) => host.isUp);
+    const through = up[random.below(Math.max(1, up.length))];
+    through?.command(`sources.${sequence}`, choose(random, sequence), TIMEOUT_MS, () => undefined);
+    startSourceUsers(world, random, untilMs, sequence + 1);
+  });
+}

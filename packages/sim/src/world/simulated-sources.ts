@@ -1,0 +1,65 @@
+/**
+ * The sources of guests on one host. Each host is configured with its own references, and every look at a reference
+ * finds a new version. So two builds are equal only if the cluster has made them so.
+ */
+import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
+import type { Pin } from '@n3x/core/model/built';
+import type { HostFacts } from '@n3x/core/model/host';
+import type { SourceRefs } from '@n3x/core/model/sources';
+import { needsOfSpec, pinFor } from '@n3x/core/model/vm-pins';
+import type { DriverPort, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { DriverListener, DriverTime, SimulatedDriver } from './simulated-driver.ts';
+
+/** Time in ms for looking up sources. Long enough for two hosts to do it at the same time. */
+const LOOK_MS = 400;
+
+/** Adds sources to the builds of a simulated driver. */
+export class SimulatedSources {
+  readonly #time: DriverTime;
+  readonly #host: string;
+  readonly #refs: SourceRefs;
+  /** The pins of builds, by uid and generation. */
+  readonly #built = new Map<string, Pin[]>();
+  #looks = 0;
+
+  constructor(time: DriverTime, host: string) {
+    this.#time = time;
+    this.#host = host;
+    this.#refs = { nixpkgs: `github:${host}/nixpkgs`, microvm: `github:${host}/microvm` };
+  }
+
+  /** The host's facts with its references, if its build knows that field. */
+  facts(facts: HostFacts): HostFacts {
+    return facts.commandFormats[1] < SOURCES_SINCE ? facts : { ...facts, sources: this.#refs };
+  }
+
+  /** Like the driver's own `attach`. */
+  attach(driver: SimulatedDriver, listener: DriverListener): DriverPort {
+    const port = driver.attach({ ...listener, observed: (vms) => listener.observed(vms.map((vm) => this.#with(vm))) });
+    const perform: DriverPort['perform'] = (token, action) => {
+      if (action.type === 'build') {
+        const found = this.#pinsOf(action.vm);
+        if (action.sourcesOnly === true) {
+          this.#time.after(LOOK_MS, () => listener.done(token, { ok: true, found }));
+          return;
+        }
+        this.#built.set(`${action.vm.uid}/${action.vm.generation}`, found);
+      }
+      port.perform(token, action);
+    };
+    return { ...port, perform };
+  }
+
+  #pinsOf({ spec, pins = [], made }: DriverVm): Pin[] {
+    if (made !== undefined) return made.pins;
+    return needsOfSpec(spec).map((need) => {
+      const ref = need.role === undefined ? (need.ref ?? '') : this.#refs[need.role];
+      return pinFor(need, pins) ?? { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#looks++}` };
+    });
+  }
+
+  #with(vm: ObservedVm): ObservedVm {
+    const pins = this.#built.get(`${vm.managed?.uid}/${vm.managed?.builtGeneration}`);
+    return pins === undefined ? vm : { ...vm, built: { runner: vm.currentRunner?.slice(0, 512) ?? '', pins } };
+  }
+}
