@@ -37,6 +37,8 @@ let
   nixUser = "n3x-nix";
   nixHome = "/var/lib/${nixUser}";
 
+  guestSources = import ./guest-sources.nix { inherit config lib options pkgs; };
+
   written = toml.generate "n3xd.toml" cfg.settings;
   # Wrong settings fail when the system is built, not when n3xd starts.
   checked = pkgs.runCommand "n3xd.toml" { preferLocalBuild = true; } ''
@@ -202,6 +204,21 @@ in
               User that evaluates and fetches the flakes of VMs. To give it access to private flakes, see `docs/security.md`
               of n3x.
             '';
+          };
+          nix.nixpkgs = mkOption {
+            type = types.str;
+            default = guestSources.nixpkgs;
+            defaultText = lib.literalMD "the nixpkgs that this host is built from";
+            description = ''
+              Flake reference of nixpkgs for guests without a flake. The cluster takes it at its first build, and with
+              `n3xctl cluster update-sources`.
+            '';
+          };
+          nix.microvm = mkOption {
+            type = types.str;
+            default = guestSources.microvm;
+            defaultText = lib.literalMD "the microvm.nix of this host's module, or `\"github:microvm-nix/microvm.nix\"` without it";
+            description = "Flake reference of microvm.nix for such guests.";
           };
           microvm.state_dir = mkOption {
             type = types.path;

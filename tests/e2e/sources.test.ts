@@ -25,7 +25,7 @@ for (const host of cluster.hosts) {
 await cluster.form();
 
 const WAIT = ['--wait', '--timeout', '240s'];
-const SMALL = ['--memory', '128M', '--no-ssh', '--ready', 'process', '--stop-timeout', '0s'];
+const SMALL = ['--memory', '128M', '--no-ssh', '--ready', 'process', '--stop-timeout', '1s'];
 const ok = async (...args: string[]) => await n1.json([...args], { timeoutMs: 300_000 });
 const show = (name: string) => n1.json<VmView>(['vm', 'show', name]);
 const nixpkgsOf = async (name: string) => (await show(name)).status.built?.pins[0]?.stored;
@@ -34,7 +34,7 @@ const shared = async () => (await n1.json<ClusterStatus>(['cluster', 'status']))
 await t.test('hosts with different sources build their first VMs from the same', async (t) => {
   t.match((await n1.call(['cluster', 'status'])).stdout, /nixpkgs:? +not chosen yet/);
   await Promise.all([
-    ok('vm', 'create', 'web', '--host', 'n1', ...SMALL, ...WAIT),
+    ok('vm', 'create', 'web', ...SMALL, ...WAIT),
     ok('vm', 'create', 'db', '--host', 'n2', ...SMALL, ...WAIT),
   ]);
   const stored = (await shared()) ?? '';
@@ -86,4 +86,21 @@ await t.test("a rebuild sees a change in the host's own directory", async (t) =>
   t.not(await nixpkgsOf('web'), await shared());
   await ok('cluster', 'update-sources');
   t.equal(await nixpkgsOf('web'), await shared());
+});
+
+await t.test('a stop that had to kill says so', async (t) => {
+  const hang = async (): Promise<void> => {
+    const { pid } = (await show('web')).status;
+    if (pid === undefined) throw new Error('web does not run');
+    process.kill(pid, 'SIGSTOP');
+  };
+  const note = /^note: vm web was killed because it did not shut down within 1 s.*--stop-timeout 60s`\n$/;
+  const told = async (...args: string[]) => await n1.call([...args, ...WAIT], { timeoutMs: 300_000 });
+  await hang();
+  t.match(await told('vm', 'restart', 'web'), { code: 0, stderr: note });
+  t.match((await n1.call(['vm', 'show', 'web'])).stdout, /Last stop:? +killed because/);
+  await hang();
+  t.match(await told('vm', 'migrate', 'web', '--to', 'n2'), { code: 0, stderr: note });
+  await hang();
+  t.match(await told('vm', 'delete', 'web', '--yes'), { code: 0, stderr: note });
 });

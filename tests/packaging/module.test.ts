@@ -133,6 +133,7 @@ else
       check: /bin\/n3xd --config \$out --check-config/,
       unit: { stopIfChanged: false, serviceConfig: { Type: 'notify', RuntimeDirectoryPreserve: true } },
     });
+    t.match(plain, { settings: { nix: { nixpkgs: /^github:/, microvm: /^github:/ } } }, 'a host that knows no sources');
     const { restartTriggers } = plain['unit'] as { restartTriggers: readonly string[] };
     t.notMatch(restartTriggers.join(), /zone/, 'a label does not restart n3xd');
 

@@ -84,6 +84,17 @@ export function toolEnvironment(): NodeJS.ProcessEnv {
   return childEnvironment({ PATH: `${process.env['PATH'] ?? ''}:${TOOL_PATH}`, LC_ALL: 'C' });
 }
 
+/** Directories with the programs of the host. */
+const HOST_PATH = '/run/current-system/sw/bin:/run/wrappers/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+/**
+ * `PATH` for users' commands: probes of VMs and checks of rollouts. Programs of n3xd's own unit come first, because they
+ * belong to the system that n3xd was started by.
+ */
+export function commandPath(): string {
+  return [process.env['PATH'], HOST_PATH].filter((part) => part !== undefined && part !== '').join(':');
+}
+
 /** Runs a program until it ends. Never rejects: errors are in the result. */
 export const exec: Exec = (argv, options) => {
   const keep = options.keepBytes ?? KEEP_BYTES;

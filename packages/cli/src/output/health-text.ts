@@ -1,7 +1,9 @@
 /** How a VM is looked after, as text for people. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import { healthOf, healthProbe, restartOf } from '@n3x/core/model/care';
 import type { Probe } from '@n3x/core/model/health';
+import { killedText } from '@n3x/core/model/killed-text';
 import { printable } from './table.ts';
 
 function probeText(probe: Probe): string {
@@ -36,7 +38,8 @@ function restartText(spec: VmView['spec']): string {
 }
 
 /** The fields of `vm show` about readiness, health, restarts and the time to stop. */
-export function careFields({ spec, status }: VmView): [string, string | undefined][] {
+export function careFields(vm: VmView): [string, string | undefined][] {
+  const { spec, status } = vm;
   const again = status.startedAgain;
   return [
     ['Ready when', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`],
@@ -44,5 +47,6 @@ export function careFields({ spec, status }: VmView): [string, string | undefine
     ['Restart', restartText(spec)],
     ['Restarted', again === undefined ? undefined : `${again} lately, because its process had ended`],
     ['Stop within', `${spec.stopTimeoutSeconds}s`],
+    ['Last stop', status.killed === undefined ? undefined : killedText(vm, status.killed)],
   ];
 }

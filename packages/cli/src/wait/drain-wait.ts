@@ -1,10 +1,12 @@
 /** Follows a drain until the host is empty, or what is left can go nowhere. */
+
 import type { DrainView } from '@n3x/core/api/move-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context } from '../context.ts';
 import { drainLine, stayingText } from '../output/drain-text.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
 import { startProgress } from './progress.ts';
 
@@ -15,6 +17,8 @@ const STUCK_MS = 3_000;
 export async function waitForDrain(context: Context, name: string, deadline: Deadline): Promise<DrainView> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last: DrainView | undefined;
+  let firstIndex: number | undefined;
+  const names = new Set<string>();
   let stuckSince: number | undefined;
   const look = async (): Promise<DrainView | undefined> => {
     const view = await context.client.call('getDrain', {
@@ -24,6 +28,8 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
       query: {},
     });
     last = view;
+    firstIndex ??= view.index;
+    for (const vm of view.vms) names.add(vm.name);
     progress.update(drainLine(view));
     if (view.drain === null) {
       throw new CommandFailure(ERROR_CODES.conflict, `someone else ended the drain of host ${name}`);
@@ -56,5 +62,6 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
     });
   } finally {
     progress.stop();
+    if (!context.terminal.interrupted.aborted) await tellKills(context, names, firstIndex ?? 0);
   }
 }

@@ -1,9 +1,11 @@
 /** Follows the move of a VM until it runs on its new host. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
 import { startProgress } from './progress.ts';
 import { stateText } from './vm-verdict.ts';
@@ -50,14 +52,12 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
       }
     }
   };
-  try {
-    return await poll(context, {
-      deadline,
-      look,
-      onTrouble: (text) => progress.update(`${name}: ${text}`),
-      standing: () => ({ what: `vm ${name} to move (${stateText(last)})`, show: `n3xctl vm show ${name}` }),
-    });
-  } finally {
-    progress.stop();
-  }
+  const vm = await poll(context, {
+    deadline,
+    look,
+    onTrouble: (text) => progress.update(`${name}: ${text}`),
+    standing: () => ({ what: `vm ${name} to move (${stateText(last)})`, show: `n3xctl vm show ${name}` }),
+  }).finally(() => progress.stop());
+  await tellKills(context, new Set([name]), before.modifiedIndex);
+  return vm;
 }

@@ -1,13 +1,19 @@
 /** `--wait` for a set: follows it until all of its VMs are as asked, or its update has failed. */
+
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
 import { startProgress } from './progress.ts';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
+
+function membersOf({ members }: SetView): Set<string> {
+  return new Set(members.map(({ name }) => name));
+}
 
 /** Why the set will not get there, or undefined while it may. */
 function failureOf(wanted: SetView, set: SetView): string | undefined {
@@ -39,20 +45,19 @@ export async function waitForSet(context: Context, wanted: SetView, deadline: De
     progress.update(`${name}: ${last.ready} of ${last.replicas} ready, ${last.updated} updated: ${last.waitsFor}`);
     return undefined;
   };
-  try {
-    return await poll(context, {
-      deadline,
-      look,
-      onTrouble: (text) => progress.update(`${name}: ${text}`),
-      standing: () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` }),
-    });
-  } finally {
-    progress.stop();
-  }
+  const set = await poll(context, {
+    deadline,
+    look,
+    onTrouble: (text) => progress.update(`${name}: ${text}`),
+    standing: () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` }),
+  }).finally(() => progress.stop());
+  await tellKills(context, membersOf(wanted), wanted.modifiedIndex);
+  return set;
 }
 
-/** Waits until no set of this name is left. Rejects with `CommandFailure` when time is up. */
-export async function waitForSetGone(context: Context, name: string, deadline: Deadline): Promise<void> {
+/** Waits until the set is gone. `index` is that of the request to delete it. Rejects with `CommandFailure` when time is up. */
+export async function waitForSetGone(context: Context, set: SetView, index: number, deadline: Deadline): Promise<void> {
+  const { name } = set;
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const look = async (): Promise<true | undefined> => {
     try {
@@ -79,4 +84,5 @@ export async function waitForSetGone(context: Context, name: string, deadline: D
   } finally {
     progress.stop();
   }
+  await tellKills(context, membersOf(set), index);
 }

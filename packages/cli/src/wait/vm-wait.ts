@@ -1,4 +1,5 @@
 /** `--wait`: follows a VM until it is where the command wants it. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
@@ -9,6 +10,7 @@ import { watch } from '../client/watch.ts';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { orInterrupted, type Standing, timedOut } from './early-end.ts';
+import { tellKills } from './kills.ts';
 import { type Progress, startProgress } from './progress.ts';
 import { judge, stateText, type Verdict, type VmBaseline, type VmGoal } from './vm-verdict.ts';
 
@@ -44,13 +46,15 @@ export async function waitForVm(context: Context, wait: VmWait): Promise<VmView>
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const limit = wait.deadline.signal();
   const signal = AbortSignal.any([limit.signal, context.terminal.interrupted]);
-  try {
-    const follower = new VmFollower(context, wait, progress, signal);
-    return await orInterrupted(context, follower.run(), () => follower.standing());
-  } finally {
+  const follower = new VmFollower(context, wait, progress, signal);
+  const vm = await orInterrupted(context, follower.run(), () => follower.standing()).finally(() => {
     limit.stop();
     progress.stop();
+  });
+  if (wait.goal === 'gone' || vm.status.killed !== undefined) {
+    await tellKills(context, new Set([vm.name]), wait.vm.modifiedIndex);
   }
+  return vm;
 }
 
 class VmFollower {

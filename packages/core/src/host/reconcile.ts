@@ -104,6 +104,7 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
     ...(built === undefined ? {} : { built }),
     ...(startedAgain === 0 ? {} : { startedAgain }),
     ...(halt === undefined ? {} : { halt }),
+    ...(own?.killed === undefined ? {} : { killed: own.killed }),
   };
 }
 
@@ -240,7 +241,9 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       if (step === undefined && move?.step === 'copy') continue;
       if (step === undefined) removed.push(move === undefined ? told : { ...told, moveIndex: move.index });
       else report(vm, epoch, step.seen);
-      if (step?.action !== undefined) actions.push(step.action);
+      // Only the VM's files know of a kill, so the cluster must hear of it before they go.
+      const isUntold = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
+      if (step?.action !== undefined && !(isUntold && step.action.type === 'remove')) actions.push(step.action);
     } else {
       const step = stepFor(vm, epoch, found, backoff, input, hold);
       const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;

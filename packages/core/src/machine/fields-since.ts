@@ -46,6 +46,7 @@ function ofFormat3(
 export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built'], since: 3, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'pins', '*', 'role'], since: 6, before: 'omit' },
+  { command: 'vmReport', path: ['reports', '*', 'status', 'killed'], since: 6, before: 'omit' },
   { command: 'hostReport', path: ['facts', 'sources'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'sources'], since: 6, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'evaluated', 'taps'], since: 3, before: 'omit' },

@@ -5,6 +5,7 @@ import { knownBuildSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
+import { killedSchema } from './killed.ts';
 import { SHAPES } from './link-profile.ts';
 import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from './names.ts';
@@ -173,6 +174,8 @@ export const vmStatusSchema = z.strictObject({
   startedAgain: z.int().min(1).optional(),
   /** Set when n3x has given up starting it although it should run. */
   halt: haltSchema.optional(),
+  /** Set when its last stop on this host had to kill it. */
+  killed: killedSchema.optional(),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

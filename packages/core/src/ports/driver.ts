@@ -3,7 +3,9 @@
  * the loop as a `driverDone` input. Every action is idempotent: it succeeds if its work is already done. An `observed`
  * input that shows the effect of an action comes before its `driverDone`.
  */
+
 import type { Built, Pin } from '../model/built.ts';
+import type { Killed } from '../model/killed.ts';
 import type { Evaluated } from '../model/revision.ts';
 import type { Allocation, Power, VmSpec } from '../model/vm.ts';
 import type { AttachedVolume } from '../model/volume.ts';
@@ -148,6 +150,8 @@ export interface ObservedVm {
   readonly buildWaits?: string;
   /** How the process last exited on its own since the last start. */
   readonly lastExit?: LastExit;
+  /** Its last stop had to kill it. A start does not change this. */
+  readonly killed?: Killed;
   /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
 }

@@ -113,6 +113,18 @@ t.test('a stop without a grace period kills immediately', async (t) => {
   t.same([await read('order'), log], ['up\n', ['microvm.stoppedHard']], 'neither asked nor told');
 });
 
+t.test('a stop that had to kill leaves a note of why', async (t) => {
+  for (const [cause, scripts] of [
+    ['timeout', { 'microvm-shutdown': 'true' }],
+    ['unasked', {}],
+  ] as const) {
+    const { runner, supervisor, read } = await setUp(t, { 'microvm-run': 'exec sleep 1000', ...scripts });
+    await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
+    await supervisor.stop('vm', 300);
+    t.match(JSON.parse(await read('killed.json')), { cause, seconds: 1 });
+  }
+});
+
 t.test('the time to shut down can be shortened meanwhile', async (t) => {
   const { runner, supervisor, log, read } = await setUp(t, {
     'microvm-run': 'echo up >>order; exec sleep 1000',

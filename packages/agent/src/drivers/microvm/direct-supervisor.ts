@@ -2,6 +2,7 @@
  * Supervises runners without systemd. It runs the same scripts in the same order as microvm.nix's units. Each VM has
  * its own session, so it keeps running when n3xd ends, and the next n3xd finds it again.
  */
+
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { constants as fsConstants } from 'node:fs';
@@ -25,6 +26,7 @@ import { CONSOLE_LOG_LIMIT, pause, rotateInPlace, type TailOptions, tailLogs } f
 import { DriverFailure, noLeaseText } from './failure.ts';
 import { type ForeignProcess, findForeignProcesses } from './foreign-process.ts';
 import { helperCommand } from './helper-script.ts';
+import { forgetKilled, noteKilled } from './killed-file.ts';
 import { exists, type Layout } from './layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from './marker.ts';
 import { type Answer, no } from './probe.ts';
@@ -156,7 +158,11 @@ export class DirectSupervisor implements Supervisor {
     if (run === null) return;
     const found = await this.#identify(name, run);
     if (found !== undefined) {
+      await forgetKilled(this.#layout, name);
       const asked = timeoutMs > 0 && (await this.#stopGently(name, run, found.pid, timeoutMs, limitMs));
+      if (!(await this.#waitGone(name, run.id, () => 0))) {
+        await noteKilled(this.#layout, name, { pid: found.pid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
+      }
       await this.#stopHard(name, run.id, found.pid, timeoutMs > 0 ? ['SIGTERM', 'SIGKILL'] : ['SIGKILL'], asked);
     }
     await this.#settle(name, run.id, undefined);

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readlink, rm, utimes, writeFile } from 'node:fs/promises';
+import { lutimes, mkdir, mkdtemp, readdir, readlink, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Pin } from '@n3x/core/model/built';
@@ -9,7 +9,7 @@ import { storedSource } from './flake-lock.ts';
 import { exactSources, type SourcesContext } from './guest-sources.ts';
 import { Nix } from './nix-build.ts';
 import { SourceStore } from './source-store.ts';
-import { inlineVm, NIX_CONFIG, TINY_GUEST } from './test-host.ts';
+import { inlineVm, NIX_CONFIG, TestHost, TINY_GUEST } from './test-host.ts';
 
 t.setTimeout(300_000);
 
@@ -112,3 +112,28 @@ t.test('half a copy does not count as the source', async (t) => {
   t.equal(await next.hold(path, async () => true), true);
   t.equal(await next.hold(path), true);
 });
+
+t.test('a source is released some time after the log has stopped naming it', async (t) => {
+  const { directory, context } = await hostOf(t);
+  const roots = join(directory, 'roots/.sources');
+  for (const name of ['named', 'lately', 'old']) await context.sources.hold(`/nix/store/${name}`);
+  for (const name of ['named', 'old']) await lutimes(join(roots, name), 1000, 1000);
+  await context.sources.keepOnly(new Set(['/nix/store/named']));
+  t.same((await readdir(roots)).sort(), ['lately', 'named']);
+});
+
+t.test(
+  "the driver looks up sources without a build, and builds from pins instead of the host's settings",
+  async (t) => {
+    await using host = await TestHost.create();
+    const vm = await inlineVm('web');
+    const outcome = await host.act({ type: 'build', vm, sourcesOnly: true });
+    const pins = (outcome.ok ? outcome.found : undefined) ?? [];
+    t.match(pins, [{ role: 'nixpkgs', stored: /narHash=/ }, { role: 'microvm' }]);
+    t.same(host.observed, []);
+    await host.driver.close();
+    await host.restart({ nixpkgs: 'path:/nowhere', microvm: 'path:/nowhere' });
+    t.same(await host.act({ type: 'build', vm: { ...vm, pins } }), { ok: true });
+    t.same(host.observed[0]?.built?.pins, pins);
+  },
+);

@@ -54,6 +54,29 @@ t.test('a flake need not declare interfaces, and gets one line about a wrong val
   });
 });
 
+t.test('every step that runs out of time names the limit that ended it', async (t) => {
+  await using host = await TestHost.create();
+  const { signal } = new AbortController();
+  let limitMs = 0;
+  const nix = new Nix({ binary: 'nix', extraConfig: '', buildTimeoutMs: 7_200_000 }, async (_argv, { timeoutMs }) => {
+    limitMs = timeoutMs;
+    return { code: null, signal: 'SIGKILL', stdout: '', stderr: '', timedOut: true };
+  });
+  const target = { ref: TINY_GUEST, attribute: 'hello', directory: host.directory };
+  for (const step of [
+    () => nix.resources(target, signal),
+    () => nix.resolve(TINY_GUEST, host.directory, false, signal),
+    () => nix.build(target, false, signal),
+    () => nix.build({ ...target, pin: 'find' }, false, signal),
+  ]) {
+    await t.rejects(async () => await step(), {
+      reason: 'BuildTimedOut',
+      message: /longer than 7200 s \(nix.build_timeout\)/,
+    });
+    t.equal(limitMs, 7_200_000);
+  }
+});
+
 t.test('a runner missing from the store counts as none, as after a reinstallation of the host', async (t) => {
   await using host = await TestHost.create();
   const vm = await inlineVm('back');

@@ -48,7 +48,7 @@ export interface BuiltRunner {
 
 /** Directory of the roots of a running build, in the VM's state directory. */
 export const ROOTS = '.build';
-const EVAL_TIMEOUT_MS = 300_000;
+/** Time limit in ms for listing a flake's configurations. That only improves a message, so nobody hears of this limit. */
 const LIST_TIMEOUT_MS = 20_000;
 /** Maximum number of remembered builds. */
 const REMEMBERED = 1024;
@@ -253,7 +253,7 @@ export class Nix {
     const result = await this.#call(
       target.directory,
       [this.#options.binary, 'eval', '--json', '--no-write-lock-file', installable(target), '--apply', RESOURCES],
-      { timeoutMs: EVAL_TIMEOUT_MS, signal },
+      { timeoutMs: this.#options.buildTimeoutMs, signal },
     );
     if (result.code !== 0) throw await this.#explain(target, result, signal);
     const { vcpu, mem, disks, taps } = answerOf(resourcesSchema, result, target);

@@ -25,7 +25,7 @@ const NO_FLAKE =
 const AROUND =
   /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
 
-/** Finds out why a build failed. */
+/** Finds out why a call of Nix failed. Its time limit must have been `options.buildTimeoutMs`, which the message names. */
 export function classify(
   target: { readonly ref: string; readonly attribute: string },
   result: RunResult,

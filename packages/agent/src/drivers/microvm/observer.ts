@@ -1,4 +1,5 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
+
 import { readdir } from 'node:fs/promises';
 import type { EvaluatedTap } from '@n3x/core/model/revision';
 import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
@@ -6,6 +7,7 @@ import type { VmProcess } from '../../usage/counters.ts';
 import type { Exec } from '../exec.ts';
 import { readBuilt } from './built-file.ts';
 import { listensOn } from './host-sockets.ts';
+import { readKilled } from './killed-file.ts';
 import { exists, type Layout, type Left } from './layout.ts';
 import type { Marker, Run } from './marker.ts';
 import type { ProbeContext } from './probe.ts';
@@ -185,6 +187,7 @@ export class Observer {
     const { evaluated, lastExit } = marker;
     const noted = await readBuilt(layout, name);
     const taps = await readTaps(layout, name);
+    const killed = await readKilled(layout, name);
     return {
       name,
       managed: managedOf({ marker, mark: claim.mark }, layout),
@@ -198,6 +201,7 @@ export class Observer {
       ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, taps) }),
       ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
       ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
+      ...(killed === undefined ? {} : { killed }),
       ...(lastExit === undefined ? {} : { lastExit: { ...exitOf(lastExit), atMs: layout.sinceBoot(lastExit.atMs) } }),
     };
   }

@@ -2,6 +2,7 @@ import { createServer, type Socket } from 'node:net';
 import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { exec } from '../exec.ts';
+import { hostPlaces } from '../system/places.ts';
 import { listensOn } from './host-sockets.ts';
 import { type Answer, ask, commandEnvironment, endpoint, matches, type ProbeContext } from './probe.ts';
 import { type RunnerForward, readForwards } from './runner.ts';
@@ -109,6 +110,14 @@ t.test('command: its exit code decides, and it knows which VM it is for', async 
   process.env['N3X_SECRET'] = 'secret';
   t.ok(await ready(command('test -z "$N3X_SECRET" && test -n "$PATH"'), 1), 'and nothing of the daemon');
   delete process.env['N3X_SECRET'];
+});
+
+t.test("command: it finds the host's programs, as the checks of rollouts do", async (t) => {
+  const { PATH } = process.env;
+  t.teardown(() => void Object.assign(process.env, { PATH }));
+  // The unit of n3xd on NixOS has no shell in its PATH.
+  process.env['PATH'] = '/nowhere';
+  t.ok(await ready({ type: 'command', argv: ['sh', '-c', 'test "$PATH" = "$0"', hostPlaces('/').path] }, 1));
 });
 
 t.test('where a port is found: forwarded, else at an address that its host reaches', async (t) => {

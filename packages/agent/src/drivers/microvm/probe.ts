@@ -1,9 +1,11 @@
 /** Probes a guest once according to its spec: whether it has booted, or whether it is healthy. */
+
 import { connect } from 'node:net';
 import { createContext, Script } from 'node:vm';
 import type { Probe } from '@n3x/core/model/health';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { RunResult } from '../exec.ts';
+import { commandPath } from '../exec.ts';
 import type { RunnerForward } from './runner.ts';
 
 /** How long, in ms, a connection must stay open to count. */
@@ -204,7 +206,7 @@ export function commandEnvironment(vm: DriverVm): NodeJS.ProcessEnv {
     });
   }
   return {
-    PATH: process.env['PATH'],
+    PATH: commandPath(),
     N3X_VM_NAME: vm.name,
     N3X_VM_UID: vm.uid,
     N3X_VM_CID: String(cid),

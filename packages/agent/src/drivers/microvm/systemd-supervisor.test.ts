@@ -5,6 +5,7 @@ import t from 'tap';
 import { type Exec, exec, signalProcess } from '../exec.ts';
 import { bootMs } from '../fence/boot-clock.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
+import { readKilled } from './killed-file.ts';
 import { Layout } from './layout.ts';
 import { hasLostLease } from './run-end.ts';
 import { resolveSupervisor, SystemdSupervisor } from './systemd-supervisor.ts';
@@ -181,6 +182,15 @@ t.test('a guest that does not obey is killed, and stays down', async (t) => {
   t.notOk(await isAlive(running?.pid ?? 0));
   t.same(log, ['microvm.stoppedHard']);
   t.equal(await supervisor.inspect('web', await marker()), undefined);
+  await rm(layout.path('web', 'deaf'));
+  await supervisor.start('web', runner, cause(0));
+  t.same(await readKilled(layout, 'web'), { cause: 'timeout', seconds: 1, pid: running?.pid });
+  await supervisor.stop('web', 60_000);
+  t.equal(await readKilled(layout, 'web'), undefined, 'the next stop was clean');
+  await rm(join(runner, 'bin/microvm-shutdown'));
+  await supervisor.start('web', runner, cause(0));
+  await supervisor.stop('web', 60_000);
+  t.match(await readKilled(layout, 'web'), { cause: 'unasked' });
 });
 
 t.test('a guest may shut down when systemd stops its unit, whether its runner waits for that or not', async (t) => {

@@ -11,6 +11,7 @@ import type { FenceDirectory } from '../fence/fence-directory.ts';
 import { beginConsole, CONSOLE_LOG, consoleEnd, isConsoleKept, openInput, takesInput, withConsole } from './console.ts';
 import { pause, type TailOptions, tailLogs } from './console-log.ts';
 import { DriverFailure } from './failure.ts';
+import { forgetKilled, noteKilled } from './killed-file.ts';
 import { exists, type Layout } from './layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from './marker.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
@@ -156,6 +157,7 @@ export class SystemdSupervisor implements Supervisor {
     const unit = await this.#show(name);
     const booted = await this.#layout.readLink(name, 'booted');
     let asked = false;
+    if (unit.mainPid > 0) await forgetKilled(this.#layout, name);
     if (unit.mainPid > 0 && booted !== undefined && timeoutMs > 0) {
       // Ask here and not in ExecStop. There the script's standard input is /dev/null, so older runners return
       // immediately, and systemd then kills the guest.
@@ -166,6 +168,10 @@ export class SystemdSupervisor implements Supervisor {
         await this.#waitFor(name, limitMs, (state) => state.mainPid !== unit.mainPid);
         request.abort();
       }
+    }
+    // The stop job may end the process by itself, so look before it.
+    if (unit.mainPid > 0 && (await this.#show(name)).mainPid === unit.mainPid) {
+      await noteKilled(this.#layout, name, { pid: unit.mainPid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
     }
     // With a stop job queued, systemd does not restart the unit, however its process ends.
     await this.#systemctl(['stop', '--no-block', unitOf(name)]);

@@ -1,6 +1,8 @@
 /** Where a NixOS host keeps its systems, and where n3xd keeps the record of a change. */
+
 import { readFile, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
+import { commandPath } from '../exec.ts';
 import { exists } from '../microvm/layout.ts';
 
 /** Directories, links and programs of a host. Tests have their own. */
@@ -24,9 +26,6 @@ export interface SystemPlaces {
   readonly path: string;
 }
 
-/** Programs of n3xd's own unit come first: they belong to the system that n3xd was started by. */
-const PROGRAMS = '/run/current-system/sw/bin:/run/wrappers/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-
 /** The places of this host. */
 export function hostPlaces(dataDir: string): SystemPlaces {
   return {
@@ -38,7 +37,7 @@ export function hostPlaces(dataDir: string): SystemPlaces {
     boot: '/boot',
     efiVariables: '/sys/firmware/efi/efivars',
     systemd: '/run/systemd/system',
-    path: [process.env['PATH'], PROGRAMS].filter((part) => part !== undefined && part !== '').join(':'),
+    path: commandPath(),
   };
 }
 

@@ -70,8 +70,9 @@ export async function remove(context: Context, args: readonly string[], options:
       ? context.client.call('deleteVm', request)
       : context.client.call('deleteSet', request));
     return async () => {
-      if (waits && 'vm' in one) await waitForVm(context, { goal: 'gone', vm: one.vm, deadline: deadlines.whole });
-      if (waits && 'set' in one) await waitForSetGone(context, name, deadlines.whole);
+      if (waits && 'vm' in one)
+        await waitForVm(context, { goal: 'gone', vm: { ...one.vm, modifiedIndex: index }, deadline: deadlines.whole });
+      if (waits && 'set' in one) await waitForSetGone(context, one.set, index, deadlines.whole);
       const disks = disksOf(one);
       const fate = disks === undefined ? '' : keeps ? `; kept: ${disks}` : `, with ${disks}`;
       const done = waits ? 'deleted' : changed ? 'delete requested' : 'unchanged';

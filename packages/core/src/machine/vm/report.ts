@@ -3,6 +3,8 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import { LEASE_LOST } from '../../model/health.ts';
+import { STOPPED_HARD } from '../../model/killed.ts';
+import { killedText } from '../../model/killed-text.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
@@ -94,6 +96,9 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
     if (lack !== undefined && canGoBack(vm))
       return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
     next = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
+    if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
+      tx.event(about(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
+    }
     // Giving up deserves an event, even if the VM had already failed before.
     const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
     if (moved || halted || hasLostLease(tx, vm, status)) phaseEvent(tx, next);

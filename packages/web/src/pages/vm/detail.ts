@@ -1,7 +1,9 @@
 /** The page of one VM. */
 import { standbyText } from '@n3x/cli/output/standby-text';
+
 import type { VmView } from '@n3x/core/api/schemas';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';
+import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
 import { LOCAL, send } from '../../api/client.ts';
@@ -81,6 +83,7 @@ function overview(vm: VmView): View {
           Replica: replicaState(vm.replicas),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           'Recent restarts': status.startedAgain,
+          'Last stop': status.killed === undefined ? undefined : killedText(vm, status.killed),
           Created: age(vm.createdAtMs, ' ago'),
           Annotations: tags(vm.annotations),
         }),

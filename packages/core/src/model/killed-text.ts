@@ -1,0 +1,12 @@
+/** A stop that had to kill, in words. */
+import type { Killed } from './killed.ts';
+import type { Vm } from './vm.ts';
+
+/** What happened, and the way out. The spec of a set's member is changed through its set. */
+export function killedText({ name, memberOf }: Pick<Vm, 'name' | 'memberOf'>, { cause, seconds }: Killed): string {
+  const update = `n3xctl vm update ${memberOf?.set ?? name}`;
+  const lost = 'so unsaved data may be lost';
+  return cause === 'timeout'
+    ? `killed because it did not shut down within ${seconds} s, ${lost}. \`n3xctl vm logs ${name}\` shows whether it began to. If it did, give it more time: \`${update} --stop-timeout ${Math.min(3600, Math.max(60, 2 * seconds))}s\``
+    : `killed because its hypervisor cannot ask a guest to shut down, ${lost}. Shut it down from inside, or choose a hypervisor that can ask, such as qemu`;
+}
