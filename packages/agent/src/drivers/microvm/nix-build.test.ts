@@ -66,8 +66,8 @@ t.test('every step that runs out of time names the limit that ended it', async (
   for (const step of [
     () => nix.resources(target, signal),
     () => nix.resolve(TINY_GUEST, host.directory, false, signal),
-    () => nix.build(target, false, signal),
-    () => nix.build({ ...target, pin: 'find' }, false, signal),
+    () => nix.build(target, signal),
+    () => nix.build({ ...target, pin: 'find' }, signal),
   ]) {
     await t.rejects(async () => await step(), {
       reason: 'BuildTimedOut',
