@@ -50,8 +50,8 @@ import { rollers as makeRollers } from './workloads/rollouts.ts';
 import { keepWraps, secretUsers } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
-import { StandbyParts } from './workloads/standby.ts';
 import { startSourceUsers } from './workloads/sources.ts';
+import { StandbyParts } from './workloads/standby.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -328,8 +328,7 @@ class Run {
     if (workload.attachers === true) attachers.start();
     const keepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
     if (workload.sets === true) keepers.start();
-    const loadEndsMs = world.timeline.nowMs + this.#options.durationMs;
-    if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), loadEndsMs);
+    if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), this.#options.durationMs);
     const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#leftAlone);
     if (workload.adoption === true) adopters.start();
     const reinstalls = new Reinstalls({

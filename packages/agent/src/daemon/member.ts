@@ -99,14 +99,14 @@ export interface HostInfo {
 /** Maximum number of hosts to ask for a store path. */
 const STORE_PEERS_MAX = 16;
 
-/** Whether a store path is the build of a VM or its source: of the named VM, or else any that the log names. */
+/** Whether a store path is the build of a VM, the named one or else any, or a source that the log names. */
 function isOfVm(state: ClusterState, path: string, name?: string): boolean {
   for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     for (const built of [status.built, revision?.built]) {
       if (built?.runner === path || built?.pins.some((pin) => storedSource(pin) === path) === true) return true;
     }
   }
-  return name === undefined && [...namedPins(state)].some((pin) => storedSource(pin) === path);
+  return [...namedPins(state)].some((pin) => storedSource(pin) === path);
 }
 
 /** A running member. */

@@ -199,6 +199,22 @@ t.test('all members of a set get the same sources, whenever they are created', a
   t.equal(host.member(1, 'update', 3), 'v2 v2 v3');
 });
 
+t.test('a member that was created after a rebuild follows its set back', async (t) => {
+  const host = new Builder();
+  host.createSet(WITH_MODULE);
+  for (const ordinal of [0, 1, 2]) host.member(ordinal, 'create', 1);
+  const settle = () => host.cluster.apply({ type: 'vmSetStep', name: 'app', uid: 's1', step: { type: 'settle' } });
+  settle();
+  host.moveOn('v2');
+  host.cluster.apply({ type: 'vmSetUpdate', name: 'app', template: WITH_MODULE, rebuild: true });
+  for (const ordinal of [0, 1, 2]) host.member(ordinal, 'update', 2);
+  settle();
+  host.cluster.apply({ type: 'vmSetScale', name: 'app', replicas: 4 });
+  t.equal(host.member(3, 'create', 2), 'v2 v2 v1');
+  t.match(host.cluster.apply({ type: 'vmSetRollback', name: 'app' }), { ok: true });
+  t.equal(host.member(3, 'update', 1), 'v1 v1 v1');
+});
+
 t.test('a confined host chooses sources only for its own builds', async (t) => {
   const host = new Builder();
   const { state } = host.cluster;

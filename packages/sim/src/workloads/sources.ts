@@ -27,13 +27,17 @@ function choose(random: Random, sequence: number): Command {
   return { type: 'clusterSourcesSet', nixpkgs: pin, ...(wish === 10 ? { microvm: pin } : {}) };
 }
 
-/** Sends requests through random hosts until `untilMs` of the world's time. */
-export function startSourceUsers(world: World, random: Random, untilMs: number, sequence = 1): void {
-  world.timeline.after(random.below(2 * PAUSE_MS), () => {
-    if (world.timeline.nowMs >= untilMs) return;
-    const up = world.hosts.filter((host) => host.isUp);
-    const through = up[random.below(Math.max(1, up.length))];
-    through?.command(`sources.${sequence}`, choose(random, sequence), TIMEOUT_MS, () => undefined);
-    startSourceUsers(world, random, untilMs, sequence + 1);
-  });
+/** Sends requests through random hosts for `durationMs`. */
+export function startSourceUsers(world: World, random: Random, durationMs: number): void {
+  const untilMs = world.timeline.nowMs + durationMs;
+  const next = (sequence: number): void => {
+    world.timeline.after(random.below(2 * PAUSE_MS), () => {
+      if (world.timeline.nowMs >= untilMs) return;
+      const up = world.hosts.filter((host) => host.isUp);
+      const through = up[random.below(Math.max(1, up.length))];
+      through?.command(`sources.${sequence}`, choose(random, sequence), TIMEOUT_MS, () => undefined);
+      next(sequence + 1);
+    });
+  };
+  next(1);
 }

@@ -1,4 +1,5 @@
 /** Keeps the sources that the cluster's log names, and finds new versions for the cluster. */
+
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -6,6 +7,7 @@ import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
 import type { SourceRefs } from '@n3x/core/model/sources';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { DriverFailure } from './failure.ts';
 import { storedSource } from './flake-lock.ts';
 import { exactSources, resolveSource, type SourcesContext } from './guest-sources.ts';
@@ -113,6 +115,7 @@ export class SourceKeeper {
     await checkStateDirectory();
     const directory = join(stateDir, DIRECTORY);
     await mkdir(directory, { recursive: true });
+    await BuildLog.rotate(join(directory, BUILD_LOG));
     const { nix, nixpkgs, microvm } = settings();
     return {
       ...{ nixpkgs, microvm, nix: new Nix(nix), sources: this.store, layout: { directory: () => directory } },

@@ -55,6 +55,17 @@ export function firstPins(
   return { pins: pinsFor(template, pins) };
 }
 
+/**
+ * Whether a member needs a rebuild to get the sources of a revision. Its own count of rebuilds cannot tell, because a
+ * member begins at 0 whenever it is created.
+ */
+export function hasOtherSources(state: ClusterState, vm: Vm, { pins, rebuilds = 0 }: TemplateRevision): boolean {
+  if (pins === undefined) return false;
+  if (rebuilds > (revisionOfMember(state, vm)?.revision.rebuilds ?? 0)) return true;
+  const own = ownPins(vm) ?? [];
+  return pins.some((pin) => !same(pinFor(pin, own) ?? pin, pin));
+}
+
 /** Gives the cluster these versions, by their roles. Returns whether any is new. */
 function take(tx: Transaction, cluster: Cluster, pins: readonly Pin[]): boolean {
   const sources = { ...cluster.sources };

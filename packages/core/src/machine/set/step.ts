@@ -13,6 +13,7 @@ import {
   templateRevision,
   type VmSet,
 } from '../../model/vm-set.ts';
+import { hasOtherSources } from '../cluster/sources.ts';
 import type { Entry } from '../kind.ts';
 import { isMirroredElsewhere } from '../mirror/take-over.ts';
 import { takeAddresses } from '../network/address-allocation.ts';
@@ -97,7 +98,7 @@ function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: nu
   if (why !== undefined) return refused(set, why);
   const restores = buildOf(vm, revision);
   const spec = memberSpec(set.name, revision.template);
-  const more = (revision.rebuilds ?? 0) > (vm.revision?.rebuilds ?? 0);
+  const more = (revision.rebuilds ?? 0) > (vm.revision?.rebuilds ?? 0) || hasOtherSources(tx.state, vm, revision);
   const draft = draftUpdate(tx, vm, restores === undefined ? { spec, rebuild: more } : { spec, restores });
   if ('refusal' in draft) {
     const { refusal } = draft;
