@@ -20,34 +20,41 @@ async function uptimeMs(): Promise<number> {
   return Number((await readFile('/proc/uptime', 'utf8')).split(' ')[0]) * 1000;
 }
 
+type Host = ReturnType<Cluster['host']>;
+
+/** Creates a VM. Returns the time in ms from the start of n3xctl to the start of the VM's process. */
+async function create(host: Host, name: string, flags: readonly string[]): Promise<number> {
+  const before = await uptimeMs();
+  const args = ['vm', 'create', name, ...flags, '--ready', 'process', '--stop-timeout', '1s'];
+  const created = await run(process.execPath, [N3XCTL, '--socket', host.socket, ...args]);
+  if (created.code !== 0) throw new Error(created.stderr);
+  const pid = await until('it runs', 60_000, async () => {
+    const vm = await host.json<{ status: { pid?: number } }>(['vm', 'show', name]);
+    return vm.status.pid;
+  });
+  return (await startedAtMs(pid)) - before;
+}
+
+/** VMs from flags that differ in name, memory and ports. The first one builds the template. */
+async function benchFromFlags(host: Host): Promise<Figure> {
+  const times: number[] = [];
+  for (let i = 0; i <= ROUNDS; i++) {
+    const ms = await create(host, `flags${i}`, ['--memory', `${128 + i}M`, '--forward', `${80 + i}`, '--no-ssh']);
+    if (i > 0) times.push(ms);
+    await host.json(['vm', 'delete', `flags${i}`, '--wait', '--timeout', '60s']);
+  }
+  const name = 'vm create of a further VM from flags to the start of its process, median';
+  return { name, value: round(median(times), 0), unit: 'ms', aim: 'under 1000' };
+}
+
 /** The first VM only fills the cache. The others differ only by their names. */
 export async function benchCreate(cluster: Cluster): Promise<Figure[]> {
   const host = cluster.host(0);
   const toExec: number[] = [];
   const builds: number[] = [];
   for (let i = 0; i <= ROUNDS; i++) {
-    const before = await uptimeMs();
-    const args = [
-      'vm',
-      'create',
-      'bench',
-      '--flake',
-      `path:${guest}#hello`,
-      '--memory',
-      '128M',
-      '--ready',
-      'process',
-      '--stop-timeout',
-      '1s',
-    ];
-    const created = await run(process.execPath, [N3XCTL, '--socket', host.socket, ...args]);
-    if (created.code !== 0) throw new Error(created.stderr);
-    const pid = await until('it runs', 60_000, async () => {
-      const vm = await host.json<{ status: { pid?: number } }>(['vm', 'show', 'bench']);
-      return vm.status.pid;
-    });
-    const started = await startedAtMs(pid);
-    if (i > 0) toExec.push(started - before);
+    const ms = await create(host, 'bench', ['--flake', `path:${guest}#hello`, '--memory', '128M']);
+    if (i > 0) toExec.push(ms);
     const vm = await host.json<{ status: { currentRunner?: string } }>(['vm', 'show', 'bench']);
     if (vm.status.currentRunner === undefined) throw new Error('no runner');
     const buildStart = performance.now();
@@ -64,6 +71,7 @@ export async function benchCreate(cluster: Cluster): Promise<Figure[]> {
     { name: 'what n3x adds', value: round(whole - alone, 0), unit: 'ms', aim: 'under 200, n3xctl included' },
     // Both wait for the same machine: this holds also where it has other work.
     { name: 'vm create, in times of a cached nix build', value: round(whole / alone, 1), unit: 'x' },
+    await benchFromFlags(host),
   ];
 }
 
