@@ -52,7 +52,7 @@ done
 if [ -n "$settings_script" ]; then
   [ -z "$settings" ] || { mkdir -p /etc/n3x && echo "$settings" >/etc/n3x/settings; }
   sh -ec "$settings_script" || say "has no settings"
-  (cd /root && cat /run/n3x/vm/keys/root >>.ssh/authorized_keys) 2>/dev/null
+  (cd /root && cat /run/n3x/vm/ssh-keys >>.ssh/authorized_keys) 2>/dev/null
   # Adds networkd's files to the networks, in the form that the function static takes.
   for file in /run/systemd/network/*.network.d/*.conf; do
     [ ! -e "$file" ] || networks="$networks

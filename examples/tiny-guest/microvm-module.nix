@@ -137,9 +137,12 @@
           secretsScript = config.systemd.services.n3x-secrets.script or "";
           settingsScript = config.systemd.services.n3x-settings.script or "";
           settings = config.environment.etc."n3x/settings".text or "";
-          hasLogin = config.services.openssh.enable or false;
           freezeHook = config.environment.etc."n3x/freeze-hook".text or "";
-          sshKeys = config.users.users.root.openssh.authorizedKeys.keys or [ ];
+          sshKeys =
+            if config.services.openssh.enable or false then
+              config.users.users.root.openssh.authorizedKeys.keys or [ ]
+            else
+              [ ];
         };
       };
       declaredRunner = {

@@ -12,6 +12,7 @@ let
     # Modules ask whether microvm.nix knows an option.
     options.microvm = declared.microvm mergeTree;
     modulesPath = throw "tiny-guest has no NixOS modules to import from modulesPath";
+    utils = { };
     pkgs = {
       inherit system lib;
       stdenv.hostPlatform = { inherit system; };

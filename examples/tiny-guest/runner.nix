@@ -8,8 +8,7 @@
   microvm,
   # The options of systemd-networkd that the guest's init supports.
   networks ? { },
-  # Whether it has an ssh server, and keys that may log in as root beside those in its settings.
-  hasLogin ? false,
+  # Keys that may log in as root, beside those in its settings. Without any, no ssh server runs.
   sshKeys ? [ ],
   # The script of the service that unpacks the VM's settings, and the settings themselves if they have no disk.
   settingsScript ? "",
@@ -132,7 +131,7 @@ let
     deviceArgs = lib.escapeShellArgs (netArgs ++ volumeArgs ++ microvm.qemu.extraArgs);
     init = "${./guest-init.sh}";
     guestConfig = "${guestConfig}";
-    authorizedKeys = lib.optionalString (hasLogin && (sshKeys != [ ] || settingsScript != "")) "${authorizedKeys}";
+    authorizedKeys = if sshKeys == [ ] then "" else "${authorizedKeys}";
     freezeHook =
       if builtins.elem "tiny.agent" microvm.kernelParams then "${builtins.toFile "freeze-hook" freezeHook}" else "";
     preStart = microvm.preStart;

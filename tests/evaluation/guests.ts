@@ -1,5 +1,5 @@
 /** The guests that n3x writes: each hypervisor, the templates of QEMU, and the system that VMs share. */
-import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict';
+import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { helperCommand } from '@n3x/agent/drivers/microvm/helper-script';
@@ -221,6 +221,33 @@ function templateItems(): Item[] {
   ];
 }
 
+/** What the modules of users did before systems were shared, they still do. */
+const modulesItem: Item = {
+  name: 'guest/modules',
+  sources: SOURCES,
+  run: async (nix) => {
+    const volumes = ['/srv/db', '/data'].map((mountPoint, at) => ({ name: `v${at}`, sizeMib: 64, mountPoint }));
+    const module = textModule(`{ config, lib, ... }: {
+      nix.gc.automatic = true;
+      services.openssh.ports = [ ];
+      users.users.deploy = { isNormalUser = true; openssh.authorizedKeys = { inherit (config.users.users.root.openssh.authorizedKeys) keys; }; };
+      environment.etc.machine-id.source = lib.mkForce "/data/machine-id";
+      microvm.volumes = [ { image = "own.img"; size = 64; mountPoint = "/srv"; } ];
+    }`);
+    const input = testGuest('web', { volumes, sshKeys: [KEY], ...module });
+    const expression = `let inherit ((callFlake ./.).nixosConfigurations.web) config; in {
+      system = config.system.build.toplevel.drvPath;
+      early = map (path: config.fileSystems.\${path}.neededForBoot) [ "/srv/db" "/data" ];
+      hasOwnId = config.environment.etc.machine-id.enable;
+      script = config.systemd.services.n3x-settings.postStart;
+    }`;
+    const found = (await nix.evaluate(expression, writeFlake(input).files)) as Record<string, unknown>;
+    deepEqual([found['early'], found['hasOwnId']], [[false, true], true]);
+    match(String(found['script']), /for user in '?deploy'? '?root'?;/);
+    doesNotMatch(String(found['script']), /dport/);
+  },
+};
+
 /** Default VMs that differ in all that the system must not contain. */
 const sharedItem: Item = {
   name: 'guest/twenty',
@@ -248,6 +275,7 @@ export function guestItems(): Item[] {
   return [
     ...hypervisorSchema.options.flatMap((hypervisor) => SYSTEMS.map((system) => hypervisorItem(hypervisor, system))),
     ...templateItems(),
+    modulesItem,
     sharedItem,
   ];
 }

@@ -65,7 +65,10 @@ t.test('volumes keep the ids of users where NixOS cannot', async (t) => {
     return /user-ids.nix (\[[^\]]*\])/.exec(textOf(testGuest('db', { volumes })))?.[1]?.replace(/\s+/g, ' ');
   };
   t.equal(keepers('/data', '/fat', undefined, '/run/x', '/home'), '[ "/data" "/home" ]');
-  for (const path of ['/', '/var', '/var/lib']) t.equal(keepers('/data', path), undefined, path);
+  for (const path of ['/', '/var', '/var/lib']) {
+    t.equal(keepers(path), undefined, path);
+    t.equal(keepers('/data', path), '[ "/data" ]', 'a disk that comes later gets the ids from the older volume');
+  }
   t.equal(keepers(), undefined);
 });
 

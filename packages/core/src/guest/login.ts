@@ -14,13 +14,19 @@ export function opensSshPort({ sshKeys, interfaces, hypervisor }: InlineSource):
   return sshKeys !== undefined && (onlyHost || !HYPERVISOR_SUPPORT[hypervisor].vsock);
 }
 
-/** The module of the login. The user's modules can override it. */
+/**
+ * The module of the login. The user's modules can override it. A comment stands for the VM's keys among those of root.
+ * So a module that replaces root's keys shuts them out, and one that copies them to another user passes them on.
+ */
 export const LOGIN_MODULE = `# Lets the keys in this VM's settings log in as root.
-{ lib, ... }:
+{ config, lib, pkgs, ... }:
+let
+  mark = "# The keys of this VM follow.";
+  users = builtins.filter (user: builtins.elem mark user.openssh.authorizedKeys.keys) (builtins.attrValues config.users.users);
+in
 {
   services.openssh = {
     enable = lib.mkDefault true;
-    authorizedKeysFiles = [ "/run/n3x/vm/keys/%u" ];
     # The settings say whether the port is open.
     openFirewall = lib.mkOverride 1200 false;
     # A guest without a disk makes its host keys at each start, and an RSA key takes seconds.
@@ -34,7 +40,16 @@ export const LOGIN_MODULE = `# Lets the keys in this VM's settings log in as roo
     settings.KbdInteractiveAuthentication = lib.mkDefault false;
   };
   services.getty.autologinUser = lib.mkDefault "root";
-  # NixOS cannot see the keys, and would refuse users.mutableUsers = false.
-  users.allowNoPasswordLogin = lib.mkDefault true;
+  users.users.root.openssh.authorizedKeys.keys = [ mark ];
+
+  # A mount leaves nothing on the guest's disk, so a key that is taken away is gone at the next start.
+  systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable ''
+    for user in \${lib.escapeShellArgs (map (user: user.name) users)}; do
+      file=/etc/ssh/authorized_keys.d/$user
+      ! \${pkgs.util-linux}/bin/mountpoint -q "$file" || continue
+      { cat "$file"; echo; cat /run/n3x/vm/ssh-keys; } >"/run/n3x/vm/ssh-keys.$user"
+      \${pkgs.util-linux}/bin/mount --bind "/run/n3x/vm/ssh-keys.$user" "$file"
+    done
+  '';
 }
 `;

@@ -18,7 +18,7 @@ t.test('keys and forwarded ports are settings', async (t) => {
     settingsDisk(files).trimEnd(),
     [
       'n3x-settings-1',
-      `n3x/vm/keys/root ${KEY}`,
+      `n3x/vm/ssh-keys ${KEY}`,
       'n3x/vm/open-ssh yes',
       'n3x/vm/ports.nft tcp dport 80 accept',
       'n3x/vm/ports.nft udp dport 53 accept',

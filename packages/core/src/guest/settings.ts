@@ -22,7 +22,7 @@ export type GuestFiles = Readonly<Record<string, readonly string[]>>;
 export function guestFiles(source: InlineSource, allocation: Allocation): GuestFiles {
   const ports = new Set(source.forwards.map(({ protocol, guestPort }) => `${protocol} dport ${guestPort} accept`));
   return {
-    'n3x/vm/keys/root': source.sshKeys ?? [],
+    'n3x/vm/ssh-keys': source.sshKeys ?? [],
     'n3x/vm/open-ssh': opensSshPort(source) ? ['yes'] : [],
     'n3x/vm/ports.nft': [...ports],
     ...networkFiles(source, allocation),
@@ -70,7 +70,8 @@ let
   ports = "/run/n3x/vm/ports.nft";
   backend = config.networking.firewall.backend or (if config.networking.nftables.enable then "nftables" else "iptables");
   # A module that sets openFirewall decides alone.
-  opensSsh = config.services.openssh.enable && options.services.openssh.openFirewall.highestPrio > 1000;
+  inherit (config.services) openssh;
+  opensSsh = openssh.enable && openssh.ports != [ ] && options.services.openssh.openFirewall.highestPrio > 1000;
 in
 {
   systemd.services.n3x-settings = {
@@ -112,7 +113,7 @@ in
       done
     '';
     postStart = lib.optionalString opensSsh ''
-      [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString config.services.openssh.ports} >>\${ports}
+      [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString openssh.ports} >>\${ports}
     '';
   };
 

@@ -12,8 +12,14 @@ let
   machineId = builtins.replaceStrings [ "-" ] [ "" ] (toString uuid);
   hasName = hostName != "";
   hasId = uuid != null;
+  file = config.environment.etc.machine-id;
+  # Not if a module has written another id into that file, and not if /etc is an image.
   idComesAtStart =
-    hasId && config.environment.etc.machine-id.text == "\${machineId}\\n" && !(config.system.etc.overlay.enable or false);
+    hasId
+    && file.text == "\${machineId}\\n"
+    && file.source.text or file.text == file.text
+    && builtins.isAttrs (file.source or { })
+    && !(config.system.etc.overlay.enable or false);
 in
 {
   microvm.kernelParams =
@@ -64,7 +70,7 @@ in
   config = lib.mkMerge [
     {
       # Nix would bring the source of nixpkgs into the store disk, and cannot write to that disk anyway.
-      nix.enable = weak (microvm.writableStoreOverlay != null);
+      nix.enable = weak (microvm.writableStoreOverlay != null || config.nix.gc.automatic || config.nix.optimise.automatic);
       networking.useNetworkd = weak true;
       # The runner stops a guest with Ctrl-Alt-Del. On x86_64 it adds a keyboard controller, and a second one loses the
       # keys. On aarch64 it adds no keyboard.

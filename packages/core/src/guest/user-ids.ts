@@ -5,7 +5,7 @@
  */
 import type { Volume } from '../model/vm.ts';
 
-/** With a volume at one of these paths, NixOS remembers the ids itself. */
+/** On a volume at one of these paths, NixOS remembers the ids itself. It may have come after the other volumes. */
 const REMEMBERING = ['/', '/var', '/var/lib', '/var/lib/nixos'];
 /** Mounts that the initrd makes below these paths are hidden afterwards. */
 const HIDDEN = /^\/(?:run|dev|proc|sys)(?:\/|$)/;
@@ -14,7 +14,7 @@ const HIDDEN = /^\/(?:run|dev|proc|sys)(?:\/|$)/;
 export function idKeepers(volumes: readonly Volume[]): string[] {
   // Files on FAT have no owners.
   const paths = volumes.flatMap(({ mountPoint, fsType }) => (fsType === 'vfat' ? [] : (mountPoint ?? [])));
-  return paths.some((path) => REMEMBERING.includes(path)) ? [] : paths.filter((path) => !HIDDEN.test(path));
+  return paths.filter((path) => !REMEMBERING.includes(path) && !HIDDEN.test(path));
 }
 
 /**
@@ -23,28 +23,35 @@ export function idKeepers(volumes: readonly Volume[]): string[] {
  */
 export const USER_IDS_MODULE = `# Keeps the ids of users and groups on the volumes that hold their files.
 volumes:
-{ config, lib, pkgs, ... }:
+{ config, lib, pkgs, utils, ... }:
 let
   # Userborn and systemd-sysusers allocate ids in other ways.
   applies = !(config.services.userborn.enable or false || config.systemd.sysusers.enable or false);
+  # A file system that is mounted later would hide a volume below it.
+  isCovered = path: builtins.any (other: lib.hasPrefix "\${other.mountPoint}/" path && !utils.fsNeededForBoot other) (
+    builtins.attrValues config.fileSystems
+  );
   ids = pkgs.writeShellScript "n3x-user-ids" ''
     PATH=\${lib.makeBinPath [ pkgs.attr pkgs.coreutils pkgs.gzip pkgs.util-linux ]}
     name=trusted.n3x.ids files="uid-map gid-map auto-subuid-map" loaded=/run/n3x/ids
     ids_of() { getfattr --absolute-names --only-values --name=$name "$1" 2>/dev/null | gzip -dc 2>/dev/null; }
+    own_ids() { for file in $files; do [ ! -e $file ] || echo "$file $(tr -d '\\n' <$file)"; done; }
     mkdir -p /run/n3x /var/lib/nixos
     cd /var/lib/nixos || exit 0
 
     if [ "$1" = load ]; then
+      own_ids >$loaded
+      [ ! -s $loaded ] || exit 0
       for volume in \${lib.escapeShellArgs volumes}; do
         ids_of "$volume" >$loaded && [ -s $loaded ] && break
       done
       while read -r file map; do
-        case " $files " in *" $file "*) [ -e "$file" ] || printf %s "$map" >"$file" ;; esac
+        case " $files " in *" $file "*) printf %s "$map" >"$file" ;; esac
       done <$loaded
       exit 0
     fi
 
-    now=$(for file in $files; do [ ! -e $file ] || echo "$file $(tr -d '\\n' <$file)"; done)
+    now=$(own_ids)
     for volume in \${lib.escapeShellArgs volumes}; do
       mountpoint -q "$volume" || continue
       has=$(ids_of "$volume")
@@ -59,7 +66,9 @@ let
 in
 {
   # NixOS creates its users before it mounts other file systems.
-  fileSystems = lib.genAttrs volumes (_: { neededForBoot = lib.mkIf applies (lib.mkOverride 1200 true); });
+  fileSystems = lib.genAttrs volumes (path: {
+    neededForBoot = lib.mkIf (applies && !isCovered path) (lib.mkOverride 1200 true);
+  });
   system.activationScripts = lib.mkIf applies {
     n3x-load-ids = { deps = [ "specialfs" ]; text = "\${ids} load"; };
     users.deps = [ "n3x-load-ids" ];

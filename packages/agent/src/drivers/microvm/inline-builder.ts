@@ -113,7 +113,7 @@ export class InlineBuilder {
       return undefined;
     for (const source of sources) if (source === undefined || (await mayReadOwnValues(source))) return undefined;
     // The inputs of a module's flake may not be locked, and a rebuild must resolve those again.
-    const salt = sources.length === 0 ? 0 : vm.rebuilds;
+    const salt = sources.length === 0 || vm.rebuilds === 0 ? '' : `${vm.uid} ${vm.rebuilds}`;
 
     const fill = async (key: string, template: Template) => {
       const runner = await this.#fill(vm.name, template, input, signal);
@@ -125,7 +125,14 @@ export class InlineBuilder {
     const earlier = first === key ? undefined : await this.#templates.find(first, signal);
     if (typeof earlier === 'object' && earlier.notes.stateVersion === input.stateVersion)
       return await fill(first, earlier);
-    const template = await this.#templates.provide(key, () => this.#buildTemplate(vm.name, flake, signal), signal);
+    const template = await this.#templates
+      .provide(key, () => this.#buildTemplate(vm.name, flake, signal), signal)
+      .catch((error: unknown) => {
+        // A module may agree with the true values and conflict with a placeholder. Else the VM's own error says more.
+        const mayBeModule = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
+        if (!mayBeModule || inlineOf(vm).modules.length === 0) throw error;
+        return 'its modules do not work with a made-up VM';
+      });
     if (typeof template === 'object') return await fill(key, template);
     await this.#note(vm.name, `this VM is evaluated on its own: ${template}`);
     return undefined;

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { refuseWithoutKvm, releaseOf } from './runner.ts';
+import { isForOtherSystem, refuseWithoutKvm, releaseOf } from './runner.ts';
 
 t.test('a runner that needs KVM does not start without it, and the reason says so', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
@@ -36,4 +36,13 @@ t.test('the runner of an earlier n3xd names its release in the link to its syste
   t.equal(await release('nixos-system-db-12-26.11pre-git'), '26.11');
   t.equal(await release('tiny-guest-system'), undefined);
   t.equal(await releaseOf(directory), undefined);
+});
+
+t.test('the runner of a host with another architecture is known by its shell', async (t) => {
+  const runner = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
+  t.teardown(() => rm(runner, { recursive: true, force: true }));
+  await mkdir(join(runner, 'bin'));
+  await writeFile(join(runner, 'bin/microvm-run'), '#!/bin/sh\nexec qemu\n');
+  const [isArm, onArm] = [process.arch === 'arm64', await isForOtherSystem(runner, 'aarch64-linux')];
+  t.same([await isForOtherSystem(runner, 'x86_64-linux'), onArm], [isArm, !isArm]);
 });

@@ -1,8 +1,9 @@
 /** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
-import { readFile, readlink } from 'node:fs/promises';
+import { open, readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SYSTEM_LINK } from '@n3x/core/guest/fill-template';
 import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
+import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
 import { DriverFailure } from './failure.ts';
 import { findForeignProcesses } from './foreign-process.ts';
@@ -64,6 +65,18 @@ export async function releaseOf(runner: string): Promise<string | undefined> {
     if (isMissing(error) || (error as NodeJS.ErrnoException).code === 'EINVAL') return undefined;
     throw error;
   }
+}
+
+/** The field `e_machine` of a program for each system (elf(5)). */
+const ELF_MACHINE: Readonly<Record<NixSystem, number>> = { 'x86_64-linux': 62, 'aarch64-linux': 183 };
+
+/** Whether a runner was built on a host of another architecture. The shell of its start script shows that. */
+export async function isForOtherSystem(runner: string, system: NixSystem): Promise<boolean> {
+  const shell = /^#! *(\S+)/.exec(await readFile(join(runner, 'bin/microvm-run'), 'latin1'))?.[1];
+  if (shell === undefined || !(await exists(shell))) return false;
+  await using file = await open(shell);
+  const { buffer } = await file.read(Buffer.alloc(20), 0, 20, 0);
+  return buffer.toString('latin1', 1, 4) === 'ELF' && buffer.readUInt16LE(18) !== ELF_MACHINE[system];
 }
 
 /** A port of the host that a runner forwards to its guest. */

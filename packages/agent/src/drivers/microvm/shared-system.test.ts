@@ -92,6 +92,9 @@ t.test('a module that reads or sets a value of its VM gets the true one', async 
   const vm = { ...plain, spec: { ...plain.spec, source: { ...plain.spec.source, modules } } };
   t.match(await script(await build(host, vm)), /is-db/, 'also from a flake');
 
+  const repeating = await inlineVm('same', { modules: '{ networking.hostName = "same"; microvm.mem = 192; }' });
+  t.match((await build(host, repeating)).log, /evaluated on its own: its modules do not work with a made-up VM/);
+
   const forced = await build(
     host,
     await inlineVm('more', { modules: '{ lib, ... }: { microvm.vcpu = lib.mkForce 2; }' }),

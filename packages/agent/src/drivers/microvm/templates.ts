@@ -35,7 +35,7 @@ export interface TemplatesContext {
 }
 
 /** The key of a template. `salt` tells equal flakes apart. */
-export function templateKey({ files }: WrittenFlake, salt: number): string {
+export function templateKey({ files }: WrittenFlake, salt: string): string {
   return createHash('sha256')
     .update(JSON.stringify([files, salt]))
     .digest('hex')

@@ -13,6 +13,7 @@ import { DriverFailure } from './failure.ts';
 import { storedSource } from './flake-lock.ts';
 import { InlineBuilder, type InlineContext } from './inline-builder.ts';
 import { exists } from './layout.ts';
+import { isForOtherSystem } from './runner.ts';
 import { Slots } from './slots.ts';
 
 /** Everything that building needs. */
@@ -41,7 +42,8 @@ export class VmBuilder {
   /** The runner of a VM. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
     const { made } = vm;
-    if (made !== undefined && (await this.#obtain(vm.name, made.runner, signal))) {
+    const isHere = made !== undefined && (await this.#obtain(vm.name, made.runner, signal));
+    if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
     await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
