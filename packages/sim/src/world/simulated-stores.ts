@@ -116,6 +116,7 @@ export class SimulatedStores {
     const cancels = new Map<number, boolean>();
     return {
       watch: (vms) => driver.watch(vms),
+      keepSources: (sources) => driver.keepSources(sources),
       cancel: (token) => (cancels.has(token) ? cancels.set(token, true) : driver.cancel(token)),
       perform: (token, action) => {
         const runner = action.type === 'build' ? action.vm.made?.runner : undefined;
