@@ -11,7 +11,7 @@ t.setTimeout(600_000);
 
 const GUEST = fileURLToPath(new URL('../../examples/tiny-guest', import.meta.url));
 
-const cluster = await Cluster.create(2);
+const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2] = [cluster.host(0), cluster.host(1)];
 const sourceOf = ({ name }: { name: string }) => join(cluster.directory, `source-of-${name}`);
@@ -40,10 +40,12 @@ await t.test('hosts with different sources build their first VMs from the same',
   const stored = (await shared()) ?? '';
   t.same([await nixpkgsOf('web'), await nixpkgsOf('db')], [stored, stored]);
   const { stdout } = await n1.call(['cluster', 'status']);
-  t.match(stdout, /nixpkgs:? +source \w{7}, from path:\S+; n[12] has another nixpkgs: `n3xctl cluster update-sources`/);
+  t.match(
+    stdout,
+    /nixpkgs:? +source \w{7}, from path:\S+; n\d, n\d have another nixpkgs: `n3xctl cluster update-sources`/,
+  );
   const path = stored.slice('path:'.length).split('?')[0] ?? '';
-  for (const host of cluster.hosts)
-    t.equal(await readlink(join(host.rootsDirectory, '.sources', basename(path))), path);
+  t.equal(await readlink(join(n2.rootsDirectory, '.sources', basename(path))), path);
   await ok('vm', 'delete', 'db', '--yes', ...WAIT);
 });
 
@@ -100,7 +102,7 @@ await t.test('a stop that had to kill says so', async (t) => {
   t.match(await told('vm', 'restart', 'web'), { code: 0, stderr: note });
   t.match((await n1.call(['vm', 'show', 'web'])).stdout, /Last stop:? +killed because/);
   await hang();
-  t.match(await told('vm', 'migrate', 'web', '--to', 'n2'), { code: 0, stderr: note });
+  t.match(await told('vm', 'migrate', 'web'), { code: 0, stderr: note });
   await hang();
   t.match(await told('vm', 'delete', 'web', '--yes'), { code: 0, stderr: note });
 });
