@@ -34,10 +34,17 @@ t.test('the log has the build, the switch, the checks and the way back, also for
   const text = await logOf(host);
   const [command, ...rest] = text.trim().split('\n');
   t.match(command, /^\$ nixos-rebuild build --flake test:\S+#n1 /);
+  const switching = [
+    'activating the configuration...',
+    'restarting sysinit-reactivation.target',
+    'warning: the following units failed: old.service',
+  ].map((line) => `${AT} ${line}`);
   t.same(rest, [
     `${AT} from ${old} to ${next}: live`,
+    ...switching,
     `${AT} the checks passed`,
     `${AT} going back to ${old}: nginx is down`,
+    ...switching,
     `${AT} the host runs ${old}`,
   ]);
   t.equal(await logOf(host, 1), `${rest.at(-1)}\n`);
