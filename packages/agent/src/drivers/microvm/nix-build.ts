@@ -50,6 +50,8 @@ export interface BuiltRunner {
 export const ROOTS = '.build';
 /** Time limit in ms for listing a flake's configurations. That only improves a message, so nobody hears of this limit. */
 const LIST_TIMEOUT_MS = 20_000;
+/** Time limit in ms for asking whether a path is valid. A failover waits for the answer. */
+const VALID_TIMEOUT_MS = 10_000;
 /** Maximum number of remembered builds. */
 const REMEMBERED = 1024;
 
@@ -111,6 +113,16 @@ export class Nix {
     } finally {
       await log.end();
     }
+  }
+
+  /** Whether Nix says that a store path is not valid. False if Nix fails or is slow, so that VMs start without it. */
+  async isInvalid(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const argv = [storeProgram(this.#options.binary), '--check-validity', '--print-invalid', path] as const;
+    const { code, stdout } = await callNix(this.#exec, this.#options, directory, argv, {
+      timeoutMs: VALID_TIMEOUT_MS,
+      signal,
+    });
+    return code === 0 && stdout.trim() === path;
   }
 
   /** Fetches a store path from a binary cache, and roots it. Returns whether a cache had it. */

@@ -33,6 +33,8 @@ export class VmBuilder {
   readonly #inline: InlineBuilder;
   /** Runners are copied one at a time, because most of them share their system. They do not wait for builds. */
   readonly #copies = new Slots(1);
+  /** A binary cache may be slow or out of reach, so downloads have their own queue. */
+  readonly #downloads = new Slots(1);
 
   constructor(context: BuilderContext) {
     this.#context = context;
@@ -59,13 +61,15 @@ export class VmBuilder {
   /** Whether a runner is in the store, or could be brought there without an evaluation. */
   async #obtain(name: string, runner: string, signal: AbortSignal): Promise<boolean> {
     const { fetchPath, layout, nix } = this.#context;
-    const isHere = () => exists(`${runner}/bin/microvm-run`);
-    if (await isHere()) return true;
-    const copy = async () =>
+    const directory = layout.directory(name);
+    // Nix unpacks in place, so a copy that was cut off leaves a part of the files.
+    const isHere = async () =>
+      (await exists(`${runner}/bin/microvm-run`)) && !(await nix.isInvalid(runner, directory, signal));
+    return (
       (await isHere()) ||
-      (await fetchPath(name, runner, signal)) ||
-      (await nix.substitute(runner, layout.directory(name), signal));
-    return await this.#copies.run(copy, signal);
+      (await this.#copies.run(async () => (await isHere()) || (await fetchPath(name, runner, signal)), signal)) ||
+      (await this.#downloads.run(() => nix.substitute(runner, directory, signal), signal))
+    );
   }
 
   /** Repeats an earlier build from the same sources. */
