@@ -58,7 +58,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     },
     rewrites: [
       {
-        find: "if (found.isOver) return ended(found.decision === 'keep' && found.message === '',",
+        find: "if (found.isOver)\n    return ended(found.decision === 'keep' && found.message === '',",
         replace: "if (found.isOver) return found.decision === 'keep' ? act({ type: 'forget', token }) : ended(false,",
       },
     ],
@@ -118,7 +118,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'reported-before-it-holds', summary: 'a host reports a decision before it has taken effect', ...COMMON },
     rewrites: [
       {
-        find: "if (found.isOver) return ended(found.decision === 'keep' && found.message === '',",
+        find: "if (found.isOver)\n    return ended(found.decision === 'keep' && found.message === '',",
         replace: "if (found.isOver || found.decision === 'keep') return ended(found.decision === 'keep',",
       },
     ],
@@ -132,7 +132,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     },
     rewrites: [
       {
-        find: "if (found.isOver) return ended(found.decision === 'keep' && found.message === '',",
+        find: "if (found.isOver)\n    return ended(found.decision === 'keep' && found.message === '',",
         replace: "if (found.isOver || found.decision === 'back') return ended(found.decision === 'keep',",
       },
     ],
