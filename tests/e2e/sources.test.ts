@@ -40,10 +40,7 @@ await t.test('hosts with different sources build their first VMs from the same',
   const stored = (await shared()) ?? '';
   t.same([await nixpkgsOf('web'), await nixpkgsOf('db')], [stored, stored]);
   const { stdout } = await n1.call(['cluster', 'status']);
-  t.match(
-    stdout,
-    /nixpkgs:? +source \w{7}, from path:\S+; n\d, n\d have another nixpkgs: `n3xctl cluster update-sources`/,
-  );
+  t.match(stdout, /nixpkgs:? +source \w{7}, from path:\S+; n\d, n\d have another nixpkgs, which guests do not use/);
   const path = stored.slice('path:'.length).split('?')[0] ?? '';
   t.equal(await readlink(join(n2.rootsDirectory, '.sources', basename(path))), path);
   await ok('vm', 'delete', 'db', '--yes', ...WAIT);

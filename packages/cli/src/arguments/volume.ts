@@ -32,6 +32,16 @@ export function parseDisk(text: string): VolumeInput {
   throw new UsageError(`--disk: "${text}" is too small for a guest: the least is ${DISK_MIB_MIN}M${hint}`);
 }
 
+/** A warning for a volume at `/` that was not asked for with `--disk`, and is smaller than that allows. */
+export function smallDiskNotes(volumes: readonly AskedVolume[]): string[] {
+  const small = volumes.filter(
+    ({ mountPoint, sizeMib = DISK_MIB_MIN }) => mountPoint === DISK_MOUNT && sizeMib < DISK_MIB_MIN,
+  );
+  return small.map(
+    ({ name }) => `${name} is the guest's whole disk, and with less than ${DISK_MIB_MIN}M the guest may not boot`,
+  );
+}
+
 /** Reads a mount point. Throws `UsageError`; `flag` is named in it. */
 export function parseMountPoint(flag: string, text: string): string {
   if (text.startsWith('/')) return text;

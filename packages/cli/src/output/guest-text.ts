@@ -27,13 +27,13 @@ export function keepsAllFiles({ volumes }: InlineSource): boolean {
   return volumes.some(({ mountPoint }) => mountPoint === '/');
 }
 
-/** Which files of a guest outlast a stop. */
-export function filesText(source: InlineSource): string {
+/** Which files of a guest outlast a stop. `remedy` is what would give it a disk. */
+export function filesText(source: InlineSource, remedy = '--disk SIZE'): string {
   if (keepsAllFiles(source)) return 'all its files last';
   const { volumes, modules } = source;
   const paths = volumes.flatMap(({ mountPoint }) => mountPoint ?? []);
   const own = modules.length === 0 ? '' : ', except for what its modules mount';
-  if (paths.length === 0) return `starts empty each time${own} (--disk SIZE keeps its files)`;
+  if (paths.length === 0) return `starts empty each time${own} (${remedy} keeps its files)`;
   return printable(`only files in ${paths.join(', ')} last, the rest starts empty each time${own}`);
 }
 

@@ -2,6 +2,7 @@
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';
+import { revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
 import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
@@ -128,6 +129,14 @@ function volumePlace(vm: VmView, name: string): string {
   return volume.created ? `, ${volume.uid} on ${volume.place?.host ?? 'no host'}${pool}${kept}` : `${pool}${kept}`;
 }
 
+/** The versions of the cluster's sources that the VM has. `cluster status` shows those of new builds in the same form. */
+function builtFrom({ status }: VmView): (readonly [string, string])[] {
+  const versions = (status.built?.pins ?? []).flatMap((pin) =>
+    pin.role === undefined ? [] : [`${SOURCE_NAMES[pin.role]} ${revisionText(pin)}`],
+  );
+  return versions.length === 0 ? [] : [['Built from', printable(versions.join(', '))]];
+}
+
 function inlineFields(vm: VmView): (readonly [string, string])[] {
   const { source } = vm.spec;
   if (source.kind === 'flake') return [];
@@ -136,7 +145,8 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
       `Volume ${volume.name}`,
       `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)} ${volume.fsType}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
     ]),
-    ['Files', filesText(source)],
+    ['Files', filesText(source, `\`n3xctl volume create ${vm.name} root:SIZE:/\``)],
+    ...builtFrom(vm),
     ...(vm.stateVersion === undefined ? [] : [['State version', vm.stateVersion] as const]),
     ...source.modules.map((module): readonly [string, string] => [
       'Module',

@@ -34,7 +34,7 @@ function hasData(vm: Vm, host: string): Why {
   return {
     reason: 'HasData',
     message: isKnown ? `has volumes on ${host}` : `has its own flake, which may keep data on ${host}`,
-    remedy: `${isKnown ? 'keep a backup of its data. ' : ''}${isKnown ? 'If' : 'if'} it needs no data, create it with --disposable`,
+    remedy: `${isKnown ? 'keep a backup of its data, or give it --max-loss on a pool with snapshots. ' : ''}${isKnown ? 'If' : 'if'} it needs no data, create it with --disposable`,
   };
 }
 

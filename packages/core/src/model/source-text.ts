@@ -65,6 +65,7 @@ export function otherSourcesText(
   const named = (newer.length > 0 ? newer : others).map(({ name }) => name);
   const more = named.length > HOSTS_NAMED ? ` and ${named.length - HOSTS_NAMED} more` : '';
   const who = `${named.slice(0, HOSTS_NAMED).join(', ')}${more} ${named.length === 1 ? 'has' : 'have'}`;
-  const what = `${newer.length > 0 ? 'a newer' : 'another'} ${SOURCE_NAMES[role]}`;
-  return `${who} ${what}: \`n3xctl cluster update-sources\` there gives it to new builds`;
+  // The cluster's source may have been chosen on purpose, so only a newer one comes with advice.
+  if (newer.length === 0) return `${who} another ${SOURCE_NAMES[role]}, which guests do not use`;
+  return `${who} a newer ${SOURCE_NAMES[role]}: \`n3xctl cluster update-sources\` there gives it to new builds`;
 }

@@ -137,3 +137,19 @@ t.test(
     t.same(host.observed[0]?.built?.pins, pins);
   },
 );
+
+t.test('a flake that is neither nixpkgs nor microvm.nix does not become a source of the cluster', async (t) => {
+  await using host = await TestHost.create();
+  const { signal } = new AbortController();
+  const empty = join(host.directory, 'empty');
+  await mkdir(empty);
+  await writeFile(join(empty, 'flake.nix'), '{ outputs = _: { }; }');
+  const refused = (message: RegExp) => ({ code: 'N3X_REFUSED', message });
+  const { sources } = host.driver;
+  await t.rejects(
+    sources.latest({ nixpkgs: `path:${empty}` }, signal),
+    refused(/is not nixpkgs: it has no lib.nixosSystem/),
+  );
+  await t.rejects(sources.latest({ microvm: `path:${empty}` }, signal), refused(/is not microvm.nix/));
+  t.same(Object.keys(await sources.latest({}, signal)), ['nixpkgs', 'microvm']);
+});

@@ -154,7 +154,7 @@ export class InlineBuilder {
       await this.#note(name, `this VM is evaluated on its own: n3x does not know the form of ${template.path}`);
       return undefined;
     }
-    await this.#note(name, `this VM needs no evaluation: its runner is made from ${template.path}`);
+    await this.#note(name, `the runner is made from the template ${template.path}, which needs no further evaluation`);
     await layout.writeFile(name, FILLED, text);
     const path = layout.path(name, FILLED);
     const target = { ref: path, attribute: name, directory: layout.directory(name) };

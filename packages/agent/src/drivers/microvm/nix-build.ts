@@ -203,6 +203,14 @@ export class Nix {
     }
   }
 
+  /** Whether Nix says that a flake has no such output. `nixpkgs` replaces its input of that name, to spare a download. */
+  async lacks(ref: string, output: string, nixpkgs: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const args = ['eval', '--override-input', 'nixpkgs', nixpkgs, `${ref}#${output}`, '--apply', '_: true'];
+    const options = { timeoutMs: this.#options.buildTimeoutMs, signal };
+    const { stderr } = await this.#call(directory, [this.#options.binary, ...args], options);
+    return NO_ATTRIBUTE.test(stderr);
+  }
+
   /** What the target's reference resolves to now. Fetches it as well. Undefined when Nix cannot tell. */
   async #lock(target: BuildTarget, log: BuildLog, signal: AbortSignal): Promise<LockedTarget | undefined> {
     const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
@@ -306,11 +314,12 @@ export class Nix {
       ],
       { timeoutMs: LIST_TIMEOUT_MS, signal },
     );
-    if (result.code !== 0) return /does not provide attribute/.test(result.stderr) ? [] : undefined;
+    if (result.code !== 0) return NO_ATTRIBUTE.test(result.stderr) ? [] : undefined;
     return answerOf(z.array(z.string()), result, target);
   }
 }
 
+const NO_ATTRIBUTE = /does not provide attribute/;
 /** Nix prints this when Git, or the library in its place, refuses to read a repository. There are other causes too. */
 const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
 

@@ -28,7 +28,7 @@ t.test('the second VM needs no evaluation, and boots with its own name, size and
   const vm = { ...plain, spec: { ...plain.spec, memoryMib: 200 } };
   const second = await build(host, vm);
   t.notMatch(second.log, EVALUATES);
-  t.match(second, { template: first.template, system: first.system, log: /needs no evaluation/ });
+  t.match(second, { template: first.template, system: first.system, log: /needs no further evaluation/ });
   t.match(await readRunner(second.runner), { vsockCid: 101 });
   t.match(await readForwards(second.runner), [{ hostPort: webPort(vm), guestPort: 80 }]);
   const { stdout } = await exec(['nix-store', '--query', '--references', second.runner], { timeoutMs: 60_000 });

@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
+import { SOURCE_NAMES } from '@n3x/core/model/source-text';
 import type { SourceRefs } from '@n3x/core/model/sources';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -15,6 +16,9 @@ import { Nix } from './nix-build.ts';
 import type { NixOptions } from './nix-calls.ts';
 import { SourceStore } from './source-store.ts';
 import { fetchPath, type StorePeer } from './store-exchange.ts';
+
+/** The output of each source that guests are built with. */
+const NEEDED: Readonly<Record<SourceRole, string>> = { nixpkgs: 'lib.nixosSystem', microvm: 'nixosModules.microvm' };
 
 /** Where Nix runs and logs when it works for no VM's directory. VM names never begin with a dot. */
 const DIRECTORY = '.sources';
@@ -63,7 +67,18 @@ export class SourceKeeper {
       const refs = SOURCE_ROLES.some((role) => asked[role] !== undefined) ? asked : context;
       for (const role of SOURCE_ROLES) {
         const ref = refs[role];
-        if (ref !== undefined) found[role] = await resolveSource(context, { name: '' }, ref, true, signal);
+        if (ref === undefined) continue;
+        const pin = await resolveSource(context, { name: '' }, ref, true, signal);
+        found[role] = pin;
+        const nixpkgs = found.nixpkgs?.stored ?? context.nixpkgs;
+        const nix = new Nix(this.#options.settings().nix);
+        if (await nix.lacks(pin.stored ?? ref, NEEDED[role], nixpkgs, context.layout.directory(''), signal)) {
+          throw new DriverFailure(
+            'Unsupported',
+            `${ref} is not ${SOURCE_NAMES[role]}: it has no ${NEEDED[role]}`,
+            false,
+          );
+        }
       }
     } catch (error) {
       if (!(error instanceof DriverFailure)) throw error;

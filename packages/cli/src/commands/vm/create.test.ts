@@ -310,6 +310,7 @@ t.test('--disk is a volume at /, and the answer says which files last', async (t
   t.match((await run('--disk', '20G', '--volume', 'data:1G:/data')).stdout, ', all its files last,');
   const volumes = [{ name: 'root', sizeMib: 20_480, mountPoint: '/' }, { name: 'data' }];
   t.match(api.requests.at(-1)?.body, { spec: { source: { volumes } } });
+  t.match((await run('--volume', 'root:1M:/')).stderr, /with less than 256M the guest may not boot/);
   const sent = api.requests.length;
   t.match(await run('--disk', '20'), { code: 2, stderr: /--disk: "20" is too small.*did you mean 20G/ });
   t.match(await run('--disk', 'big'), { code: 2, stderr: /--disk: / });

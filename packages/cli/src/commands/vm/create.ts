@@ -7,6 +7,7 @@ import { callerKeys } from '../../arguments/ssh-keys.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { asBefore } from '../../arguments/vm-defaults.ts';
 import { namingFlags, type VmCreateFlags, vmRequest } from '../../arguments/vm-request.ts';
+import { smallDiskNotes } from '../../arguments/volume.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { filesText, guestText, keepsAllFiles } from '../../output/guest-text.ts';
@@ -36,6 +37,8 @@ export async function create(context: Context, args: readonly string[], options:
     return context.client.call('getVolume', { deadline: context.requestDeadline(), params: { ref }, query });
   };
   const request = await vmRequest(name, options, context.pathBase, findVolume, () => callerKeys(env));
+  const { source } = request.spec;
+  if (source.kind === 'inline') tellNotes(context, smallDiskNotes(source.volumes ?? []));
   await namingFlags(request, () => send(context, request, options));
 }
 

@@ -63,7 +63,10 @@ function common(command: Command): void {
     )
     .option('--vcpu <n>', 'virtual CPUs (default: 1)')
     .option('--memory <size>', 'memory, for example 512M or 4G (default: 1G)')
-    .option('--disk <size>', 'keep all its files on a disk of this size (default: it starts empty each time)')
+    .option(
+      '--disk <size>',
+      'a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time)',
+    )
     .addOption(
       repeated(
         '--volume <volume>',

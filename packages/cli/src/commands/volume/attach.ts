@@ -1,7 +1,7 @@
 /** The verbs that attach volumes to existing VMs, and detach them. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { UsageError } from '../../arguments/usage-error.ts';
-import { parseMountPoint, parseVolume } from '../../arguments/volume.ts';
+import { parseMountPoint, parseVolume, smallDiskNotes } from '../../arguments/volume.ts';
 import type { Context } from '../../context.ts';
 
 type Changed = RouteResult<'attachVolume'>;
@@ -72,5 +72,6 @@ export async function create(context: Context, args: readonly string[]): Promise
     query: {},
     body: { ...asked, sizeMib },
   });
+  context.warn(smallDiskNotes([{ ...asked, sizeMib }]));
   await show(context, asked.name, answer, `created as ${asked.name} of VM ${name}`);
 }

@@ -32,6 +32,9 @@ export async function grow(
   const volume = waits ? await waitForImage(context, 'growing', uid, whole) : answer.volume;
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
+  if (answer.changed && before.vm !== null && !context.structured && !context.quiet) {
+    context.note('note: a guest that n3x describes grows its file system at its next start');
+  }
   await context.show({ ...answer, volume }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }
 
