@@ -85,6 +85,8 @@ const STOPPED: readonly (readonly [string, string, boolean])[] = [
   ['what wants it is inactive too', 'WantedBy=graphical.target\n', false],
   ['it is masked', `LoadState=masked\n${WANTED}`, false],
   ['its condition is not met', `ConditionTimestampMonotonic=7\n${WANTED}`, false],
+  ['it now runs once and ends', `Type=oneshot\nRemainAfterExit=no\n${WANTED}`, false],
+  ['it runs once and should remain', `Type=oneshot\nRemainAfterExit=yes\n${WANTED}`, true],
   ['its socket listens', `TriggeredBy=sshd.socket\n${WANTED}`, false],
 ];
 for (const [what, properties, mustRun] of STOPPED) {

@@ -63,7 +63,7 @@ export class Units {
     const others = units.filter((unit) => !active.has(unit) && !NOT_JUDGED.test(unit));
     if (others.length === 0) return [];
     const names = ['Id', 'LoadState', 'ActiveState', 'Job', 'Result', 'ConditionResult', 'ConditionTimestampMonotonic'];
-    const properties = `--property=${[...names, ...WANTED_BY, ...RELIEVED_BY].join(',')}`;
+    const properties = `--property=${[...names, 'Type', 'RemainAfterExit', ...WANTED_BY, ...RELIEVED_BY].join(',')}`;
     const { stdout } = await this.#must(['systemctl', 'show', properties, '--', ...others]);
     return stdout.split('\n\n').flatMap((block) => {
       const of = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(block)?.[1] ?? '';
@@ -74,6 +74,8 @@ export class Units {
       const isSkipped =
         (of('ConditionResult') === 'no' && of('ConditionTimestampMonotonic') !== '0') ||
         of('Result') === 'exec-condition';
+      // The new system may have made it a service that is inactive after each run.
+      if (of('Type') === 'oneshot' && of('RemainAfterExit') === 'no') return [];
       if (of('ActiveState') !== 'inactive' || isGone || isSkipped || !anyActive(WANTED_BY) || anyActive(RELIEVED_BY))
         return [];
       return [{ unit: of('Id'), isQueued: !['', '0'].includes(of('Job')) }];
