@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { allFiles, ROOT } from '../architecture/sources.ts';
 import { type Item, runItem } from './item.ts';
 import { allItems } from './items.ts';
-import { type Setup, whyUnfit } from './nix.ts';
+import { evaluate, type Setup, whyUnfit } from './nix.ts';
 import { changed, type Fingerprints, fingerprints, remember } from './record.ts';
 import { Store } from './store.ts';
 
@@ -108,6 +108,8 @@ try {
   for (const file of allFiles()) cpSync(join(ROOT, file), join(n3x, file), { verbatimSymlinks: true });
   const store = new Store(join(directory, 'store'));
   const setup = { program, flakes: { nixpkgs, microvm, n3x }, directory, store, signal: ending.signal };
+  // Two processes of Nix cannot create the database of a store at the same time.
+  await evaluate(setup, 'builtins.toFile "first" ""');
   const passed = await runAll(setup, items, current, jobs);
   console.log(`\n${passed} of ${items.length} passed${ending.signal.aborted ? ' before the interruption' : ''}`);
   process.exitCode = passed === items.length ? 0 : 1;

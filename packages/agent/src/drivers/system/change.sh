@@ -136,13 +136,13 @@ activate() {
 }
 
 read_activation() {
-  code=1 stage=untouched failures= explained=
+  code=1 stage=untouched failures= explained= fatal=
   while IFS= read -r line; do
     case $line in
       '') continue ;;
       'n3x-exit-code '*) code=${line#* } && break ;;
       *'stopping the following units'* | *'activating the configuration...') [ $stage = complete ] || stage=begun ;;
-      *'restarting sysinit-reactivation.target') stage=complete ;;
+      *'restarting sysinit-reactivation.target') stage=complete fatal= ;;
       'warning: the following units failed'*) explained=yes ;;
       *'Failed to run activate script' | 'Failed to '*' user unit '* | 'warning: user activation '*) failure ;;
       'Failed to start '* | 'Failed to stop '* | 'Failed to restart '* | 'Failed to reload '*)
@@ -151,10 +151,14 @@ read_activation() {
         # With boot counting, systemd-bless-boot fails whenever it runs twice in a boot.
         [ $stage != complete ] || [ "$unit" = systemd-bless-boot.service ] || grep -qxF -e "$unit" "$here/failed" || failure
         ;;
-      'Error: '* | 'Unable to list users'* | 'Could not '*' lock' | 'Pre-switch check'*) failure ;;
+      # An activation script may print this too, and go on.
+      'Error: '*) if [ $stage = complete ]; then failure; else fatal=$line; fi ;;
+      'Unable to list users'* | 'Could not '*' lock' | 'Pre-switch check'*) failure ;;
     esac
     printf '%s\n' "$line" >&2
   done
+  line=$fatal
+  [ -z "$line" ] || failure
   case $code in
     0) failures= ;;
     4) [ $stage = complete ] && [ -n "$explained" ] || failures=${failures:-no reason given} ;;

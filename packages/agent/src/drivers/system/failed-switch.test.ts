@@ -31,6 +31,8 @@ const SWITCHES: readonly (readonly [string, string, RegExp])[] = [
   ['a job of such a unit', says('Failed to start old.service'), /^$/],
   ['the unit that marks a boot as good', says('Failed to start systemd-bless-boot.service'), /^$/],
   ['a complaint of an activation script that goes on', 'echo "Failed to stop x.service: not loaded"; code=4', /^$/],
+  ['an error of an activation script that goes on', 'echo "Error: ipv4: Address already assigned."; code=4', /^$/],
+  ['an error that ends the program', 'echo "Error: Failed to open dbus connection"; exit 1', /open dbus connection$/],
   ['a process that an activation script leaves', '(sleep 1000 &)', /^$/],
   ['a reload', says('Failed to reload firewall.service'), /\(exit code 4\): Failed to reload firewall\.service$/],
   ['a refused start', says('Failed to start site.service: Unit db.service not found.'), /site\.service: Unit db/],
