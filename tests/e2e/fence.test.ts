@@ -56,7 +56,7 @@ await t.test('a daemon that hangs loses its VM to another host, and comes back t
   await until('nothing is left of it', LEASE_MS, async () => {
     const left = [...(await readdir(first.host.stateDirectory)), ...(await readdir(first.host.rootsDirectory))];
     // The default pool of volumes.
-    return left.every((entry) => entry === '.volumes');
+    return left.every((entry) => ['.volumes', '.sources'].includes(entry));
   });
   await until('it says why', LEASE_MS, async () => /fence\.fired/.test(await first.host.log()));
   t.match((await asked.ctl(['host', 'orphans'], { timeoutMs: 60_000 })).stdout, /^no leftovers/);

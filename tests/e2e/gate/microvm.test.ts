@@ -59,9 +59,9 @@ async function running(host: Host, name: string): Promise<ProcessIdentity> {
   });
 }
 
-/** Entries of a directory, without the default pool of volumes. Empty when it is missing. */
+/** Entries of a directory that belong to VMs: not the default pool, nor the cluster's sources. Empty when it is missing. */
 const entries = async (directory: string): Promise<string[]> =>
-  (await readdir(directory).catch(() => [])).filter((entry) => entry !== '.volumes');
+  (await readdir(directory).catch(() => [])).filter((entry) => entry !== '.volumes' && entry !== '.sources');
 
 /** Does something while `vm logs -f` runs on a host, and waits for what it shall show. */
 async function whileFollowing(host: Host, name: string, work: () => Promise<void>, shows: RegExp): Promise<void> {
@@ -107,6 +107,7 @@ await t.test('created on one host, it boots on the host it is meant for', async 
     ['booted-web', 'web'],
     'what it was built from is kept from the garbage collector',
   );
+  t.match(await readdir(join(n3.rootsDirectory, '.sources')), [/-source$/], 'and so are its sources');
   t.same([...(await entries(n1.stateDirectory)), ...(await entries(n2.stateDirectory))], [], 'and nothing elsewhere');
 });
 
