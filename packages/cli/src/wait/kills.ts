@@ -1,6 +1,6 @@
 /** After a wait: says which guests had to be killed on the way. */
 import { N3xError } from '@n3x/core/base/errors';
-import { STOPPED_HARD } from '@n3x/core/model/killed';
+import { STOPPED_HARD } from '@n3x/core/model/killed-text';
 import { ConnectionError } from '../client/connection-error.ts';
 import { Deadline } from '../client/deadline.ts';
 import type { Context } from '../context.ts';

@@ -220,7 +220,8 @@ t.test('reports are made once', (t) => {
   const host = new Host();
   host.run();
   host.settle();
-  t.same(host.look(), { actions: [], reports: [], removed: [], built: [], back: [], ports: [], unwanted: [] });
+  const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [] };
+  t.same(host.look(), { ...told, actions: [], unwanted: [] });
   t.end();
 });
 

@@ -9,13 +9,13 @@ import { COMMAND_FORMATS } from './command.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
+import { arbitraryBuildCommand } from './test-arbitrary-builds.ts';
 import { arbitraryPlan } from './test-arbitrary-collections.ts';
 import { hostKeyCommands } from './test-arbitrary-host-keys.ts';
 import { arbitraryMove } from './test-arbitrary-moves.ts';
 import { arbitraryRollout } from './test-arbitrary-rollouts.ts';
 import { arbitrarySecretCommand } from './test-arbitrary-secrets.ts';
 import { arbitrarySetCommand } from './test-arbitrary-sets.ts';
-import { arbitraryStandbyCommand } from './test-arbitrary-standby.ts';
 import { arbitraryUserCommand } from './test-arbitrary-users.ts';
 import { arbitraryRecreation, arbitraryVolumeMove, arbitraryVolumes, volumeCommand } from './test-arbitrary-volumes.ts';
 
@@ -473,7 +473,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 3, arbitrary: lock },
           { weight: 2, arbitrary: arbitraryUserCommand.map((command) => (): Command => command) },
           { weight: 3, arbitrary: arbitrarySecretCommand },
-          { weight: 1, arbitrary: arbitraryStandbyCommand },
+          { weight: 2, arbitrary: arbitraryBuildCommand },
           { weight: 1, arbitrary: arbitraryPlan(vmName, spec) },
           { weight: 6, arbitrary: arbitraryMove },
           { weight: 3, arbitrary: network },

@@ -2,6 +2,9 @@
 import type { Killed } from './killed.ts';
 import type { Vm } from './vm.ts';
 
+/** The reason of the event about it. */
+export const STOPPED_HARD = 'StoppedHard';
+
 /** What happened, and the way out. The spec of a set's member is changed through its set. */
 export function killedText({ name, memberOf }: Pick<Vm, 'name' | 'memberOf'>, { cause, seconds }: Killed): string {
   const update = `n3xctl vm update ${memberOf?.set ?? name}`;

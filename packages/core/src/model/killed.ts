@@ -1,9 +1,6 @@
 /** A stop that had to kill the guest. For its file systems, that is like a power cut. */
 import { z } from 'zod';
 
-/** The reason of the event about it. */
-export const STOPPED_HARD = 'StoppedHard';
-
 /** A stop that had to kill. */
 export const killedSchema = z.strictObject({
   /** `timeout`: the guest was asked, and did not shut down. `unasked`: its runner has no way to ask. */

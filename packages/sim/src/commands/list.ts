@@ -38,6 +38,7 @@ import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
+import { NEVER_BUILDS } from '../checkers/standby.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
 import { SCENARIOS } from '../explore/scenarios.ts';
@@ -111,6 +112,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [FULL_DISK]: 'a VM can be stopped and deleted on a host whose disk is full',
   [QUEUE_BOUNDS]: 'no queue grows without bound',
   [SET_AVAILABLE]: 'an update of a set never takes down more VMs than allowed',
+  [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
   [SET_GATE]: 'a revision that failed on one VM of a set reaches no other VM',
   [CONVERGENCE]: 'once faults stop, the cluster settles with every VM in the requested state',

@@ -398,6 +398,17 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A voter must stop because its build cannot read a command. Look at the version of its build, and at the last join, downgrade or format change.',
     shows: ['entries', 'applies'],
   },
+  sources: {
+    promise: "A new VM gets the cluster's sources, and keeps them until a rebuild. The VMs of a set share theirs.",
+    broken:
+      'A VM was built from other sources. Look at the last change of the sources, and at the last update of the VM.',
+    shows: ['entries', 'applies'],
+  },
+  'failover-never-builds': {
+    promise: 'A failover goes to a ready host if one fits, and a host that says it is ready has the runner.',
+    broken: 'A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.',
+    shows: ['entries', 'applies'],
+  },
   'no-malformed-entry': {
     promise: 'Every host can read every committed entry.',
     broken: 'A host cannot read an entry. Look at which host proposed it, and with which version.',

@@ -2,10 +2,12 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import t from 'tap';
+import { Layout } from './layout.ts';
 import { Nix } from './nix-build.ts';
+import { SourceStore } from './source-store.ts';
 import { invalidOf, type StorePeer, serveStore } from './store-exchange.ts';
-import { inlineVm, NIX_CONFIG, TestHost } from './test-host.ts';
-import { type BuilderContext, VmBuilder } from './vm-builder.ts';
+import { inlineVm, NIX_CONFIG, TestHost, TINY_GUEST } from './test-host.ts';
+import { VmBuilder } from './vm-builder.ts';
 
 t.setTimeout(300_000);
 
@@ -52,12 +54,18 @@ t.test('a slow binary cache does not hold up a runner that another host has', as
     await answer.promise;
     return await bring(runner);
   };
-  const context: Pick<BuilderContext, 'nix' | 'fetchPath' | 'system'> = {
+  const builder = new VmBuilder({
     nix,
+    layout: new Layout({ stateDir: store, gcrootsDir: store, owner: undefined }),
+    sources: new SourceStore(store),
+    nixpkgs: TINY_GUEST,
+    microvm: TINY_GUEST,
+    clusterVms: () => [],
+    buildSlot: (work) => work(),
+    journal: { log: () => undefined },
     system: 'x86_64-linux',
     fetchPath: async (name, runner) => name === 'near' && (await bring(runner)),
-  };
-  const builder = new VmBuilder({ ...context, layout: { directory: () => '/' } } as unknown as BuilderContext);
+  });
   const make = async (name: string) => {
     const made = { runner: join(store, name), pins: [] };
     return (await builder.make({ ...(await inlineVm(name)), made }, new AbortController().signal)).built.runner;

@@ -11,6 +11,7 @@ import { ApiDouble, apiError, scratchDirectory } from '../../testing/api-double.
 import { makeVm } from '../../testing/objects.ts';
 import { runCli, startCli, until } from '../../testing/run-cli.ts';
 
+const EMPTY = 'starts empty each time (--disk SIZE keeps its files)';
 const KEY = `ssh-ed25519 ${'A'.repeat(68)} me@laptop`;
 const OTHER = `ssh-rsa ${'B'.repeat(372)} other`;
 
@@ -53,7 +54,7 @@ t.test('a name is enough', async (t) => {
   const there = cluster(api);
   const { env } = home(t);
   const create = (...flags: string[]) => runCli(['vm', 'create', 'web', ...flags, '--socket', api.socket], { env });
-  const line = '1 vcpu, 1G, user network, ssh login for me@laptop: n3xctl vm ssh web\n';
+  const line = `1 vcpu, 1G, user network, ${EMPTY}, ssh login for me@laptop: n3xctl vm ssh web\n`;
   t.same(await create(), { code: 0, stdout: `vm web: created (running on n1); ${line}`, stderr: '' });
   t.match(api.seen('createVm')[0]?.body, {
     spec: { memoryMib: 1024, source: { kind: 'inline', interfaces: [{ type: 'user' }], sshKeys: [KEY] } },
@@ -68,7 +69,7 @@ t.test('a name is enough', async (t) => {
     const old = await create('--vcpu', '1');
     t.equal(
       old.stdout,
-      'vm web: unchanged (running on n1); 1 vcpu, 512M, no network, no ssh login (to add one: n3xctl vm update web --ssh-key FILE); its console: n3xctl vm console web\n',
+      `vm web: unchanged (running on n1); 1 vcpu, 512M, no network, ${EMPTY}, no ssh login (to add one: n3xctl vm update web --ssh-key FILE); its console: n3xctl vm console web\n`,
     );
   });
 

@@ -3,8 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import { LEASE_LOST } from '../../model/health.ts';
-import { STOPPED_HARD } from '../../model/killed.ts';
-import { killedText } from '../../model/killed-text.ts';
+import { killedText, STOPPED_HARD } from '../../model/killed-text.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
