@@ -56,7 +56,7 @@ await t.test("a flake in root's Git repository is built", async (t) => {
   t.equal(built.code, 0, built.said);
 });
 
-await t.test('the user has its own password for a private source, and the written flake stays with root', async (t) => {
+await t.test('the user has its own password for a private source, and does not own the written flake', async (t) => {
   const server = `require('http').createServer(({ headers }, answer) => {
     if (headers.authorization === 'Basic ' + btoa('n3x:word')) require('fs').createReadStream('/srv/guest.tar.gz').pipe(answer);
     else answer.writeHead(401).end();
@@ -81,5 +81,5 @@ await t.test('the user has its own password for a private source, and the writte
   });
   const definition = '/var/lib/microvms/locked/definition';
   const owners = await n1.must(['stat', '-c', '%U', definition, `${definition}/flake.nix`]);
-  t.equal(owners, 'root\nroot\n');
+  t.equal(owners, 'root\nmicrovm\n', 'like all files of a VM, its flake belongs to the user of microvm.nix');
 });
