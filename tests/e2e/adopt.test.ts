@@ -46,6 +46,11 @@ await t.test('a VM is handed back as it runs, and its host keeps all of it', asy
   t.same(await processOf(pid), before, 'n3xd has nothing to do with it any more');
 });
 
+/** Roots on n2, without the cluster's sources. */
+async function roots(): Promise<string[]> {
+  return (await readdir(n2.rootsDirectory)).filter((entry) => entry !== '.sources');
+}
+
 /** Entries in the state directory of n2, without the default pool of volumes. */
 async function microvms(): Promise<string[]> {
   return (await readdir(n2.stateDirectory)).filter((entry) => entry !== '.volumes');
@@ -78,7 +83,7 @@ await t.test('what is on a host is adopted without a restart', async (t) => {
   t.equal(gone.code, 0, gone.stderr);
   t.equal(await processOf(pid), undefined);
   t.same(await microvms(), []);
-  t.same(await readdir(n2.rootsDirectory), []);
+  t.same(await roots(), []);
 });
 
 await t.test('what is left on a host is listed, and cleaned on request', async (t) => {
@@ -96,8 +101,8 @@ await t.test('what is left on a host is listed, and cleaned on request', async (
   t.match(await n1.ctl(['vm', 'adopt', 'own', '--host', 'n2']), { code: 1, stderr: /remove it from microvm.vms/ });
   const first = await n1.ctl(['host', 'orphans', 'clean', 'n2', '--yes']);
   t.match(first.stdout, /^directory \S+\.old\.removed: cleaned\n$/);
-  t.same(await readdir(n2.rootsDirectory), ['booted-old'], 'what n3x may not have made stays without consent');
+  t.same(await roots(), ['booted-old'], 'what n3x may not have made stays without consent');
   const second = await n1.ctl(['host', 'orphans', 'clean', 'n2', '--yes', '--confirm']);
   t.match(second.stdout, /^gc root \S+booted-old: cleaned\n$/);
-  t.same([await readdir(n2.rootsDirectory), await microvms()], [[], ['own']]);
+  t.same([await roots(), await microvms()], [[], ['own']]);
 });

@@ -55,8 +55,8 @@ await t.test('a daemon that hangs loses its VM to another host, and comes back t
   await first.host.kill('SIGCONT');
   await until('nothing is left of it', LEASE_MS, async () => {
     const left = [...(await readdir(first.host.stateDirectory)), ...(await readdir(first.host.rootsDirectory))];
-    // The default pool of volumes.
-    return left.every((entry) => ['.volumes', '.sources'].includes(entry));
+    // The default pool, the cluster's sources, and the runners that it holds as a standby host.
+    return left.every((entry) => ['.volumes', '.sources', '.standby'].includes(entry));
   });
   await until('it says why', LEASE_MS, async () => /fence\.fired/.test(await first.host.log()));
   t.match((await asked.ctl(['host', 'orphans'], { timeoutMs: 60_000 })).stdout, /^no leftovers/);
