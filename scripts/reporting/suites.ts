@@ -26,6 +26,8 @@ export type Weight = 'unit' | 'light' | 'heavy';
 /** The innermost folder counts. */
 const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   packages: ['gate', 'unit'],
+  'packages/agent/src/base': ['gate', 'light'],
+  'packages/agent/src/nix': ['system', 'light'],
   'packages/agent/src/drivers': ['system', 'light'],
   'packages/agent/src/recovery': ['system', 'light'],
   'packages/agent/src/store': ['system', 'light'],

@@ -2,9 +2,9 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { IMAGE_FILE } from '@n3x/agent/drivers/pools/pool-driver';
-import { fetchSnapshot } from '@n3x/agent/drivers/snapshots/snapshot-fetch';
-import { SnapshotStore } from '@n3x/agent/drivers/snapshots/snapshot-store';
+import { IMAGE_FILE } from '@n3x/agent/drivers/storage/pools/pool-driver';
+import { fetchSnapshot } from '@n3x/agent/drivers/storage/snapshots/snapshot-fetch';
+import { SnapshotStore } from '@n3x/agent/drivers/storage/snapshots/snapshot-store';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
 import { benchMib, copyPair, fillVolume, MIB, NO_JOURNAL, seconds, storeIn, VOLUME } from './copy-pair.ts';
 import type { Figure } from './figure.ts';

@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { IMAGE_FILE } from '@n3x/agent/drivers/pools/pool-driver';
+import { IMAGE_FILE } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
 import { Cluster } from '../e2e/cluster.ts';

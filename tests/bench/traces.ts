@@ -1,6 +1,6 @@
 /** Measures what traces cost: three clusters take turns at the same writes, and the one without traces is the peer. */
 import { readFileSync } from 'node:fs';
-import { testCollector } from '@n3x/agent/traces/test-collector';
+import { testCollector } from '@n3x/agent/observe/traces/test-collector';
 import { Cluster } from '../e2e/cluster.ts';
 import { Http1Connection } from './adapters/http1-connection.ts';
 import type { Figure } from './figure.ts';

@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { signalProcess } from '@n3x/agent/drivers/exec';
+import { signalProcess } from '@n3x/agent/base/exec';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { run as runCli } from '@n3x/cli/program';
 import type { HostView } from '@n3x/core/api/schemas';

@@ -1,7 +1,7 @@
 /** A real guest loses its host, and continues from its replica. The pools are on XFS in loop files, which needs root. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalProcess } from '@n3x/agent/drivers/exec';
+import { signalProcess } from '@n3x/agent/base/exec';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t from 'tap';

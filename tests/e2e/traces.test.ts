@@ -1,7 +1,7 @@
 /** Three real daemons and a guest send their spans to one collector. */
 import { hash } from 'node:crypto';
 import { PassThrough } from 'node:stream';
-import { testCollector } from '@n3x/agent/traces/test-collector';
+import { testCollector } from '@n3x/agent/observe/traces/test-collector';
 import { startCli } from '@n3x/cli/testing/run-cli';
 import t from 'tap';
 import { Http1Connection } from '../bench/adapters/http1-connection.ts';

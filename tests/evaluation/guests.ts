@@ -2,11 +2,11 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { helperCommand } from '@n3x/agent/drivers/microvm/helper-script';
-import { exists } from '@n3x/agent/drivers/microvm/layout';
-import { NotifyingRunners } from '@n3x/agent/drivers/microvm/notifying-runners';
+import { exists } from '@n3x/agent/base/files';
 import { readForwards, readNotes, readRunner, refuseWithoutKvm, releaseOf } from '@n3x/agent/drivers/microvm/runner';
-import { readTemplate } from '@n3x/agent/drivers/microvm/templates';
+import { readTemplate } from '@n3x/agent/drivers/vm/build/templates';
+import { helperCommand } from '@n3x/agent/drivers/vm/supervise/helper-script';
+import { NotifyingRunners } from '@n3x/agent/drivers/vm/supervise/notifying-runners';
 import { filledFiles } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, writeFlake } from '@n3x/core/guest/flake-writer';
 import { HYPERVISOR_SUPPORT } from '@n3x/core/guest/hypervisor-support';

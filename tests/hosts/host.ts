@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalProcess } from '@n3x/agent/drivers/exec';
+import { signalProcess } from '@n3x/agent/base/exec';
 import { until } from '../e2e/until.ts';
 import { groupFolders, processesOf } from './control-group.ts';
 import { addressFiles, type Files, NETWORK_FILE, OTHER_PACKAGE, PACKAGE } from './host-root.ts';

@@ -5,7 +5,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { signalProcess } from '@n3x/agent/drivers/exec';
+import { signalProcess } from '@n3x/agent/base/exec';
 import { type ProcessIdentity, processOf } from '../e2e/processes.ts';
 import { until } from '../e2e/until.ts';
 import { Lab } from './lab.ts';

@@ -4,7 +4,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalProcess } from '@n3x/agent/drivers/exec';
+import { signalProcess } from '@n3x/agent/base/exec';
 import { Cluster, type Host } from '../e2e/cluster.ts';
 import { processesIn } from '../e2e/processes.ts';
 import { until } from '../e2e/until.ts';

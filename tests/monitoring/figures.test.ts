@@ -1,9 +1,10 @@
 /** The figures follow what happens in a simulated cluster. */
-import { expose } from '@n3x/agent/metrics/exposition';
-import { Histogram } from '@n3x/agent/metrics/histogram';
-import { EVERYTHING } from '@n3x/agent/metrics/scope';
-import { METRICS } from '@n3x/agent/metrics/table';
-import { steadyMeter } from '@n3x/agent/usage/test-meter';
+
+import { steadyMeter } from '@n3x/agent/drivers/usage/test-meter';
+import { expose } from '@n3x/agent/observe/metrics/exposition';
+import { Histogram } from '@n3x/agent/observe/metrics/histogram';
+import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
+import { METRICS } from '@n3x/agent/observe/metrics/table';
 import t from 'tap';
 import { found, seriesIn } from './shipped.ts';
 import { MeteredWorld } from './simulated.ts';

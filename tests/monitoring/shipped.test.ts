@@ -1,7 +1,7 @@
 /** The dashboards, the alerts and the manual agree with the table of metrics. `N3X_REWRITE=1` updates the manual's table. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { HOST_STATES } from '@n3x/agent/metrics/figures';
-import { METRICS } from '@n3x/agent/metrics/table';
+import { HOST_STATES } from '@n3x/agent/observe/metrics/figures';
+import { METRICS } from '@n3x/agent/observe/metrics/table';
 import { vmPhaseSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { ALERTS, DASHBOARDS, found, type Query, queriesOf } from './shipped.ts';

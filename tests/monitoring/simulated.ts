@@ -1,7 +1,7 @@
 /** A simulated cluster whose hosts have the real meter and exporter. Its guests use nothing, and its pools have no files. */
-import { Exporter, type Scraped } from '@n3x/agent/metrics/exporter';
-import { LoopMeter } from '@n3x/agent/metrics/loop-meter';
-import { EVERYTHING } from '@n3x/agent/metrics/scope';
+import { Exporter, type Scraped } from '@n3x/agent/observe/metrics/exporter';
+import { LoopMeter } from '@n3x/agent/observe/metrics/loop-meter';
+import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';

@@ -9,7 +9,7 @@ import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { RELOADABLE_KEYS } from '@n3x/agent/config/schema';
-import { DRBD_DIRECTORY } from '@n3x/agent/drivers/mirrors/drbd-engine';
+import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
 import { MIRROR_PORTS } from '@n3x/core/model/mirror';
 import t from 'tap';
 

@@ -8,7 +8,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import t, { type Test } from 'tap';
-import type { RequestOptions } from '../../packages/agent/src/api/backend.ts';
+import type { RequestOptions } from '../../packages/agent/src/api/calls/backend.ts';
 import { startApiServer } from '../../packages/agent/src/api/server.ts';
 import { TestCluster, TestHost } from '../../packages/agent/src/api/test-cluster.ts';
 import { runCli } from '../../packages/cli/src/testing/run-cli.ts';

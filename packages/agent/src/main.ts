@@ -2,12 +2,12 @@
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { Command, Option } from 'commander';
+import { N3X_VERSION } from './base/version.ts';
 import { checkConfig, loadConfig, underName } from './config/load.ts';
 import { Daemon } from './daemon/daemon.ts';
 import { EXIT_CONFIG, exitCode, startExitCode } from './daemon/exit-code.ts';
 import { createJournal, type Journal } from './daemon/journal.ts';
 import { askForPatience, notifyService, serveWatchdog } from './daemon/service-notify.ts';
-import { N3X_VERSION } from './daemon/version.ts';
 import { addOfflineVerbs } from './recovery/command-line.ts';
 import { readIdentity } from './store/identity.ts';
 

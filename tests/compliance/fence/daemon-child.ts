@@ -1,16 +1,16 @@
 /** Replaces n3xd: a process with a dead-man's switch that arms it and starts VMs on command. */
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { childEnvironment, execDetached } from '@n3x/agent/drivers/exec';
+import { childEnvironment, execDetached } from '@n3x/agent/base/exec';
+import { exists } from '@n3x/agent/base/files';
+import { readProcess } from '@n3x/agent/base/process-identity';
+import { pause } from '@n3x/agent/base/waiting';
 import { FenceDirectory, type ListedProcess } from '@n3x/agent/drivers/fence/fence-directory';
 import { FormerSwitches } from '@n3x/agent/drivers/fence/former-switches';
 import { HostFence } from '@n3x/agent/drivers/fence/host-fence';
 import { WatchdogProcess } from '@n3x/agent/drivers/fence/watchdog-process';
 import { WatchdogUnit } from '@n3x/agent/drivers/fence/watchdog-unit';
-import { pause } from '@n3x/agent/drivers/microvm/console-log';
-import { exists } from '@n3x/agent/drivers/microvm/layout';
-import { readProcess } from '@n3x/agent/drivers/microvm/process-identity';
-import { changeUnit, restoreUnit } from '@n3x/agent/drivers/microvm/unit-drop-in';
+import { changeUnit, restoreUnit } from '@n3x/agent/drivers/vm/supervise/unit-drop-in';
 
 /** Commands to it. */
 export type Order =

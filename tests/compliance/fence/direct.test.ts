@@ -1,7 +1,9 @@
 /** The watchdog process. */
+
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalGroup, signalProcess } from '@n3x/agent/drivers/exec';
+import { signalGroup, signalProcess } from '@n3x/agent/base/exec';
+import { readProcess } from '@n3x/agent/base/process-identity';
 import t from 'tap';
 import { endedProcesses } from './ended.ts';
 import { memberships } from './memberships.ts';
@@ -47,7 +49,8 @@ t.test('a watchdog that something happened to is replaced', { buffered: true }, 
     t.same(await host.arm(host.now() + 60_000), { ok: true });
     const [first = 0] = await host.watchdogs();
     signalProcess(first, signal);
-    await host.until(async () => (await host.watchdogs()).length === 0 || signal === 'SIGSTOP');
+    // A signal takes effect when its process next gets the processor.
+    await host.until(async () => ['T', undefined].includes((await readProcess(first))?.state));
     t.same(await host.arm(host.now() + 60_000), { ok: true }, signal);
     t.ok((await host.watchdogs()).some((pid) => pid !== first));
     if (signal === 'SIGSTOP') signalProcess(first, 'SIGCONT');

@@ -1,8 +1,8 @@
 /** The records of a real dead-man's switch about the VMs that it has ended. */
 import { join } from 'node:path';
-import { signalGroup } from '@n3x/agent/drivers/exec';
+import { signalGroup } from '@n3x/agent/base/exec';
+import { readProcess } from '@n3x/agent/base/process-identity';
 import { FenceDirectory } from '@n3x/agent/drivers/fence/fence-directory';
-import { readProcess } from '@n3x/agent/drivers/microvm/process-identity';
 import t from 'tap';
 import type { RealHost } from './real-host.ts';
 

@@ -1,7 +1,7 @@
 /** The dead-man's switch of a host that moves from one cluster to another. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalGroup } from '@n3x/agent/drivers/exec';
+import { signalGroup } from '@n3x/agent/base/exec';
 import t from 'tap';
 import type { RealHost } from './real-host.ts';
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { readReceipt, TRUST_MS, writeReceipt } from '@n3x/agent/drivers/volumes/copy-receipt';
+import { readReceipt, TRUST_MS, writeReceipt } from '@n3x/agent/drivers/storage/copy/copy-receipt';
 import fc from 'fast-check';
 import t from 'tap';
 import { type Attempt, CopyHosts, type CopyPool, VOLUME } from './copy-hosts.ts';

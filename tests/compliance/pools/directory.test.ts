@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { exec } from '@n3x/agent/drivers/exec';
-import { DirectoryPool } from '@n3x/agent/drivers/pools/directory-pool';
-import { IMAGE_FILE } from '@n3x/agent/drivers/pools/pool-driver';
+import { exec } from '@n3x/agent/base/exec';
+import { DirectoryPool } from '@n3x/agent/drivers/storage/pools/directory-pool';
+import { IMAGE_FILE } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import t from 'tap';
 import { loopDisk, tool } from './loop-disk.ts';
 import { poolChecks } from './suite.ts';

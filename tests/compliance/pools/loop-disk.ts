@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { toolEnvironment } from '@n3x/agent/drivers/exec';
+import { toolEnvironment } from '@n3x/agent/base/exec';
 
 /** Runs a tool of the system, and returns its output. */
 export async function tool(command: string, ...args: string[]): Promise<string> {

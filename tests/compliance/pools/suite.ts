@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ByteRange, IMAGE_FILE, type PoolDriver } from '@n3x/agent/drivers/pools/pool-driver';
+import { type ByteRange, IMAGE_FILE, type PoolDriver } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 
 const MIB = 1_048_576;

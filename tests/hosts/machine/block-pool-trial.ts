@@ -5,11 +5,11 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, open, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { type Exec, exec } from '@n3x/agent/drivers/exec';
-import { DevicePool } from '@n3x/agent/drivers/pools/blocks/device-pool';
-import { RECORD_FILE } from '@n3x/agent/drivers/pools/blocks/device-record';
-import { ThinStore } from '@n3x/agent/drivers/pools/blocks/thin-store';
-import { ZfsStore } from '@n3x/agent/drivers/pools/blocks/zfs-store';
+import { type Exec, exec } from '@n3x/agent/base/exec';
+import { DevicePool } from '@n3x/agent/drivers/storage/pools/blocks/device-pool';
+import { RECORD_FILE } from '@n3x/agent/drivers/storage/pools/blocks/device-record';
+import { ThinStore } from '@n3x/agent/drivers/storage/pools/blocks/thin-store';
+import { ZfsStore } from '@n3x/agent/drivers/storage/pools/blocks/zfs-store';
 import { tool } from '../../compliance/pools/loop-disk.ts';
 import { poolChecks } from '../../compliance/pools/suite.ts';
 

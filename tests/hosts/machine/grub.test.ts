@@ -5,7 +5,7 @@
 import { chmod, copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { exec } from '@n3x/agent/drivers/exec';
+import { exec } from '@n3x/agent/base/exec';
 import { findBootLoader } from '@n3x/agent/drivers/system/boot-loader';
 import { hostPlaces } from '@n3x/agent/drivers/system/places';
 import t from 'tap';

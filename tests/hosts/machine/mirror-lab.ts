@@ -6,8 +6,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { DRBD_DIRECTORY } from '@n3x/agent/drivers/mirrors/drbd-engine';
-import type { MirrorKeys } from '@n3x/agent/drivers/mirrors/mirror-pool';
+import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
+import type { MirrorKeys } from '@n3x/agent/drivers/storage/mirrors/mirror-pool';
 import type { ObservedMirror } from '@n3x/core/ports/mirrors';
 import { MirrorCluster, mirrorSample, POOL, VM } from '@n3x/sim/mirrors/cluster';
 import { MirrorHost } from '@n3x/sim/mirrors/host';
@@ -75,7 +75,9 @@ export class MirrorMachine {
       format: 'esm',
       target: 'node24',
     });
-    const handler = fileURLToPath(new URL('fence-peer.sh', import.meta.resolve('@n3x/agent/drivers/mirrors/engine')));
+    const handler = fileURLToPath(
+      new URL('fence-peer.sh', import.meta.resolve('@n3x/agent/drivers/storage/mirrors/engine')),
+    );
     await this.machine.write({
       'srv/node.mjs': outputFiles[0]?.text ?? '',
       'srv/fence-peer.sh': await readFile(handler, 'utf8'),

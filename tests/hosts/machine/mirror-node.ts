@@ -3,9 +3,9 @@
  * what the driver reports, one line of JSON each.
  */
 import { createInterface } from 'node:readline';
-import { type Exec, exec as run } from '@n3x/agent/drivers/exec';
-import { MirrorDriver } from '@n3x/agent/drivers/mirrors/mirror-driver';
-import { PoolMarks } from '@n3x/agent/drivers/volumes/pool-marks';
+import { type Exec, exec as run } from '@n3x/agent/base/exec';
+import { MirrorDriver } from '@n3x/agent/drivers/storage/mirrors/mirror-driver';
+import { PoolMarks } from '@n3x/agent/drivers/storage/pools/pool-marks';
 
 const say = (message: object): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
 const log = (_level: string, event: string, fields?: object): void => say({ type: 'log', event, fields });

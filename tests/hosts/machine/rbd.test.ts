@@ -1,6 +1,6 @@
 /** The kernel's RBD client on two machines, with a real Ceph. */
-import { exec } from '@n3x/agent/drivers/exec';
-import { cephRoom } from '@n3x/agent/drivers/mirrors/rbd-engine';
+import { exec } from '@n3x/agent/base/exec';
+import { cephRoom } from '@n3x/agent/drivers/storage/mirrors/rbd-engine';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { startCeph } from './ceph.ts';

@@ -1,5 +1,5 @@
 /** The driver of networks, with the kernel's links and firewall, on two hosts in separate namespaces. */
-import { type Exec, exec } from '@n3x/agent/drivers/exec';
+import { type Exec, exec } from '@n3x/agent/base/exec';
 import { largestPacket } from '@n3x/agent/drivers/network/largest-packet';
 import { type HostNetwork, type HostNetworks, NO_NETWORKS } from '@n3x/core/ports/networks';
 import t, { type Test } from 'tap';

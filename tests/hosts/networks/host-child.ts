@@ -1,5 +1,5 @@
 /** The network driver of one host, in a separate network. Takes orders from its parent, and tells what it finds. */
-import { exec } from '@n3x/agent/drivers/exec';
+import { exec } from '@n3x/agent/base/exec';
 import { findNeighbours } from '@n3x/agent/drivers/network/neighbours';
 import { NetworkDriver } from '@n3x/agent/drivers/network/network-driver';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';

@@ -13,10 +13,10 @@ import { viaSchema } from '@n3x/core/model/actor';
 import { DAY_MS, type Key, principalOf } from '@n3x/core/model/user';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { z } from 'zod';
-import { RateLimit } from '../transport/rate-limit.ts';
+import { RateLimit } from '../base/rate-limit.ts';
+import { partyOf } from '../http/client-address.ts';
 import type { AccessHost, AccessNote } from './access-host.ts';
 import { type Arrival, Caller, unauthenticated } from './caller.ts';
-import { partyOf } from './client-address.ts';
 import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
 import { type Origin, Policies } from './policies.ts';
 

@@ -3,7 +3,7 @@ import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { DEFAULT_TIMEOUT_MS, watchLineSchema } from '@n3x/core/api/schemas';
 import t from 'tap';
-import { TIMEOUT_MS_RANGE } from './request-options.ts';
+import { TIMEOUT_MS_RANGE } from '../http/request-options.ts';
 
 const text = await readFile(new URL('../../../../docs/api.md', import.meta.url), 'utf8');
 

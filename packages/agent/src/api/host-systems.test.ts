@@ -5,8 +5,8 @@ import { sampleRolloutSpec, sampleSystem } from '@n3x/core/machine/sample-rollou
 import { NIXOS } from '@n3x/core/model/host';
 import t, { type Test } from 'tap';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
-import type { HostSystems } from './backend.ts';
-import { driftOf, lastFlake } from './drift.ts';
+import { driftOf, lastFlake } from '../views/drift.ts';
+import type { HostSystems } from './calls/backend.ts';
 import { call, serve, TestCluster } from './test-cluster.ts';
 
 const [OLD, NEW, OTHER] = [sampleSystem('old'), sampleSystem('new'), sampleSystem('other')];

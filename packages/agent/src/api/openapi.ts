@@ -24,7 +24,7 @@ import type { ErrorCode } from '@n3x/core/base/errors';
 import { clusterSchema } from '@n3x/core/model/cluster';
 import { eventSchema } from '@n3x/core/model/event';
 import { z } from 'zod';
-import { TIMEOUT_MS_RANGE } from './request-options.ts';
+import { TIMEOUT_MS_RANGE } from '../http/request-options.ts';
 
 /** The parts of an OpenAPI 3.1 document that this module creates. */
 export interface OpenApiDocument {

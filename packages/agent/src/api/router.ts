@@ -10,8 +10,10 @@ import { nearest } from '@n3x/core/base/near-miss';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { callerOf } from '../access/gate.ts';
-import type { ApiBackend } from './backend.ts';
-import { Call, type JsonHandler, type StreamHandler } from './call.ts';
+import type { ApiBackend } from './calls/backend.ts';
+import { Call, type JsonHandler, type StreamHandler } from './calls/call.ts';
+import { isLargeList, listText } from './calls/large-list.ts';
+import { readInput } from './calls/problems.ts';
 import { ADOPTION_HANDLERS } from './handlers/adoption.ts';
 import { ANNOTATION_HANDLERS } from './handlers/annotations.ts';
 import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.ts';
@@ -48,8 +50,6 @@ import { getVmExport, VM_RESTORE_HANDLERS } from './handlers/vm-restores.ts';
 import { getVmLogs } from './handlers/vm-streams.ts';
 import { VM_HANDLERS } from './handlers/vms.ts';
 import { VOLUME_HANDLERS } from './handlers/volumes.ts';
-import { isLargeList, listText } from './large-list.ts';
-import { readInput } from './problems.ts';
 import { startWatch, type WatchLimits } from './watch.ts';
 
 /** Everything that the routes need. */

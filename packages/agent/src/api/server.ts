@@ -12,17 +12,17 @@ import type { Caller } from '../access/caller.ts';
 import type { Entrance } from '../access/entrance.ts';
 import { Gate, knownCaller } from '../access/gate.ts';
 import type { UserSocket } from '../config/config.ts';
-import type { ApiBackend } from './backend.ts';
+import { refuseCrossSite } from '../http/cross-site.ts';
 import { type BUDGETS, Budgets } from './budgets.ts';
-import { CONSOLE } from './console.ts';
-import { refuseCrossSite } from './cross-site.ts';
+import type { ApiBackend } from './calls/backend.ts';
+import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './calls/problems.ts';
+import { errorFor } from './calls/unknown-object.ts';
+import { CONSOLE } from './handlers/console.ts';
+import { TUNNEL } from './handlers/tunnel.ts';
+import { answerUpgrade, upgradeOf } from './handlers/upgrade.ts';
 import { IMPORT } from './handlers/vm-restores.ts';
-import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './problems.ts';
 import { registerRoutes, routeAt, unknownRoute } from './router.ts';
 import { listenAt } from './socket-path.ts';
-import { TUNNEL } from './tunnel.ts';
-import { errorFor } from './unknown-object.ts';
-import { answerUpgrade, upgradeOf } from './upgrade.ts';
 import { WATCH_LIMITS, type WatchLimits } from './watch.ts';
 
 /** Time in ms for which a connection may wait for its next request. Proxies usually give theirs up after 60 s. */

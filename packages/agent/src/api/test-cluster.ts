@@ -22,8 +22,8 @@ import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
 import { testBackups } from '../backups/test-backups.ts';
+import { steadyMeter } from '../drivers/usage/test-meter.ts';
 import { Keyring } from '../secrets/keyring.ts';
-import { steadyMeter } from '../usage/test-meter.ts';
 import type {
   ApiBackend,
   ChangeListener,
@@ -32,9 +32,9 @@ import type {
   LogOptions,
   RequestOptions,
   Timeline,
-} from './backend.ts';
+} from './calls/backend.ts';
+import type { Sight } from './calls/sight.ts';
 import { type ApiServer, startApiServer } from './server.ts';
-import type { Sight } from './sight.ts';
 import type { WatchLimits } from './watch.ts';
 
 const facts = {

@@ -7,8 +7,8 @@ import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../access/caller.ts';
-import type { ApiBackend } from './backend.ts';
-import { objectView, vmBrief } from './views.ts';
+import { objectView, vmBrief } from '../views/views.ts';
+import type { ApiBackend } from './calls/backend.ts';
 
 /** Limits of a watch. */
 export interface WatchLimits {

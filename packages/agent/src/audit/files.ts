@@ -5,11 +5,13 @@
  * - `NUMBER-DAY[-CLUSTER].chain`: rows of `INDEX HASH`. The first is the end of the previous segment. Then each line has one.
  * - `head`: where the series begins and ends. A write counts once the head includes it.
  */
+
 import { hash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { hasCode } from '../base/files.ts';
 
 /** Length of a day in ms. */
 export const DAY_MS = 86_400_000;
@@ -67,7 +69,7 @@ async function unlessMissing<T>(work: Promise<T>, otherwise: T): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return otherwise;
+    if (hasCode(error, 'ENOENT')) return otherwise;
     throw error;
   }
 }

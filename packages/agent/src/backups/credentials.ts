@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
-import { childEnvironment } from '../drivers/exec.ts';
+import { childEnvironment } from '../base/exec.ts';
 
 /** Variables that a credentials file may set, and whether their values are secret. */
 const VARIABLES: Readonly<Record<string, boolean>> = {

@@ -6,8 +6,8 @@ import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup-job';
 import type { Cluster } from '@n3x/core/model/cluster';
-import type { SnapshotImages } from '../drivers/snapshots/snapshot-images.ts';
-import type { VolumeStore } from '../drivers/volumes/volume-store.ts';
+import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
+import type { VolumeStore } from '../drivers/storage/volumes/volume-store.ts';
 import type { Restic } from './restic.ts';
 
 /** Time in ms between two looks at the state. */

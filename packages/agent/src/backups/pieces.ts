@@ -2,7 +2,7 @@
 import { subtle } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { z } from 'zod';
-import type { ByteRange } from '../drivers/pools/pool-driver.ts';
+import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the edge of one. */
 export const WINDOW = 16 * 1_048_576;

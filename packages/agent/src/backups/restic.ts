@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupTarget } from '@n3x/core/model/backup-target';
-import { exec, type RunResult, signalGroup, signalProcess } from '../drivers/exec.ts';
+import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
 import { type Access, accessTo } from './credentials.ts';
 
 /** restic must end with n3xd, because the next n3xd clears the files that it reads. */

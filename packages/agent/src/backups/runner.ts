@@ -2,6 +2,7 @@
  * Does the backup jobs that the log gives to this host, and asks for the jobs that schedules want. It looks at the state
  * again and again, and `apply` checks each of its proposals. So a restart or an old state does no harm.
  */
+
 import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import { clip } from '@n3x/core/machine/state/transaction';
 import { type BackupJob, isActive } from '@n3x/core/model/backup-job';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { errorCode } from '../base/files.ts';
 import type { SecretsHost } from '../secrets/secrets-host.ts';
 import { Clients } from './clients.ts';
 import type { Done, Work } from './job.ts';
@@ -276,7 +278,7 @@ export class BackupRunner {
 }
 
 function failureText(error: unknown, host: string): string {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
+  const code = errorCode(error) ?? '';
   if (code === 'ENOSPC' || code === 'EDQUOT') return `a pool of host ${host} is full: make room, and try again`;
   if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code)) return 'the client has disconnected';
   return (error instanceof Error ? error.message : describeError(error)).replace(/\s*\n\s*/g, '; ');

@@ -1,4 +1,4 @@
-/** The types of pools, and the keys that only one type has. drivers/pools/pool-types.ts has their drivers. */
+/** The types of pools, and the keys that only one type has. `pool-types.ts` of the volumes has their drivers. */
 import { z } from 'zod';
 
 /** The characters that lvm(8) allows in names. A leading dash would be an option. */

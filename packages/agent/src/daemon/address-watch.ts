@@ -3,7 +3,7 @@
  * takes a fraction of a millisecond and needs no other program. A lease must last longer than a check plus the
  * reconnection to the leader.
  */
-import { isNowhere } from './announce.ts';
+import { isNowhere } from '../transport/announce.ts';
 
 /** Time between two checks, in ms. */
 const LOOK_MS = 1_000;

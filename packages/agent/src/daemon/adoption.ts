@@ -1,10 +1,10 @@
 /** MicroVMs that existed on this host before n3x, for the API. Converts the driver's failures into API errors. */
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import type { HostAdoption } from '../api/backend.ts';
-import { type FoundVm, whyNot } from '../drivers/microvm/adoption.ts';
-import { DriverFailure } from '../drivers/microvm/failure.ts';
-import type { MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
-import type { Orphan } from '../drivers/microvm/orphans.ts';
+import type { HostAdoption } from '../api/calls/backend.ts';
+import { DriverFailure } from '../base/failure.ts';
+import { type FoundVm, whyNot } from '../drivers/vm/adoption.ts';
+import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
+import type { Orphan } from '../drivers/vm/orphans.ts';
 
 type Unmanaged = Exclude<FoundVm, { kind: 'managed' }>;
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { TestHost } from '../drivers/microvm/test-host.ts';
+import { TestHost } from '../drivers/vm/test-host.ts';
 import { DaemonBackend } from './backend.ts';
 
 t.test('a VM that its host does not have is not found, and no bug', async (t) => {

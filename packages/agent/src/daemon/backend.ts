@@ -19,26 +19,26 @@ import type {
   LogOptions,
   RequestOptions,
   Timeline,
-} from '../api/backend.ts';
-import type { Sight } from '../api/sight.ts';
+} from '../api/calls/backend.ts';
+import type { Sight } from '../api/calls/sight.ts';
 import type { AuditLog } from '../audit/audit-log.ts';
-import { exec } from '../drivers/exec.ts';
-import { DriverFailure } from '../drivers/microvm/failure.ts';
-import type { MicrovmDriver } from '../drivers/microvm/microvm-driver.ts';
+import { exec } from '../base/exec.ts';
+import { DriverFailure } from '../base/failure.ts';
+import { N3X_VERSION } from '../base/version.ts';
 import { addressProblem } from '../drivers/network/cluster-address.ts';
 import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
+import type { Pool } from '../drivers/storage/pools/pool.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
-import type { Pool } from '../drivers/volumes/pool.ts';
-import type { Tracing } from '../traces/tracing.ts';
-import { PoolMeter } from '../usage/pool-meter.ts';
+import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
+import { PoolMeter } from '../observe/metrics/pool-meter.ts';
+import type { Tracing } from '../observe/traces/tracing.ts';
 import { hostAdoption } from './adoption.ts';
 import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { type Member, TAKEN_OUT } from './member.ts';
 import { hostSystems } from './systems.ts';
-import { N3X_VERSION } from './version.ts';
 
 /** The parts of a daemon that its API needs. */
 export interface BackendDaemon extends Diagnosed {

@@ -1,7 +1,7 @@
 /** The latest changes of the applied state, in bounded memory. Watches continue from them, and lists undo them. */
 
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Timeline } from '../api/backend.ts';
+import type { Timeline } from '../api/calls/backend.ts';
 
 /** Changes in index order, oldest first. */
 export class ChangeHistory implements Timeline {

@@ -8,8 +8,8 @@ import { describeError, ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/
 import { decodeText } from '@n3x/core/base/text-file';
 import { parseToken } from '@n3x/core/join/token';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { exists } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { exists } from '../drivers/microvm/layout.ts';
 import { MARKER_FILE } from '../drivers/microvm/marker.ts';
 import { readDeparture } from '../store/departure.ts';
 import type { Standing } from '../transport/standing.ts';

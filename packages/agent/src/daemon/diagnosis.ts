@@ -1,11 +1,11 @@
 /** Connects a running daemon with its checks and its part of a support bundle. Both are loaded on first use. */
 import { describeError } from '@n3x/core/base/errors';
-import type { ApiBackend, HostDiagnosis } from '../api/backend.ts';
+import type { ApiBackend, HostDiagnosis } from '../api/calls/backend.ts';
+import { exec } from '../base/exec.ts';
 import type { LoadedConfig } from '../config/load.ts';
-import type { Pending } from '../doctor/examine.ts';
-import { noteBackup } from '../doctor/last-backup.ts';
-import type { Subject } from '../doctor/subject.ts';
-import { exec } from '../drivers/exec.ts';
+import type { Pending } from '../observe/doctor/examine.ts';
+import { noteBackup } from '../observe/doctor/survey/last-backup.ts';
+import type { Subject } from '../observe/doctor/survey/subject.ts';
 import { asError } from '../transport/error-text.ts';
 import type { PeerNode, StreamTaker } from '../transport/node.ts';
 import { answerProbe, PROBE_PROTOCOL } from '../transport/probe.ts';
@@ -35,7 +35,7 @@ function subjectOf({ loaded, member }: Diagnosed, backend: Backend): Subject {
 export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosis {
   const pending: Pending = new Map();
   const examine: HostDiagnosis['examine'] = async (sees, token) => {
-    const { examinationOf, runChecks } = await import('../doctor/examine.ts');
+    const { examinationOf, runChecks } = await import('../observe/doctor/examine.ts');
     const subject = { ...subjectOf(daemon, backend), token };
     return examinationOf(
       subject.config.name,
@@ -46,7 +46,7 @@ export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosi
   return {
     examine,
     collect: async (sees, logs) => {
-      const { collectPart } = await import('../support/collect.ts');
+      const { collectPart } = await import('../observe/support/collect.ts');
       const raft = { ...backend.local(), ...daemon.member?.shell.status };
       return await collectPart({
         ...{
@@ -70,7 +70,7 @@ export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosi
 export async function serveProbes(node: PeerNode, daemon: Diagnosed, backend: Backend): Promise<void> {
   const answer = async (...[stream, connection]: Parameters<StreamTaker>): Promise<void> => {
     await answerProbe(stream, connection, async (request) => {
-      const { probeAnswer } = await import('../doctor/peers.ts');
+      const { probeAnswer } = await import('../observe/doctor/survey/peers.ts');
       const from = node.connections(request.peerId).map(({ remoteAddr }) => remoteAddr.toString());
       return await probeAnswer(subjectOf(daemon, backend), request, from);
     });

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { FenceOutcome } from '@n3x/core/ports/fence';
 import t from 'tap';
-import { childEnvironment, execDetached, signalGroup } from '../drivers/exec.ts';
-import { bootMs } from '../drivers/fence/boot-clock.ts';
+import { bootMs } from '../base/boot-clock.ts';
+import { childEnvironment, execDetached, signalGroup } from '../base/exec.ts';
+import { readProcess } from '../base/process-identity.ts';
 import { FenceDirectory } from '../drivers/fence/fence-directory.ts';
-import { readProcess } from '../drivers/microvm/process-identity.ts';
 import { Fencing } from './fencing.ts';
 
 /** Long enough for a few files and a process to be made. */

@@ -5,6 +5,8 @@
 import { dirname } from 'node:path';
 import type { FenceOutcome, FencePort } from '@n3x/core/ports/fence';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { findMarkedProcess } from '../base/process-identity.ts';
+import { pause } from '../base/waiting.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { FENCE_VARIABLE, FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { FormerSwitches } from '../drivers/fence/former-switches.ts';
@@ -13,9 +15,7 @@ import type { DeadMansSwitch } from '../drivers/fence/switch.ts';
 import { type FenceTrial, tryFence } from '../drivers/fence/trial.ts';
 import { WatchdogProcess } from '../drivers/fence/watchdog-process.ts';
 import { WatchdogUnit } from '../drivers/fence/watchdog-unit.ts';
-import { pause } from '../drivers/microvm/console-log.ts';
-import { findMarkedProcess } from '../drivers/microvm/process-identity.ts';
-import type { SupervisorKind } from '../drivers/microvm/supervisor.ts';
+import type { SupervisorKind } from '../drivers/vm/supervise/supervisor.ts';
 import { readSwitchName } from '../store/switch-name.ts';
 
 /** Pauses in ms before a failed test is repeated: the first one, and the longest. */

@@ -13,7 +13,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { HostRole } from '@n3x/core/model/host';
-import type { RequestOptions } from '../api/backend.ts';
+import type { RequestOptions } from '../api/calls/backend.ts';
 import type { JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
 import { provenFormer } from '../transport/succession.ts';

@@ -2,7 +2,7 @@
 import { request } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { RequestOptions } from '../api/backend.ts';
+import type { RequestOptions } from '../api/calls/backend.ts';
 import type { Member } from './member.ts';
 
 /** Time between two checks, in ms. */

@@ -16,9 +16,9 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import type { ClientFailure, ClientPort, CommandOutcome, ReadOutcome } from '@n3x/core/ports/client';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { StoredState } from '@n3x/core/ports/storage';
-import type { ChangeListener, RequestOptions, Timeline } from '../api/backend.ts';
-import { bootMs } from '../drivers/fence/boot-clock.ts';
-import { LoopMeter, type MeteredLoop } from '../metrics/loop-meter.ts';
+import type { ChangeListener, RequestOptions, Timeline } from '../api/calls/backend.ts';
+import { bootMs } from '../base/boot-clock.ts';
+import { LoopMeter, type MeteredLoop } from '../observe/metrics/loop-meter.ts';
 import { ChangeHistory } from './change-history.ts';
 
 /** Number of changes kept for watches that resume. */

@@ -1,13 +1,13 @@
 /** Connects the metrics with the parts of a daemon. */
 import type { HostFacts } from '@n3x/core/model/host';
+import type { RemoteApi } from '../api/remote/remote-api.ts';
+import type { Pace } from '../base/pace.ts';
+import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
-import type { Pace } from '../drivers/volumes/pace.ts';
-import { Exporter, type Scraped } from '../metrics/exporter.ts';
-import { MetricsOutlets } from '../metrics/outlets.ts';
-import type { RemoteApi } from '../remote/remote-api.ts';
+import { Exporter, type Scraped } from '../observe/metrics/exporter.ts';
+import { MetricsOutlets } from '../observe/metrics/outlets.ts';
 import { type DataDirectory, databasePathOf } from '../store/data-directory.ts';
 import type { BackendDaemon } from './backend.ts';
-import { N3X_VERSION } from './version.ts';
 
 interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver' | 'tracing'> {
   readonly config: AgentConfig;

@@ -4,12 +4,12 @@ import { text } from 'node:stream/consumers';
 import { examinationText, isBad } from '@n3x/core/api/doctor-text';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
+import { exec } from '../base/exec.ts';
 import { underName } from '../config/load.ts';
 import { salvageConfig } from '../config/salvage.ts';
-import { examinationOf, runChecks } from '../doctor/examine.ts';
-import { exec } from '../drivers/exec.ts';
+import { examinationOf, runChecks } from '../observe/doctor/examine.ts';
+import { collectPart } from '../observe/support/collect.ts';
 import { readIdentity } from '../store/identity.ts';
-import { collectPart } from '../support/collect.ts';
 
 /** The flags of the verb. */
 export interface DoctorFlags {

@@ -2,7 +2,7 @@ import { applyProposal } from '@n3x/core/machine/apply';
 import type { Command } from '@n3x/core/machine/command';
 import t from 'tap';
 import { TestCluster } from '../api/test-cluster.ts';
-import { openTlsKeys, rotateTlsKeys } from '../remote/tls-keys.ts';
+import { openTlsKeys, rotateTlsKeys } from '../http/tls-keys.ts';
 import { openDataDirectory } from '../store/data-directory.ts';
 import { provenFormer } from '../transport/succession.ts';
 import { until } from '../transport/test-loopback.ts';

@@ -2,12 +2,14 @@
  * Replaces this host's keys when the cluster asks for it. Each step follows from the host's record and from its data
  * directory, so n3xd may end at any moment, and the next one continues.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { hasCode } from '../base/files.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import { identityToBytes } from '../transport/identity.ts';
 import type { PeerNode } from '../transport/node.ts';
@@ -111,9 +113,9 @@ export class Rekeying {
   /** Clients know only one key in advance. A second rotation for the same request would lock them out. */
   async #replaceTlsKey(): Promise<void> {
     const { data } = this.#parts;
-    const { TLS_KEYS_FILE } = await import('../remote/tls-keys.ts');
+    const { TLS_KEYS_FILE } = await import('../http/tls-keys.ts');
     const keys = await readFile(join(data.path, TLS_KEYS_FILE)).catch((error: unknown) => {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+      if (hasCode(error, 'ENOENT')) return undefined;
       throw error;
     });
     if (keys === undefined) return;

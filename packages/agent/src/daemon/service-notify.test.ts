@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Exec } from '../drivers/exec.ts';
+import type { Exec } from '../base/exec.ts';
 import { notifyService, serveWatchdog } from './service-notify.ts';
 
 const ENDED = { code: 0, signal: null, stdout: '', stderr: '', timedOut: false };

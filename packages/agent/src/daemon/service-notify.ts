@@ -2,7 +2,7 @@
  * Reports the daemon's state to systemd (sd_notify(3)). Node has no Unix datagram sockets, so this uses
  * `systemd-notify`, which exists on every systemd host and reports on behalf of its parent process.
  */
-import { childEnvironment, type Exec, exec } from '../drivers/exec.ts';
+import { childEnvironment, type Exec, exec } from '../base/exec.ts';
 import type { Journal } from './journal.ts';
 
 /** Simple states. */

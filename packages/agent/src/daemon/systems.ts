@@ -1,8 +1,8 @@
 /** The NixOS systems of this host from the API server's point of view. */
 import { Readable } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { HostSystems } from '../api/backend.ts';
-import { DriverFailure } from '../drivers/microvm/failure.ts';
+import type { HostSystems } from '../api/calls/backend.ts';
+import { DriverFailure } from '../base/failure.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 
 /** The systems of the host with this name. */

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { REPORT_FORMAT, type RecoveryReport, recoveryReportSchema } from '@n3x/core/recovery/report';
 import { z } from 'zod';
-import { writeFileAtomically } from '../store/atomic-file.ts';
+import { writeFileAtomically } from '../base/atomic-file.ts';
 
 /** Largest report file in bytes. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;

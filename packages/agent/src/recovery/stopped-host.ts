@@ -1,9 +1,11 @@
 /** The data directory of a host whose n3xd is stopped. Holding it keeps n3xd from starting. */
+
 import { readdir } from 'node:fs/promises';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
 import { survey } from '@n3x/core/recovery/survey';
-import { N3X_VERSION } from '../daemon/version.ts';
+import { errorCode } from '../base/files.ts';
+import { N3X_VERSION } from '../base/version.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 
@@ -12,7 +14,7 @@ export async function isDataDirectory(path: string): Promise<boolean> {
   try {
     return (await readdir(path)).includes('identity.json');
   } catch (cause) {
-    const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
+    const code = errorCode(cause);
     if (code === 'ENOENT') return false;
     throw new N3xError(ERROR_CODES.storage, `cannot read ${path}`, { details: { path }, cause });
   }

@@ -5,7 +5,7 @@ import { lockedText } from '@n3x/core/host/secret-gate';
 import { SECRETS_PER_COMMAND, type SecretCommand, WRAPS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, neededKeys, type Reader } from '@n3x/core/machine/secret/readers';
 import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret';
-import { KeyedQueue } from '../drivers/microvm/keyed-queue.ts';
+import { KeyedQueue } from '../base/keyed-queue.ts';
 import { type AgeKey, newKey, unseal, unwrap, wrap } from './cipher.ts';
 import { readSealKeys, writeSealKeys } from './seal-keys.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';

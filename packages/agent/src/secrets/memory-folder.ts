@@ -15,7 +15,8 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { isMissing, type Owner } from '../drivers/microvm/layout.ts';
+import { isMissing } from '../base/files.ts';
+import type { Owner } from '../base/owner.ts';
 
 /** The types of tmpfs and ramfs; statfs(2). */
 const IN_MEMORY: readonly number[] = [0x01021994, 0x858458f6];

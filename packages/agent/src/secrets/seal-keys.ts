@@ -2,8 +2,8 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { isMissing } from '../drivers/microvm/layout.ts';
-import { writeFileAtomically } from '../store/atomic-file.ts';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { isMissing } from '../base/files.ts';
 import { type AgeKey, parseKeys } from './cipher.ts';
 
 const FILE = 'seal-keys.txt';

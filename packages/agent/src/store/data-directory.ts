@@ -20,13 +20,15 @@
  * Changing the cluster is also one rename: the new database is written completely next to the old one, then the
  * identity names it together with the new membership. The old database stays where it was.
  */
+
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PrivateKey } from '@libp2p/interface';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
-import { syncDirectory, writeFileAtomically } from './atomic-file.ts';
+import { syncDirectory, writeFileAtomically } from '../base/atomic-file.ts';
+import { hasCode } from '../base/files.ts';
 import { noteDeparture } from './departure.ts';
 import {
   type ClusterMembership,
@@ -256,7 +258,7 @@ async function prepare(path: string, n3xVersion: string): Promise<number> {
     try {
       return await readFile(formatPath, 'utf8');
     } catch (error) {
-      if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error;
+      if (!hasCode(error, 'ENOENT')) throw error;
       await writeFileAtomically(formatPath, current, FILE_MODE);
       return current;
     }

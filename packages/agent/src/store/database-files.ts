@@ -5,9 +5,11 @@
  * interrupted flush leaves them half written, and LevelDB deletes them. LevelDB's `paranoid_checks` would do part of
  * this, but cannot be set from Node.
  */
+
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { N3xError } from '@n3x/core/base/errors';
+import { hasCode } from '../base/files.ts';
 import { tablesOf } from './manifest.ts';
 import { corruptStore, databaseError } from './storage-error.ts';
 import { findTableDamage } from './table-file.ts';
@@ -76,5 +78,5 @@ async function readWhole(path: string): Promise<Uint8Array> {
 }
 
 function isNotFound(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'ENOENT';
+  return hasCode(error, 'ENOENT');
 }

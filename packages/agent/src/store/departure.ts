@@ -2,10 +2,12 @@
  * `left.json` in the data directory: the last cluster that this host left. Without it, the settings that once made the
  * host join would make it join again.
  */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeFileAtomically } from './atomic-file.ts';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { hasCode } from '../base/files.ts';
 import type { ClusterMembership } from './identity.ts';
 
 const FILE = 'left.json';
@@ -31,7 +33,7 @@ export async function readDeparture(dataDir: string): Promise<Departure | undefi
   try {
     return departureSchema.parse(JSON.parse(await readFile(join(dataDir, FILE), 'utf8')));
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    if (hasCode(error, 'ENOENT')) return undefined;
     throw error;
   }
 }

@@ -1,11 +1,13 @@
 /** Who this host is: its key and its cluster. Both are in one file, so that joining and leaving are each one rename. */
+
 import { readFile } from 'node:fs/promises';
 import type { PrivateKey } from '@libp2p/interface';
 import { N3xError } from '@n3x/core/base/errors';
 import { z } from 'zod';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { hasCode } from '../base/files.ts';
 import { createIdentity as createKey, identityFromBytes, identityToBytes } from '../transport/identity.ts';
 import { formerKeysSchema } from '../transport/succession.ts';
-import { writeFileAtomically } from './atomic-file.ts';
 
 const IDENTITY_MODE = 0o600;
 
@@ -77,7 +79,7 @@ export async function readIdentity(path: string): Promise<Identity | undefined> 
   try {
     text = await readFile(path, 'utf8');
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined;
+    if (hasCode(cause, 'ENOENT')) return undefined;
     throw new N3xError('N3X_STORAGE', `cannot read ${path}`, { details: { path }, cause });
   }
   let parsed: ReturnType<typeof identitySchema.safeParse>;

@@ -1,6 +1,8 @@
 /** Finds the holder of LevelDB's lock. It is a POSIX record lock, so it ends with its process. */
+
 import { readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hasCode } from '../base/files.ts';
 
 /**
  * The pid of the process that holds a lock on `path`, from the kernel (proc_locks(5)). Undefined when it does not exist, or
@@ -36,7 +38,5 @@ async function hasOpen(pid: number, target: string): Promise<boolean> {
 
 /** The file is missing, or this process may not see it. */
 function isUnavailable(error: unknown): boolean {
-  return (
-    error instanceof Error && 'code' in error && ['ENOENT', 'EACCES', 'EPERM', 'ESRCH'].includes(String(error.code))
-  );
+  return hasCode(error, 'ENOENT', 'EACCES', 'EPERM', 'ESRCH');
 }

@@ -2,11 +2,13 @@
  * `switch.json` in the data directory: the name of the membership's dead-man's switch. Each membership draws a new
  * name, so that none renews the lease of another. A recovered cluster keeps its name.
  */
+
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeFileAtomically } from './atomic-file.ts';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { hasCode } from '../base/files.ts';
 
 const FILE = 'switch.json';
 const FILE_MODE = 0o600;
@@ -24,7 +26,7 @@ export async function readSwitchName(dataDir: string): Promise<string | undefine
   try {
     return switchSchema.parse(JSON.parse(await readFile(join(dataDir, FILE), 'utf8'))).name;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    if (hasCode(error, 'ENOENT')) return undefined;
     throw error;
   }
 }

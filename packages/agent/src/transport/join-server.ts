@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { WireError } from '@n3x/core/wire/wire-error';
+import { RateLimit } from '../base/rate-limit.ts';
 import { asError, errorText } from './error-text.ts';
 import {
   JOIN_VERSION,
@@ -14,7 +15,6 @@ import {
 } from './join-messages.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
-import { RateLimit } from './rate-limit.ts';
 
 /** Protocol of joining. */
 export const JOIN_PROTOCOL = '/n3x/join/1';

@@ -5,11 +5,11 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
+import { RateLimit } from '../base/rate-limit.ts';
 import { approaches } from './approaches.ts';
 import { asError, errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
-import { RateLimit } from './rate-limit.ts';
 import { formerKeysSchema, provenFormer } from './succession.ts';
 
 const KEYS_PROTOCOL = '/n3x/keys/1';

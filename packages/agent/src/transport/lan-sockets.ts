@@ -1,5 +1,7 @@
 /** Multicast on the machine's networks, with IPv4 and IPv6. */
+
 import { createSocket, type Socket } from 'node:dgram';
+import { hasCode } from '../base/files.ts';
 
 /** UDP port, the number of the TCP port that n3xd listens on by default. */
 export const LAN_PORT = 7420;
@@ -40,7 +42,7 @@ export class LanEar {
         } catch (error) {
           // Linux keeps an IPv4 membership per interface, so the interface may already be in the group through another
           // address. The same applies to an interface that was unplugged and has returned.
-          const isMember = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
+          const isMember = hasCode(error, 'EADDRINUSE');
           if (!isMember && !this.#joined.has(via) && error instanceof Error) this.#onProblem(error);
         }
       };

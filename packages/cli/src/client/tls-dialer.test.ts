@@ -7,7 +7,7 @@ import { createServer as createTcpServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { anchorCertificate, pinOf, serverCertificate } from '../../../agent/src/remote/certificate.ts';
+import { anchorCertificate, pinOf, serverCertificate } from '../../../agent/src/http/certificate.ts';
 import { testPort } from '../../../agent/src/transport/test-port.ts';
 import { readContexts } from '../contexts/file.ts';
 import { encodeInvitation } from '../contexts/invitation.ts';

@@ -9,11 +9,11 @@ import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Host } from '@n3x/core/model/host';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
 import { z } from 'zod';
-import type { Call } from '../call.ts';
-import { elsewhere, pass } from '../on-host.ts';
-import { readInput } from '../problems.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { readInput } from '../calls/problems.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { elsewhere, pass } from './on-host.ts';
 
 type HostCall = Call<'listFound'> | Call<'adoptVm'> | Call<'listOrphans'> | Call<'cleanOrphans'>;
 

@@ -3,8 +3,8 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { Annotations } from '@n3x/core/model/names';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 type ReadCall = Call<'getVmAnnotations'> | Call<'getHostAnnotations'> | Call<'getProjectAnnotations'>;
 type ChangeCall = Call<'annotateVm'> | Call<'annotateHost'> | Call<'annotateProject'>;

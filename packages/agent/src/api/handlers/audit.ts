@@ -5,8 +5,8 @@ import type { Route } from '@n3x/core/api/route';
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
-import { ownPage, ownProof, proofOf } from '../audit-hosts.ts';
-import type { Call } from '../call.ts';
+import type { Call } from '../calls/call.ts';
+import { ownPage, ownProof, proofOf } from './audit-hosts.ts';
 
 /** Time in ms between two signs of life. */
 const ALIVE_MS = 5_000;
@@ -38,7 +38,7 @@ function requireAction(action: string): void {
 export async function getAudit(call: Call<'getAudit'>): Promise<void> {
   call.stateNow();
   if (call.query.action !== undefined) requireAction(call.query.action);
-  const { mergedLines } = await import('../audit-merge.ts');
+  const { mergedLines } = await import('./audit-merge.ts');
   const { raw } = call.reply;
   if (raw.destroyed) return;
   const alive = setInterval(() => {

@@ -6,9 +6,9 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup-job';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Stored } from '../../backups/catalog.ts';
-import { findBackup, oneTarget, visibleBackups } from '../backup-lookup.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
 
 /** The job with this name. Throws `N3X_NOT_FOUND`. */
 export function findJob(state: ClusterState, name: string): JobView {

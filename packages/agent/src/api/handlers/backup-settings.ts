@@ -10,9 +10,9 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { isTimeZone, slotsAround } from '../../backups/slots.ts';
-import { oneTarget, withRepository } from '../backup-lookup.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { oneTarget, withRepository } from './backup-lookup.ts';
 
 /** Most warnings about the VMs of a new schedule. */
 const NOTES_MAX = 5;

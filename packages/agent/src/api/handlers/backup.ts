@@ -4,7 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BACKUP_FORMAT, BACKUP_MEDIA_TYPE, type BackupHeader, writeBackup } from '@n3x/core/api/backup-file';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
-import type { Call } from '../call.ts';
+import type { Call } from '../calls/call.ts';
 
 /**
  * Kinds that a backup leaves out. Tokens belong to a cluster that a restore replaces. Keys may have been revoked

@@ -12,12 +12,12 @@ import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { USER_NETWORKING } from '@n3x/core/model/role';
 import type { VmSpec } from '@n3x/core/model/vm';
-import { slicedQueue } from '../../slices/sliced-queue.ts';
-import type { Call } from '../call.ts';
-import { checkMaxLoss } from '../max-loss.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { slicedQueue } from '../../base/sliced-queue.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkMaxLoss } from './max-loss.ts';
 import { refuseLargePackets } from './networks.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
 

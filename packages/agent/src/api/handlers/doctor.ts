@@ -4,10 +4,10 @@ import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-route
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import type { z } from 'zod';
-import type { Call } from '../call.ts';
-import { pass } from '../on-host.ts';
-import { withDeadline } from '../request-options.ts';
-import { unknownObject } from '../unknown-object.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { pass } from './on-host.ts';
 
 function sight({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
   return (vm) => caller.sees('vm', vm);

@@ -3,9 +3,9 @@ import type { Coverage, HostForecast } from '@n3x/core/api/forecast-routes';
 import { forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { forecastView } from '@n3x/core/forecast/views';
-import { inSlices, readCoverage } from '../../forecast/reader.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import { inSlices, readCoverage } from '../../observe/forecast/reader.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts/:name/forecast` */
 async function getHostForecast(call: Call<'getHostForecast'>): Promise<HostForecast> {

@@ -7,9 +7,9 @@ import { contains, FAMILIES, parseRange } from '@n3x/core/model/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network';
 import { MTU_RANGE } from '@n3x/core/model/network-limits';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
-import type { Call } from '../call.ts';
-import { elsewhere, pass } from '../on-host.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { elsewhere, pass } from './on-host.ts';
 
 /** What is wrong with a way on which packets of `bytes` arrive. */
 function problemOf(bytes: number, { mtu, carrier }: HostNetwork): string {

@@ -1,9 +1,9 @@
 /** The NixOS systems of hosts: generations, differences, drift. Only the host itself can answer these requests. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Call } from '../call.ts';
-import { driftOf, lastFlake } from '../drift.ts';
-import { elsewhere, pass } from '../on-host.ts';
+import { driftOf, lastFlake } from '../../views/drift.ts';
+import type { Call } from '../calls/call.ts';
+import { elsewhere, pass } from './on-host.ts';
 
 /** `GET /v1/hosts/:name/generations` */
 async function listGenerations(call: Call<'listGenerations'>): Promise<RouteResult<'listGenerations'>> {

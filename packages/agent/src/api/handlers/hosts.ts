@@ -5,12 +5,12 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterEvent } from '@n3x/core/model/event';
-import type { Call } from '../call.ts';
-import { isPast } from '../past-state.ts';
-import { exposure } from '../secret-view.ts';
-import { hostData } from '../snapshot-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { hostView } from '../views.ts';
+import { exposure } from '../../views/secret-view.ts';
+import { hostData } from '../../views/snapshot-view.ts';
+import { hostView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { isPast } from '../calls/past-state.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts` */
 function listHosts(call: Call<'listHosts'>): Promise<RouteResult<'listHosts'>> {

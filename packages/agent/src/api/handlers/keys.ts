@@ -9,9 +9,9 @@ import { isConfined } from '@n3x/core/machine/user/guarded';
 import { machineKey } from '@n3x/core/machine/user/key';
 import { type Key, keyIdOf, keyIdSchema } from '@n3x/core/model/user';
 import { type Caller, unauthenticated } from '../../access/caller.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { keyView } from '../views.ts';
+import { keyView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 import { grantNotes } from './users.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'command' | 'stateNow' | 'stateAt'>;

@@ -7,9 +7,9 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { LockHold, LockWaiter } from '@n3x/core/model/lock';
 import { holderLimitMs } from '@n3x/core/model/lock-timing';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { lockView } from '../views.ts';
+import { lockView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** Part of a request's time limit reserved for its answer, in ms. */
 const ANSWER_MARGIN_MS = 500;

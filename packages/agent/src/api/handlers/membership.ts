@@ -2,8 +2,8 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Call } from '../call.ts';
-import { tokenView } from '../views.ts';
+import { tokenView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
 import { updateSources } from './sources.ts';
 
 /** `POST /v1/cluster/init` */

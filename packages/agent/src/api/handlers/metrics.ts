@@ -1,9 +1,9 @@
 /** The metrics of a host, as far as the caller may see them. */
 import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
-import type { Call } from '../call.ts';
-import { forwardRequest } from '../forward.ts';
-import { mayPass } from '../on-host.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { forwardRequest } from '../calls/forward.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { mayPass } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** `GET /v1/metrics` */

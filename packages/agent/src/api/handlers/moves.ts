@@ -9,9 +9,9 @@ import { DRAIN_PARALLEL, DRAIN_PARALLEL_MAX } from '@n3x/core/model/drain';
 import type { Vm } from '@n3x/core/model/vm';
 import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
 import { relocate, relocateTogether } from '@n3x/core/scheduler/relocation';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** `POST /v1/hosts/:name/drain` */
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {

@@ -10,9 +10,9 @@ import { allocatedTexts } from '@n3x/core/model/allocated-texts';
 import { FAMILIES } from '@n3x/core/model/ip';
 import type { Network } from '@n3x/core/model/network';
 import { VXLAN_BYTES } from '@n3x/core/model/network-limits';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { networkView, vmView } from '../views.ts';
+import { networkView, vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/networks` */
 function listNetworks(call: Call<'listNetworks'>): Promise<RouteResult<'listNetworks'>> {

@@ -6,12 +6,12 @@ import { N3xError } from '@n3x/core/base/errors';
 import { draftVm } from '@n3x/core/machine/vm/vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
-import type { Call } from '../call.ts';
-import { checkMaxLoss } from '../max-loss.ts';
-import { vmData } from '../snapshot-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
-import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { vmData } from '../../views/snapshot-view.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkMaxLoss } from './max-loss.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 type View = RouteResult<'explainVm'>;
 type Explained = ReturnType<typeof explainPlacement> & Partial<Pick<DecisionExplanation, 'decision'>>;

@@ -14,8 +14,8 @@ import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
 import { ROLE_NAMES, ROLES } from '@n3x/core/model/role';
 import { POLICY_LANGUAGE } from '@n3x/core/model/user';
 import { checkPolicy } from '../../access/policy-check.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 function identityOf(state: ClusterState, name: string): Identity {
   if (!name.startsWith('key:')) {

@@ -6,9 +6,9 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { projectView } from '../views.ts';
+import { projectView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** All projects by name. Includes `default` even if it has no record. */
 function allProjects(state: ClusterState): ProjectView[] {

@@ -3,10 +3,10 @@
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Vm } from '@n3x/core/model/vm';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
-import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 type ChangeCall = Call<'updateVm'> | Call<'rollbackVm'>;
 

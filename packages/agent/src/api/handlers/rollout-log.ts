@@ -2,11 +2,11 @@
 import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { hostsOf, listed } from '@n3x/core/machine/rollout/guard';
-import type { Call } from '../call.ts';
-import { forwardRequest } from '../forward.ts';
-import { mayPass } from '../on-host.ts';
-import { followPart } from '../rollout-part.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { forwardRequest } from '../calls/forward.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { mayPass } from './on-host.ts';
+import { followPart } from './rollout-part.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** `GET /v1/rollouts/:name/hosts/:host/log` */

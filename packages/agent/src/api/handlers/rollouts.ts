@@ -4,9 +4,9 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Call } from '../call.ts';
-import { rolloutDetail, rolloutView } from '../rollout-view.ts';
-import { unknownObject } from '../unknown-object.ts';
+import { rolloutDetail, rolloutView } from '../../views/rollout-view.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 type SetCall = Call<'startRollout'> | Call<'pauseRollout'> | Call<'resumeRollout'> | Call<'abortRollout'>;
 type SetCommand = Extract<Command, { type: 'rolloutSet' }>;

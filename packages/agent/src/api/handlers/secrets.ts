@@ -12,9 +12,9 @@ import { sizeProblem } from '@n3x/core/model/secret-limits';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
-import type { Call } from '../call.ts';
-import { secretView } from '../secret-view.ts';
-import { unknownObject } from '../unknown-object.ts';
+import { secretView } from '../../views/secret-view.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** Time limit in ms for wraps that an answer waits for, and the time between two looks. */
 const [WRAPS_MS, LOOK_MS] = [5_000, 50];

@@ -1,8 +1,8 @@
 /** The answering host, and the cluster as a whole. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import type { Call } from '../call.ts';
-import { clusterStatus } from '../views.ts';
+import { clusterStatus } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
 
 /** `GET /v1/version` */
 function getVersion(call: Call<'getVersion'>): RouteResult<'getVersion'> {

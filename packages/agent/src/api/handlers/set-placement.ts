@@ -11,9 +11,9 @@ import type { Cluster } from '@n3x/core/model/cluster';
 import type { Vm } from '@n3x/core/model/vm';
 import { memberName, memberSpec } from '@n3x/core/model/vm-set';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { checkVmRequest } from '../vm-request.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainSet'>;
 

@@ -5,10 +5,10 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { templateRevision } from '@n3x/core/model/vm-set';
-import type { Call } from '../call.ts';
-import { setView } from '../set-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { checkVmRequest } from '../vm-request.ts';
+import { setView } from '../../views/set-view.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkVmRequest } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;

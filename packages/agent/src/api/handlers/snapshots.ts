@@ -13,10 +13,10 @@ import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../../access/caller.ts';
-import type { Call } from '../call.ts';
-import { replacedViews, snapshotsOfVm, snapshotView } from '../snapshot-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
+import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 import { changedVolume, findVolume, uidOf } from './volumes.ts';
 
 type Among = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;

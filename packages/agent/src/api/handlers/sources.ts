@@ -4,7 +4,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import { inForce } from '@n3x/core/machine/in-force';
 import { isConfined } from '@n3x/core/machine/user/guarded';
-import type { Call } from '../call.ts';
+import type { Call } from '../calls/call.ts';
 
 /** `POST /v1/cluster/sources` */
 export async function updateSources(call: Call<'updateSources'>): Promise<RouteResult<'updateSources'>> {

@@ -7,12 +7,12 @@ import type { Host } from '@n3x/core/model/host';
 import { type Vm, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { z } from 'zod';
-import { hostRates, vmRates } from '../../usage/rates.ts';
-import type { Call } from '../call.ts';
-import { askHost } from '../forward.ts';
-import { mayPass } from '../on-host.ts';
-import { withDeadline } from '../request-options.ts';
-import { unknownObject } from '../unknown-object.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
+import type { Call } from '../calls/call.ts';
+import { askHost } from '../calls/forward.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { mayPass } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;

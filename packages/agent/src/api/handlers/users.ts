@@ -4,8 +4,8 @@ import type { UserCommand } from '@n3x/core/machine/user/commands';
 import { covers, type Grant, grantText } from '@n3x/core/model/role';
 import type { User } from '@n3x/core/model/user';
 import type { Caller } from '../../access/caller.ts';
-import type { Call } from '../call.ts';
-import { unknownObject } from '../unknown-object.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 /** A warning for a grant that leads to root on the hosts. */
 export function grantNotes(who: string, grant: Grant | undefined): string[] {

@@ -7,12 +7,12 @@ import { digestOf } from '@n3x/core/machine/command-digest';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../../access/caller.ts';
-import type { ApiBackend } from '../backend.ts';
-import type { Call } from '../call.ts';
-import { checkMaxLoss } from '../max-loss.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
-import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { vmView } from '../../views/views.ts';
+import type { ApiBackend } from '../calls/backend.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkMaxLoss } from './max-loss.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 /** The permission to check first. A caller without any gets the same refusal whether or not the VM exists. */
 export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): Access {

@@ -6,12 +6,12 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
-import type { ApiBackend } from '../backend.ts';
-import type { Call } from '../call.ts';
-import { forwardRequest } from '../forward.ts';
-import { withDeadline } from '../request-options.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { LEFT_LINGER_MS, whenVmLeaves } from '../vm-leaving.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import type { ApiBackend } from '../calls/backend.ts';
+import type { Call } from '../calls/call.ts';
+import { forwardRequest } from '../calls/forward.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { LEFT_LINGER_MS, whenVmLeaves } from '../calls/vm-leaving.ts';
 
 /** The host that must answer a request for a VM. */
 export type VmPlace =

@@ -8,12 +8,12 @@ import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
-import type { Call } from '../call.ts';
-import { checkMaxLoss } from '../max-loss.ts';
-import { vmData } from '../snapshot-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmBrief, vmView } from '../views.ts';
-import { checkVmRequest, notesOn } from '../vm-request.ts';
+import { vmData } from '../../views/snapshot-view.ts';
+import { vmBrief, vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { checkMaxLoss } from './max-loss.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 /** `GET /v1/vms` */
 function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefResult<'listVms'>> {

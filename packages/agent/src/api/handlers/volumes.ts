@@ -15,11 +15,11 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volume';
 import type { Caller } from '../../access/caller.ts';
-import type { Call } from '../call.ts';
-import { mirrorView } from '../mirror-view.ts';
-import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../snapshot-view.ts';
-import { unknownObject } from '../unknown-object.ts';
-import { vmView } from '../views.ts';
+import { mirrorView } from '../../views/mirror-view.ts';
+import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../../views/snapshot-view.ts';
+import { vmView } from '../../views/views.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
 
 interface Owned {
   readonly volume: VmVolume | StoredVolume;

@@ -7,10 +7,12 @@
 import { createHash } from 'node:crypto';
 import { appendFile, chmod, mkdir, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { inlineScript } from '../inline-script.ts';
-import { exists, isMissing } from '../microvm/layout.ts';
-import { RUNTIME_UNITS } from '../microvm/unit-drop-in.ts';
-import { bootId, bootMs } from './boot-clock.ts';
+import { bootId, bootMs } from '../../base/boot-clock.ts';
+import { exists, isMissing } from '../../base/files.ts';
+import { inlineScript } from '../../base/inline-script.ts';
+
+/** Directory of units that disappear at the next boot; systemd.unit(5). */
+export const RUNTIME_UNITS = '/run/systemd/system';
 
 /** Processes that the dead-man's switch has killed: since it last fired, and the time before. */
 const ENDED = ['ended', 'ended.1'] as const;

@@ -4,8 +4,8 @@
  */
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { pause } from '../microvm/console-log.ts';
-import { bootMs } from './boot-clock.ts';
+import { bootMs } from '../../base/boot-clock.ts';
+import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory } from './fence-directory.ts';
 import type { DeadMansSwitch } from './switch.ts';
 

@@ -1,7 +1,7 @@
 /** The dead-man's switch of a host for the loop. It executes orders one at a time and answers each. */
 import { describeError } from '@n3x/core/base/errors';
 import type { FenceOutcome, FencePort } from '@n3x/core/ports/fence';
-import { bootMs } from './boot-clock.ts';
+import { bootMs } from '../../base/boot-clock.ts';
 import type { FenceDirectory } from './fence-directory.ts';
 import type { DeadMansSwitch } from './switch.ts';
 

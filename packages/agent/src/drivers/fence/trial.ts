@@ -1,10 +1,10 @@
 /** Tests the dead-man's switch of this host by letting a separate one fire. */
 import { open } from 'node:fs/promises';
 import { describeError } from '@n3x/core/base/errors';
-import { childEnvironment, execDetached, signalGroup } from '../exec.ts';
-import { pause } from '../microvm/console-log.ts';
-import { readProcess } from '../microvm/process-identity.ts';
-import { bootMs } from './boot-clock.ts';
+import { bootMs } from '../../base/boot-clock.ts';
+import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts';
+import { readProcess } from '../../base/process-identity.ts';
+import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory } from './fence-directory.ts';
 import type { DeadMansSwitch } from './switch.ts';
 

@@ -5,10 +5,10 @@
 import { constants as fsConstants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { childEnvironment, execDetached, signalGroup } from '../exec.ts';
-import { pause } from '../microvm/console-log.ts';
-import { readProcess } from '../microvm/process-identity.ts';
-import { bootMs } from './boot-clock.ts';
+import { bootMs } from '../../base/boot-clock.ts';
+import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts';
+import { readProcess } from '../../base/process-identity.ts';
+import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
 import { type DeadMansSwitch, hundredths } from './switch.ts';
 

@@ -6,10 +6,11 @@
  * The service has none of systemd's default dependencies. Otherwise a host that shuts down would stop it first, while
  * its VMs still run.
  */
-import { childEnvironment, type Exec, exec, type RunResult } from '../exec.ts';
-import { pause } from '../microvm/console-log.ts';
-import { readProcess } from '../microvm/process-identity.ts';
-import { bootMs } from './boot-clock.ts';
+
+import { bootMs } from '../../base/boot-clock.ts';
+import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';
+import { readProcess } from '../../base/process-identity.ts';
+import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
 import { type DeadMansSwitch, hundredths } from './switch.ts';
 import { isAwake } from './watchdog-process.ts';

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
-import { DriverFailure } from '../microvm/failure.ts';
-import { readProcess } from '../microvm/process-identity.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { readProcess } from '../../base/process-identity.ts';
 import { controlSocket, pathOf, valuesOf } from '../microvm/qemu-monitor.ts';
 import { Conversation, commandText } from './conversation.ts';
 import type { RunningGuest } from './running-guests.ts';

@@ -2,13 +2,18 @@
 import { rm } from 'node:fs/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { DriverFailure } from '../microvm/failure.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
-import { KeyedQueue } from '../microvm/keyed-queue.ts';
-import { exists, type Layout } from '../microvm/layout.ts';
+import type { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
-import type { Supervisor } from '../microvm/supervisor.ts';
+
+/** Finds the process of a VM that n3x manages. */
+interface Inspector {
+  inspect(name: string, marker: Marker): Promise<{ readonly pid: number | undefined } | undefined>;
+}
 
 /** What n3xd may have done to a guest and must undo. */
 export type Held = 'paused' | 'frozen';
@@ -37,9 +42,9 @@ export class RunningGuests implements Guests {
   /** Starts and stops of VMs take their turn here. Builds do not: they may take an hour. */
   readonly turns = new KeyedQueue();
   readonly #layout: Layout;
-  readonly #supervisorOf: (marker: Marker) => Supervisor;
+  readonly #supervisorOf: (marker: Marker) => Inspector;
 
-  constructor(layout: Layout, supervisorOf: (marker: Marker) => Supervisor) {
+  constructor(layout: Layout, supervisorOf: (marker: Marker) => Inspector) {
     this.#layout = layout;
     this.#supervisorOf = supervisorOf;
   }

@@ -1,6 +1,6 @@
 /** A process that undoes a pause or a freeze when n3xd dies or hangs. See undo.sh. */
-import { execSharing, signalGroup } from '../exec.ts';
-import { inlineScript } from '../inline-script.ts';
+import { execSharing, signalGroup } from '../../base/exec.ts';
+import { inlineScript } from '../../base/inline-script.ts';
 import type { Conversation } from './conversation.ts';
 
 const SCRIPT = inlineScript(new URL('./undo.sh', import.meta.url));

@@ -1,8 +1,10 @@
 /** Finds the process of a VM that n3x did not start, or no longer knows, when no unit names it. */
+
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
-import { HELPER_ID_VARIABLE, RUN_ID_VARIABLE, readProcess, ticksMs } from './process-identity.ts';
+import { errorCode } from '../../base/files.ts';
+import { HELPER_ID_VARIABLE, RUN_ID_VARIABLE, readProcess, ticksMs } from '../../base/process-identity.ts';
 
 /** Hypervisors that microvm.nix's runners end up as. Some rename themselves to `microvm@<name>`. */
 const HYPERVISORS =
@@ -88,7 +90,7 @@ async function quietly<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? '';
+    const code = errorCode(error) ?? '';
     if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code)) return undefined;
     throw error;
   }

@@ -13,29 +13,27 @@
  * `console.log` and `console.in`. Links point straight into the store (microvm.nix reads one level)
  * and are replaced by rename, so that there is always one.
  */
-import { lchown, lstat, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
+
+import { lchown, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
 import type { Mark } from '@n3x/core/ports/mark';
-import { TEMPORARY } from '../../store/atomic-file.ts';
-import { bootedAtMs } from '../boot-wall.ts';
-import { bootMs } from '../fence/boot-clock.ts';
-import { type MemberView, readMark, writeMark } from '../mark.ts';
-import { DriverFailure } from './failure.ts';
-import { KeyedQueue } from './keyed-queue.ts';
+import { TEMPORARY } from '../../base/atomic-file.ts';
+import { bootMs } from '../../base/boot-clock.ts';
+import { bootedAtMs } from '../../base/boot-wall.ts';
+import { closeToOthers } from '../../base/close-file.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists, hasCode, isFull, isMissing } from '../../base/files.ts';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
+import { type MemberView, readMark, writeMark } from '../../base/mark.ts';
+import type { Owner } from '../../base/owner.ts';
 import { type Marker, readMarker, writeMarker } from './marker.ts';
 
 /** The links of a VM into the store. */
 export type LinkName = 'current' | 'booted' | 'old' | 'source';
 /** All of them. */
 export const LINKS: readonly LinkName[] = ['current', 'booted', 'old', 'source'];
-
-/** Owner of the state directories: microvm.nix's `microvm:kvm`, if that user and group exist. */
-export interface Owner {
-  readonly uid: number;
-  readonly gid: number;
-}
 
 /** Where things are. */
 export interface LayoutOptions {
@@ -246,7 +244,7 @@ export class Layout {
     try {
       return await readlink(this.path(name, link));
     } catch (error) {
-      if (isMissing(error) || (error as NodeJS.ErrnoException).code === 'EINVAL') return undefined;
+      if (isMissing(error) || hasCode(error, 'EINVAL')) return undefined;
       throw error;
     }
   }
@@ -310,19 +308,6 @@ export class Layout {
   }
 }
 
-/** The user and group of microvm.nix's host module, from the host's user database. Undefined when they do not exist. */
-export async function findOwner(): Promise<Owner | undefined> {
-  // Only root can give files away.
-  if (process.getuid?.() !== 0) return undefined;
-  const field = async (file: string, name: string) => {
-    const text = await readFile(file, 'utf8');
-    const line = text.split('\n').find((entry) => entry.startsWith(`${name}:`));
-    return line === undefined ? undefined : Number(line.split(':')[2]);
-  };
-  const [uid, gid] = [await field('/etc/passwd', 'microvm'), await field('/etc/group', 'kvm')];
-  return uid === undefined || gid === undefined ? undefined : { uid, gid };
-}
-
 /** Creates or replaces a symbolic link atomically. */
 async function replaceLink(path: string, target: string): Promise<void> {
   const temporary = `${path}.new`;
@@ -331,25 +316,12 @@ async function replaceLink(path: string, target: string): Promise<void> {
   await rename(temporary, path);
 }
 
-/** Whether a path exists, even as a dangling link. */
-export async function exists(path: string): Promise<boolean> {
-  try {
-    await lstat(path);
-    return true;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
-}
+/** Images and console logs in the state directory of a VM. */
+const VM_FILE = /^console\.log(?:\.1)?$|\.img$/;
 
-/** Whether an error means that the disk or a quota is full. */
-export function isFull(error: unknown): boolean {
-  const { code = '' } = error as NodeJS.ErrnoException;
-  return ['ENOSPC', 'EDQUOT'].includes(code);
-}
-
-/** Whether an error means that a file does not exist. */
-export function isMissing(error: unknown): boolean {
-  const code = (error as NodeJS.ErrnoException).code;
-  return code === 'ENOENT' || code === 'ENOTDIR';
+/** Takes the rights of other users from all images and console logs in the state directory of a VM. */
+export async function closeVmFiles(layout: Layout, name: string): Promise<void> {
+  const directory = layout.directory(name);
+  const uid = layout.owner?.uid ?? process.getuid?.();
+  for (const file of await readdir(directory)) if (VM_FILE.test(file)) await closeToOthers(join(directory, file), uid);
 }

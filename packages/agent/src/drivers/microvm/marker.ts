@@ -2,11 +2,13 @@
  * `n3x.json`, next to a VM's `flake` and `current`: what n3x knows about a VM that it manages on this host. n3x leaves
  * VMs without this file alone.
  */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AGAIN_KEPT } from '@n3x/core/ports/driver';
 import { z } from 'zod';
-import { writeFileAtomically } from '../../store/atomic-file.ts';
+import { writeFileAtomically } from '../../base/atomic-file.ts';
+import { errorCode } from '../../base/files.ts';
 
 /** Name of the file in the VM's state directory. */
 export const MARKER_FILE = 'n3x.json';
@@ -108,7 +110,7 @@ export async function readMarker(directory: string): Promise<Marker | undefined>
   try {
     text = await readFile(join(directory, MARKER_FILE), 'utf8');
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const code = errorCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     throw error;
   }

@@ -1,13 +1,15 @@
 /** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
+
 import { open, readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SYSTEM_LINK } from '@n3x/core/guest/fill-template';
 import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
-import { DriverFailure } from './failure.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists, hasCode, isMissing } from '../../base/files.ts';
 import { findForeignProcesses } from './foreign-process.ts';
-import { exists, isMissing, type Layout } from './layout.ts';
+import type { Layout } from './layout.ts';
 
 /** Facts in a runner package (microvm.nix lib/runner.nix). */
 export interface RunnerFacts {
@@ -62,7 +64,7 @@ export async function releaseOf(runner: string): Promise<string | undefined> {
     const system = await readlink(join(runner, SYSTEM_LINK));
     return /-nixos-system-[^.]*-(\d\d\.\d\d)(?!\d)/.exec(system)?.[1];
   } catch (error) {
-    if (isMissing(error) || (error as NodeJS.ErrnoException).code === 'EINVAL') return undefined;
+    if (isMissing(error) || hasCode(error, 'EINVAL')) return undefined;
     throw error;
   }
 }

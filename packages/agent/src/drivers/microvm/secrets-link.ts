@@ -4,8 +4,9 @@ import { describeError } from '@n3x/core/base/errors';
 import { SECRETS_DISK } from '@n3x/core/guest/secrets';
 import { SECRET_NOT_READY } from '@n3x/core/host/secret-gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { DriverFailure } from './failure.ts';
-import { exists, type Layout } from './layout.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
+import type { Layout } from './layout.ts';
 
 /** Gives the disks of this host; undefined while it belongs to no cluster. */
 export type SecretDisks = () => Promise<

@@ -5,7 +5,7 @@
 import { type EvaluatedTap, evaluatedTapSchema } from '@n3x/core/model/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { z } from 'zod';
-import { DriverFailure } from './failure.ts';
+import { DriverFailure } from '../../base/failure.ts';
 import type { Layout } from './layout.ts';
 
 const FILE = 'taps.json';

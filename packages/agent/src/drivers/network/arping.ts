@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Exec, RunResult } from '../exec.ts';
+import type { Exec, RunResult } from '../../base/exec.ts';
 import { whatWentWrong } from '../system/units.ts';
 import { call } from './programs.ts';
 

@@ -5,8 +5,8 @@
 import { describeError } from '@n3x/core/base/errors';
 import { ADDRESS_BITS, type Address, parseAddress } from '@n3x/core/model/ip';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import type { Exec } from '../exec.ts';
-import { bootMs } from '../fence/boot-clock.ts';
+import { bootMs } from '../../base/boot-clock.ts';
+import type { Exec } from '../../base/exec.ts';
 import { whatWentWrong } from '../system/units.ts';
 import { arping } from './arping.ts';
 import { LINK_PREFIX, linksSchema } from './links.ts';

@@ -1,8 +1,8 @@
 /** Keeps the firewall tables of a host's networks in its kernel. */
 import type { HostNetworks, PublishedPort } from '@n3x/core/ports/networks';
-import type { Exec } from '../exec.ts';
-import { isFree, outerAddresses } from '../microvm/host-ports.ts';
+import type { Exec } from '../../base/exec.ts';
 import { bare, ofFamily } from './addresses.ts';
+import { isFree, outerAddresses } from './free-ports.ts';
 import { hindrance } from './other-firewalls.ts';
 import { call, run } from './programs.ts';
 import { GUEST_SETS, TABLE, tablesOf } from './tables.ts';

@@ -1,7 +1,7 @@
 /** Measures which packets arrive at another host. */
 
 import { N3xError } from '@n3x/core/base/errors';
-import type { Exec } from '../exec.ts';
+import type { Exec } from '../../base/exec.ts';
 import { parseLinks } from './links.ts';
 import { call } from './programs.ts';
 

@@ -4,10 +4,10 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { HostNetworks } from '@n3x/core/ports/networks';
-import { type Exec, signalProcess } from '../exec.ts';
-import { isFree } from '../microvm/host-ports.ts';
-import { isMissing } from '../microvm/layout.ts';
+import { type Exec, signalProcess } from '../../base/exec.ts';
+import { isMissing } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
+import { isFree } from './free-ports.ts';
 import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
 
 const START_TIMEOUT_MS = 10_000;

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatAddress } from '@n3x/core/model/ip';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
-import type { Exec } from '../exec.ts';
+import type { Exec } from '../../base/exec.ts';
 import { bare, ofFamily, sharedOf } from './addresses.ts';
 import { arping } from './arping.ts';
 import { namesOf } from './links.ts';

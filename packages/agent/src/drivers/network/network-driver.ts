@@ -16,7 +16,7 @@ import {
   NO_NETWORKS,
   type ObservedNetwork,
 } from '@n3x/core/ports/networks';
-import { type Exec, exec } from '../exec.ts';
+import { type Exec, exec } from '../../base/exec.ts';
 import { ofFamily } from './addresses.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';

@@ -4,8 +4,8 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Exec } from '../exec.ts';
-import { exists } from '../microvm/layout.ts';
+import type { Exec } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
 import { LINK_PREFIX } from './links.ts';
 
 /** Exists while networkd runs. */

@@ -5,8 +5,8 @@
 
 import { readFile } from 'node:fs/promises';
 import type { HostNetworks } from '@n3x/core/ports/networks';
-import type { Exec } from '../exec.ts';
-import { exists } from '../microvm/layout.ts';
+import type { Exec } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
 import { ofFamily } from './addresses.ts';
 import { call } from './programs.ts';
 

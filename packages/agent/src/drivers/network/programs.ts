@@ -1,6 +1,6 @@
 /** Calls the programs that change a host's network: ip, bridge, nft and tc. */
 import { Readable } from 'node:stream';
-import type { Exec, RunResult } from '../exec.ts';
+import type { Exec, RunResult } from '../../base/exec.ts';
 
 const CALL_TIMEOUT_MS = 20_000;
 

@@ -3,8 +3,8 @@
 import { readFile } from 'node:fs/promises';
 import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
 import type { HostNetworks } from '@n3x/core/ports/networks';
-import type { Exec } from '../exec.ts';
-import { exists } from '../microvm/layout.ts';
+import type { Exec } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
 import { type FoundLinks, namesOf } from './links.ts';
 

@@ -5,7 +5,7 @@
 import { FAMILIES } from '@n3x/core/model/ip';
 import type { HostNetwork } from '@n3x/core/ports/networks';
 import { z } from 'zod';
-import type { Exec } from '../exec.ts';
+import type { Exec } from '../../base/exec.ts';
 import { ofFamily } from './addresses.ts';
 import { namesOf } from './links.ts';
 import { batch, run } from './programs.ts';

@@ -6,7 +6,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { LINK_PROFILES, SHAPES, type Shape } from '@n3x/core/model/link-profile';
 import type { HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
-import type { Exec } from '../exec.ts';
+import type { Exec } from '../../base/exec.ts';
 import { type FoundLinks, isTap, isUp, LINK_PREFIX, type Maker, WITHOUT_ADDRESS } from './links.ts';
 import { batch, run } from './programs.ts';
 

@@ -2,8 +2,8 @@
 import { statfs } from 'node:fs/promises';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
-import { DriverFailure } from '../microvm/failure.ts';
-import type { Closure } from '../microvm/store-exchange.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import type { Closure } from '../../nix/store-exchange.ts';
 
 const MIB = 1_048_576;
 /** A copy leaves this share of the store's file system free, or {@link KEEP_FREE_MAX} if that is less. */

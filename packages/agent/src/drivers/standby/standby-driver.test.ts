@@ -7,10 +7,10 @@ import { duplexPair } from 'node:stream';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { HeldRunner, StandbyAction } from '@n3x/core/ports/standby';
 import t from 'tap';
-import { type Exec, exec } from '../exec.ts';
-import { callNix } from '../microvm/nix-calls.ts';
-import { type StorePeer, serveStore } from '../microvm/store-exchange.ts';
-import { NIX_CONFIG } from '../microvm/test-host.ts';
+import { type Exec, exec } from '../../base/exec.ts';
+import { callNix } from '../../nix/nix-calls.ts';
+import { type StorePeer, serveStore } from '../../nix/store-exchange.ts';
+import { NIX_CONFIG } from '../vm/test-host.ts';
 import type { DiskSpace } from './held-space.ts';
 import { StandbyDriver } from './standby-driver.ts';
 

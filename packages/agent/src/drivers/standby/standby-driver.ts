@@ -8,9 +8,9 @@ import { describeError } from '@n3x/core/base/errors';
 import { CANCELLED, type DriverOutcome } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type HeldRunner, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
-import { DriverFailure } from '../microvm/failure.ts';
-import { exists } from '../microvm/layout.ts';
-import type { NixOptions } from '../microvm/nix-calls.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
+import type { NixOptions } from '../../nix/nix-calls.ts';
 import {
   addRoot,
   askSizes,
@@ -21,7 +21,7 @@ import {
   type StoreOptions,
   type StorePeer,
   sizesOf,
-} from '../microvm/store-exchange.ts';
+} from '../../nix/store-exchange.ts';
 import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-space.ts';
 
 /** Time in ms between two looks at the links. Someone may have deleted one. */

@@ -4,8 +4,8 @@
  */
 import { describeError } from '@n3x/core/base/errors';
 import type { PartOutcome } from '@n3x/core/ports/system';
-import { childEnvironment, type Exec } from '../exec.ts';
-import { pause } from '../microvm/console-log.ts';
+import { childEnvironment, type Exec } from '../../base/exec.ts';
+import { pause } from '../../base/waiting.ts';
 import { findBootLoader, forgetOnce } from './boot-loader.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';

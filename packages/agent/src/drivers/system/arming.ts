@@ -2,10 +2,10 @@
 import { mkdir, readdir, realpath, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SystemChange } from '@n3x/core/ports/system';
-import { childEnvironment, type Exec } from '../exec.ts';
-import { bootId, bootMs } from '../fence/boot-clock.ts';
-import { DriverFailure } from '../microvm/failure.ts';
-import { exists } from '../microvm/layout.ts';
+import { bootId, bootMs } from '../../base/boot-clock.ts';
+import { childEnvironment, type Exec } from '../../base/exec.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import { ChangeRecord } from './record.ts';
 import { runScript } from './script.ts';

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { exec } from '../exec.ts';
+import { exec } from '../../base/exec.ts';
 import { findBootLoader } from './boot-loader.ts';
 import { TestNixos } from './test-nixos.ts';
 

@@ -5,8 +5,8 @@
 import { readFile, realpath, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { childEnvironment, type Exec, type RunResult } from '../exec.ts';
-import { exists, isMissing } from '../microvm/layout.ts';
+import { childEnvironment, type Exec, type RunResult } from '../../base/exec.ts';
+import { exists, isMissing } from '../../base/files.ts';
 import { type SystemPlaces, switcherOf, textOf } from './places.ts';
 import { whatWentWrong } from './units.ts';
 

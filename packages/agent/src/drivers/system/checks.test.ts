@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { RolloutCheck } from '@n3x/core/model/rollout';
 import t from 'tap';
-import { childEnvironment, exec } from '../exec.ts';
+import { childEnvironment, exec } from '../../base/exec.ts';
 import { checkHost } from './checks.ts';
 import { ChangeRecord } from './record.ts';
 import { TestNixos } from './test-nixos.ts';

@@ -1,8 +1,8 @@
 /** Checks a host on its new system: with the rollout's checks, and for units that have failed or stopped. */
 import type { RolloutCheck } from '@n3x/core/model/rollout';
 import type { PartOutcome } from '@n3x/core/ports/system';
-import { childEnvironment, type Exec } from '../exec.ts';
-import { pause } from '../microvm/console-log.ts';
+import { childEnvironment, type Exec } from '../../base/exec.ts';
+import { pause } from '../../base/waiting.ts';
 import { changedByOthers, leftStopped, newlyFailed } from './activation.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';

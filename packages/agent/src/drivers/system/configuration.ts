@@ -2,13 +2,13 @@
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isLocalFlake } from '@n3x/core/model/names';
-import { childEnvironment, type Exec, exec, type RunResult } from '../exec.ts';
-import type { BuildLog } from '../microvm/build-log.ts';
-import { DriverFailure } from '../microvm/failure.ts';
-import { readMetadata } from '../microvm/flake-lock.ts';
-import { exists } from '../microvm/layout.ts';
-import { callNix, type NixOptions } from '../microvm/nix-calls.ts';
-import { classify } from '../microvm/nix-failure.ts';
+import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
+import type { BuildLog } from '../../nix/build-log.ts';
+import { readMetadata } from '../../nix/flake-lock.ts';
+import { callNix, type NixOptions } from '../../nix/nix-calls.ts';
+import { classify } from '../../nix/nix-failure.ts';
 import { type SystemPlaces, switcherOf } from './places.ts';
 
 /** How Nix's libgit2 and git itself refuse a repository of another user. */

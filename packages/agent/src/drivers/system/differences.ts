@@ -5,7 +5,7 @@
 import { readFile, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { isMissing } from '../microvm/layout.ts';
+import { isMissing } from '../../base/files.ts';
 import { packageChanges, packageOf } from './packages.ts';
 import type { SystemPlaces } from './places.ts';
 import { changedUnits } from './unit-differences.ts';

@@ -1,7 +1,7 @@
 import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { exists } from '../microvm/layout.ts';
+import { exists } from '../../base/files.ts';
 import { TestNixos } from './test-nixos.ts';
 
 const { signal } = new AbortController();

@@ -2,8 +2,8 @@
 
 import { readFile, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { commandPath } from '../exec.ts';
-import { exists } from '../microvm/layout.ts';
+import { commandPath } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
 
 /** Directories, links and programs of a host. Tests have their own. */
 export interface SystemPlaces {

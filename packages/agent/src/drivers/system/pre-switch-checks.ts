@@ -3,9 +3,9 @@
  * would also refuse for the switch inhibitors that the reboot is meant to get past. So n3x calls their script with the action `boot`.
  */
 import { randomUUID } from 'node:crypto';
-import type { Exec } from '../exec.ts';
-import type { BuildLog } from '../microvm/build-log.ts';
-import { DriverFailure } from '../microvm/failure.ts';
+import type { Exec } from '../../base/exec.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import type { BuildLog } from '../../nix/build-log.ts';
 import { type SystemPlaces, switcherOf, textOf } from './places.ts';
 
 const LIMIT_SECONDS = 600;

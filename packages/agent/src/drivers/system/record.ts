@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
 import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
-import { syncDirectory, writeFileAtomically } from '../../store/atomic-file.ts';
-import { scriptText } from '../inline-script.ts';
-import { exists, isMissing } from '../microvm/layout.ts';
+import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';
+import { exists, isMissing } from '../../base/files.ts';
+import { scriptText } from '../../base/inline-script.ts';
 import { journalName, type SystemPlaces, textOf } from './places.ts';
 import { preSwitchCheckOf } from './pre-switch-checks.ts';
 

@@ -6,9 +6,9 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
-import { childEnvironment, type Exec } from '../exec.ts';
-import { BuildLog } from '../microvm/build-log.ts';
-import { type TailOptions, tailLogs } from '../microvm/console-log.ts';
+import { childEnvironment, type Exec } from '../../base/exec.ts';
+import { type TailOptions, tailLogs } from '../../base/log-file.ts';
+import { BuildLog } from '../../nix/build-log.ts';
 import { journalName, type SystemPlaces } from './places.ts';
 import { whatWentWrong } from './units.ts';
 

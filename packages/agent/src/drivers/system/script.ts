@@ -1,5 +1,5 @@
 /** Runs `change.sh` of a record. */
-import { childEnvironment, type Exec } from '../exec.ts';
+import { childEnvironment, type Exec } from '../../base/exec.ts';
 import type { SystemPlaces } from './places.ts';
 import type { ChangeRecord } from './record.ts';
 import { whatWentWrong } from './units.ts';

@@ -2,7 +2,7 @@ import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RolloutSpec } from '@n3x/core/model/rollout';
 import t, { type Test } from 'tap';
-import { exists } from '../microvm/layout.ts';
+import { exists } from '../../base/files.ts';
 import { TestNixos } from './test-nixos.ts';
 
 const SPEC: RolloutSpec = {

@@ -15,11 +15,12 @@ import type {
   SystemOutcome,
   SystemPort,
 } from '@n3x/core/ports/system';
-import { childEnvironment, type Exec, exec } from '../exec.ts';
-import { bootId } from '../fence/boot-clock.ts';
-import { pause, type TailOptions } from '../microvm/console-log.ts';
-import { DriverFailure } from '../microvm/failure.ts';
-import { endStrayBuilds, type NixOptions } from '../microvm/nix-calls.ts';
+import { bootId } from '../../base/boot-clock.ts';
+import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import type { TailOptions } from '../../base/log-file.ts';
+import { pause } from '../../base/waiting.ts';
+import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
 import { arm, forget } from './arming.ts';
 import { checkHost, lookAgain } from './checks.ts';

@@ -6,7 +6,7 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, realpath, rm, symlink, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ObservedSystem, SystemAction, SystemChange, SystemOutcome } from '@n3x/core/ports/system';
-import { signalGroup } from '../exec.ts';
+import { signalGroup } from '../../base/exec.ts';
 import type { SystemPlaces } from './places.ts';
 import { SystemDriver, type SystemDriverOptions } from './system-driver.ts';
 

@@ -4,7 +4,7 @@
  */
 import { readdir, readFile, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../microvm/layout.ts';
+import { isMissing } from '../../base/files.ts';
 
 const TYPES = 'service|socket|timer|path|mount|automount|swap|target|slice|scope';
 const UNIT = new RegExp(`\\.(?:${TYPES})$`);

@@ -1,5 +1,5 @@
 /** Asks systemd about the units of the host. */
-import { type Exec, exec, type RunResult } from '../exec.ts';
+import { type Exec, exec, type RunResult } from '../../base/exec.ts';
 import type { UnitsBefore } from './record.ts';
 
 /** The services that `change.sh` starts. */

@@ -1,0 +1,187 @@
+/**
+ * The part of the daemon that the API server uses. The daemon implements it over its loop. API tests may substitute an
+ * in-memory cluster with one host.
+ */
+
+import type { Duplex, Readable, Writable } from 'node:stream';
+import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
+import type { Examination } from '@n3x/core/api/doctor-routes';
+import type { GenerationsView } from '@n3x/core/api/host-system-routes';
+import type { LocalStatus } from '@n3x/core/api/schemas';
+import type { SupportPart } from '@n3x/core/api/support-routes';
+import type { PoolUsage } from '@n3x/core/api/usage-routes';
+import type { JoinToken } from '@n3x/core/join/token';
+import type { Command } from '@n3x/core/machine/command';
+import type { CommandResult } from '@n3x/core/machine/command-result';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Permit } from '@n3x/core/model/actor';
+import type { HostRole } from '@n3x/core/model/host';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Vm } from '@n3x/core/model/vm';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
+import type { AccessHost } from '../../access/access-host.ts';
+import type { AuditLog } from '../../audit/audit-log.ts';
+import type { BackupRunner } from '../../backups/runner.ts';
+import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
+import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
+import type { SourceKeeper } from '../../nix/source-keeper.ts';
+import type { HostMetrics } from '../../observe/metrics/scope.ts';
+import type { RequestSpans } from '../../observe/traces/request-spans.ts';
+import type { Keyring } from '../../secrets/keyring.ts';
+import type { Sight } from './sight.ts';
+
+/** Time limit and id of a request. */
+export interface RequestOptions {
+  readonly requestId: string;
+  /** The requesting user. Absent when a host asks on its own account. */
+  readonly principal?: string;
+  /** How the request was allowed. */
+  readonly permit?: Permit;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** Options of a join. */
+export interface JoinOptions extends Omit<RequestOptions, 'requestId'> {
+  /** Join the recovered version of this host's cluster even though the old cluster still has a quorum. */
+  readonly abandon: boolean;
+}
+
+/** A subscriber to applied changes. */
+export interface ChangeListener {
+  changed(changes: readonly ObjectChange[]): void;
+  /** The state was replaced as a whole, so the subscriber must list everything again. */
+  reset(index: number): void;
+}
+
+/** A VM's log, on the VM's host. */
+export interface LogOptions {
+  readonly kind: 'console' | 'build';
+  readonly lines: number;
+  readonly follow: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Result of a cleaning request. */
+export interface Cleaned {
+  readonly cleaned: OrphanView[];
+  readonly failed: { readonly orphan: OrphanView; readonly message: string }[];
+}
+
+/** Operations on microVMs that existed on this host before n3x. Methods reject with `N3xError`. */
+export interface HostAdoption {
+  /** MicroVMs that n3x does not manage. */
+  found(): Promise<FoundVmView[]>;
+  /** An adoptable microVM: its flake, its process and its resource needs. */
+  adoptable(name: string): Promise<{ flake: string; pid: number | null; vcpu: number; memoryMib: number }>;
+  /** Remains of deleted microVMs. `interfaces` are in use by VMs of this host. */
+  orphans(interfaces: ReadonlySet<string>): Promise<OrphanView[]>;
+  /** Volumes that another cluster or another host left here. */
+  left(): Promise<LeftVolumeView[]>;
+  /** Deletes things that others left, by name, with their data. */
+  cleanLeft(what: readonly string[]): Promise<Cleaned>;
+  /** Removes remains: either only what n3x created, or everything. */
+  clean(interfaces: ReadonlySet<string>, all: boolean): Promise<Cleaned>;
+  /** Starts to manage it as `vm` without touching its process. Does nothing when that is already done. */
+  adopt(vm: DriverVm): Promise<void>;
+  /** Stops managing a VM, whose process keeps running. */
+  release(name: string, uid: string): Promise<void>;
+}
+
+/** The checks and logs of this host. `sees` says which VMs the caller may see. */
+export interface HostDiagnosis {
+  /** With a token, it also checks whether the host could join. */
+  examine(sees: (vm: string) => boolean, token?: JoinToken): Promise<Examination>;
+  /** `logs` names the VMs whose consoles are wanted. */
+  collect(sees: (vm: string) => boolean, logs: readonly string[]): Promise<SupportPart>;
+  /** Records a complete backup. Never rejects. */
+  backedUp(clusterId: string): Promise<void>;
+}
+
+/** The log of a rollout on this host. */
+export interface RolloutLogOptions extends Omit<LogOptions, 'kind'> {
+  readonly createdIndex: number;
+  readonly createdAtMs: number;
+  /** Aborts when the host has built its system. */
+  readonly built: AbortSignal;
+}
+
+/** The NixOS systems of this host. Methods reject with `N3xError`. */
+export interface HostSystems {
+  /** Empty when nothing is known of the rollout here. */
+  log(options: RolloutLogOptions): Readable;
+  generations(): Promise<Omit<GenerationsView, 'host'>>;
+  compare(what: Comparison, signal: AbortSignal): Promise<Compared>;
+  facts(flake: string | undefined, signal: AbortSignal): Promise<SystemFacts>;
+}
+
+/** The daemon from the API server's point of view. Methods reject with `N3xError`. */
+export interface ApiBackend extends AccessHost {
+  local(): LocalStatus;
+  /** Undefined while traces are off. */
+  readonly spans?: RequestSpans | undefined;
+  /** This host's own view. Null while it knows a leader, whose view counts for all. */
+  sight(): Sight | null;
+  /** The applied state of this host. Null until it belongs to a cluster. Never change it. */
+  state(): ClusterState | null;
+  /** Waits until the state has everything that was committed at the time of the call. Returns the index. */
+  readBarrier(options: Omit<RequestOptions, 'requestId'>): Promise<number>;
+  /** Makes a command take effect once and returns its result. Rejects with the error when it is refused. */
+  command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }>;
+  /** Changes after `from`, or null when some of them are no longer kept. */
+  changesSince(from: number): readonly ObjectChange[] | null;
+  timeline(): Timeline;
+  subscribe(listener: ChangeListener): () => void;
+  init(clusterName: string): Promise<{ clusterId: string; hostId: number }>;
+  join(token: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }>;
+  leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }>;
+  /** Creates a token. Its text is returned once and never stored. */
+  createToken(
+    request: { role?: HostRole; ttlSeconds: number },
+    options: RequestOptions,
+  ): Promise<{ token: string; id: string; expiresAtMs: number }>;
+  /** Log of a VM on this host. Throws `N3X_NOT_FOUND` when there is none yet. */
+  vmLog(name: string, options: LogOptions): Promise<Readable>;
+  /** Console of a VM on this host. `input` is null when the console is read-only. */
+  vmConsole(name: string, signal: AbortSignal): Promise<{ output: Readable; input: Writable | null }>;
+  /** A connection to a TCP port of a guest on this host, and the start time of the guest (wall clock, ms). */
+  vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }>;
+  /** The keys with which this member opens secrets. */
+  keyring(): Promise<Keyring>;
+  readonly adoption: HostAdoption;
+  /** Looks up the latest sources for guests on this host. */
+  readonly findSources: SourceKeeper['latest'];
+  readonly backups: Pick<BackupRunner, 'restic' | 'clients'>;
+  readonly diagnosis: HostDiagnosis;
+  readonly audit: AuditLog;
+  readonly metrics: HostMetrics;
+  readonly usage: HostMeter;
+  /** The real space in this host's pools. A pool that does not answer is left out. */
+  poolUsage(): Promise<PoolUsage[]>;
+  readonly systems: HostSystems;
+  readonly networks: NetworkProbes;
+  /** A raw byte stream to the API server of another member, for requests that only that host can answer. */
+  tunnel(hostId: number): Promise<Duplex>;
+}
+
+/** What this host can find out about its networks. */
+export interface NetworkProbes {
+  /** Why guests cannot use a network on this host; empty if they can. */
+  problemOf(network: string): string;
+  /** Size in bytes of the largest packet from this host that arrives at an address, up to `most`. 0 when none does. */
+  largestPacket(address: string, most: number, signal: AbortSignal): Promise<number>;
+  /** The link that has this address of the host, and its largest packet in bytes. */
+  linkWith(address: string): Promise<{ readonly name: string; readonly mtu: number } | undefined>;
+  /** Why this host could not take a new address of the cluster; undefined when it could. */
+  addressProblem(address: string): Promise<string | undefined>;
+  neighbours(network: HostNetwork, signal: AbortSignal): Promise<Neighbours>;
+}
+
+/** When this host applied the changes that it keeps. Times are ms since 1970 by its own clock. */
+export interface Timeline {
+  /** The oldest state that it can restore. */
+  readonly oldest: { readonly index: number; readonly atMs: number };
+  /** The index of the last change up to a time. Null before the oldest state. */
+  indexAt(atMs: number): number | null;
+}

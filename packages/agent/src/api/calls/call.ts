@@ -1,0 +1,171 @@
+/** One request inside a handler: its validated input, and access to the daemon. */
+
+import type { BriefResult, OperationId, RouteBody, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Command } from '@n3x/core/machine/command';
+import type { CommandResult } from '@n3x/core/machine/command-result';
+import { isOutdated } from '@n3x/core/machine/permit';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Cluster } from '@n3x/core/model/cluster';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Caller } from '../../access/caller.ts';
+import { callerOf } from '../../access/gate.ts';
+import { abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
+import type { ApiBackend, RequestOptions } from './backend.ts';
+import { isPast, type Moment, pastState, refuseFormerProjects } from './past-state.ts';
+import { seenState } from './sight.ts';
+import { suggesting } from './unknown-object.ts';
+
+/** Most attempts of a change whose permissions keep changing. */
+const ATTEMPTS_MAX = 4;
+
+/** One request. */
+export class Call<Id extends OperationId = OperationId> {
+  readonly backend: ApiBackend;
+  readonly caller: Caller;
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+  readonly params: RouteParams<Id>;
+  readonly query: RouteQuery<Id>;
+  readonly body: RouteBody<Id>;
+  /** Time limit for the answer, in ms. */
+  readonly timeoutMs: number;
+  #signal: AbortSignal | undefined;
+  /** Whether the gate's read barrier can still stand for the first one of this request. */
+  #isCurrent: boolean;
+
+  constructor(
+    backend: ApiBackend,
+    request: FastifyRequest,
+    reply: FastifyReply,
+    input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id> },
+  ) {
+    this.backend = backend;
+    this.caller = callerOf(request.raw);
+    this.#isCurrent = this.caller.arrival.isCurrent === true;
+    this.request = request;
+    this.reply = reply;
+    this.params = input.params;
+    this.query = input.query;
+    this.body = input.body;
+    this.timeoutMs = timeoutOf(request.headers);
+  }
+
+  /** Aborts when the client disconnects before its answer. */
+  get signal(): AbortSignal {
+    this.#signal ??= abortWhenGone(this.reply.raw);
+    return this.#signal;
+  }
+
+  /** Options for a changing request. The client receives the request id, which it needs for a retry. */
+  options(): RequestOptions {
+    const requestId = requestIdOf(this.request.headers);
+    this.reply.header('n3x-request-id', requestId);
+    const { caller, timeoutMs, signal } = this;
+    const inLog = caller.requestId(requestId);
+    this.backend.spans?.identify(this.reply.raw, inLog);
+    return {
+      requestId: inLog,
+      principal: caller.name,
+      permit: caller.permit(),
+      timeoutMs,
+      signal,
+    };
+  }
+
+  /** The current applied state of this host. Throws `N3X_NOT_INITIALISED` when there is none. */
+  stateNow(): ClusterState & { readonly cluster: Cluster } {
+    const state = this.backend.state();
+    if (state !== null && hasCluster(state)) return state;
+    throw new N3xError(
+      'N3X_NOT_INITIALISED',
+      'this host belongs to no cluster yet: create one with `n3xctl cluster init`, or join one with `n3xctl cluster join`',
+    );
+  }
+
+  /**
+   * The state with everything committed so far. For `stale` reads, the current state without waiting, and without a leader
+   * as this host sees it.
+   */
+  async stateFor(consistency: 'linearizable' | 'stale'): Promise<ClusterState & { readonly cluster: Cluster }> {
+    const now = this.stateNow();
+    if (consistency === 'stale') {
+      const sight = this.backend.sight();
+      const seen = sight === null ? now : seenState(now, sight);
+      return hasCluster(seen) ? seen : now;
+    }
+    if (this.#isCurrent) {
+      this.#isCurrent = false;
+      return now;
+    }
+    await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: this.signal });
+    this.caller.recheck();
+    // While waiting for the barrier, the host may have left its cluster, or its state may have been replaced.
+    return this.stateNow();
+  }
+
+  /** A list at one index: `items` of a state that is as fresh as the request demands, or of a past one. */
+  async list<T>(
+    { consistency, ...moment }: Moment & { readonly consistency: 'linearizable' | 'stale' },
+    items: (state: ClusterState) => T[],
+  ): Promise<{ items: T[]; index: number; stale: boolean }> {
+    let state: ClusterState = await this.stateFor(consistency);
+    if (isPast(moment)) {
+      state = await pastState(this.backend, () => this.stateNow(), moment, this.signal);
+      this.caller.recheck();
+      refuseFormerProjects(this.caller, state, this.stateNow());
+    }
+    return { items: items(state), index: state.index, stale: consistency === 'stale' };
+  }
+
+  /** Makes a command take effect. For an unknown name, the error suggests the nearest existing one. */
+  async command(command: Command): Promise<CommandResult & { ok: true }> {
+    this.stateNow();
+    const options = this.options();
+    for (let attempt = 1; ; attempt++) {
+      const permit = this.caller.permit(command);
+      try {
+        return await this.suggesting(this.backend.command(command, { ...options, permit }));
+      } catch (error) {
+        if (attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error)) throw error;
+      }
+    }
+  }
+
+  /**
+   * The state including the change at `index`, which another member may have made before this host has seen it. If
+   * waiting for it fails, the error says that the change may have taken effect.
+   */
+  async stateAt(index: number): Promise<ClusterState & { readonly cluster: Cluster }> {
+    const now = this.stateNow();
+    if (now.index >= index) return now;
+    try {
+      await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: this.signal });
+    } catch (cause) {
+      if (!(cause instanceof N3xError)) throw cause;
+      const message = `the change took effect at index ${index}, but this host could not catch up: ${cause.message}`;
+      throw new N3xError(cause.code, message, { details: { outcome: 'unknown', index } });
+    }
+    return this.stateNow();
+  }
+
+  /** Runs `work`. If it rejects because a VM or host does not exist, the error suggests the nearest existing name. */
+  async suggesting<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      throw suggesting(this.backend.state(), error);
+    }
+  }
+}
+
+/** Handler of a route that returns one JSON document. */
+export type JsonHandler<Id extends OperationId> = (
+  call: Call<Id>,
+) => RouteResult<Id> | Promise<RouteResult<Id> | BriefResult<Id>>;
+/** Handler of a route that writes the response itself. */
+export type StreamHandler<Id extends OperationId> = (call: Call<Id>) => Promise<void>;
+
+function hasCluster(state: ClusterState): state is ClusterState & { readonly cluster: Cluster } {
+  return state.cluster !== undefined;
+}

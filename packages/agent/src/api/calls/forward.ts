@@ -1,0 +1,167 @@
+/** Forwards a request to the API server of another host, through a tunnel. */
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { errorResponseSchema, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { callerOf } from '../../access/gate.ts';
+import { withDeadline } from '../../base/waiting.ts';
+
+/**
+ * Sends the same request, which has no body, through `tunnel` and streams the answer back. Rejects with
+ * `N3X_UNREACHABLE` when the tunnel breaks before the answer begins, and with `N3X_TIMEOUT` when the answer does not
+ * begin in time.
+ */
+export async function forwardRequest(
+  tunnel: Duplex,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  timeoutMs: number,
+  hostName: string,
+  role = ', which runs the VM',
+): Promise<void> {
+  reply.raw.once('close', () => tunnel.destroy());
+  let answer: IncomingMessage;
+  try {
+    answer = await firstAnswer(tunnel, request, timeoutMs);
+  } catch (cause) {
+    tunnel.destroy();
+    if (cause instanceof N3xError) throw cause;
+    throw new N3xError('N3X_UNREACHABLE', `lost the connection to host ${hostName}${role}`, {
+      details: { host: hostName },
+      cause,
+    });
+  }
+  reply.hijack();
+  const contentType = answer.headers['content-type'] ?? 'application/octet-stream';
+  reply.raw.writeHead(answer.statusCode ?? 502, { 'content-type': contentType, 'cache-control': 'no-store' });
+  reply.raw.flushHeaders();
+  await pipeline(answer, reply.raw);
+}
+
+/** Maximum size in bytes of a buffered answer from another host. */
+const ANSWER_BYTES_MAX = 8 * 1_048_576;
+
+/**
+ * Sends the same request, including body and request id, through `tunnel` and returns the JSON document of the answer.
+ * Rejects with the error from the other host, or like {@link forwardRequest}.
+ */
+export async function askHost(
+  tunnel: Duplex,
+  request: FastifyRequest,
+  timeoutMs: number,
+  hostName: string,
+): Promise<unknown> {
+  try {
+    const answer = await firstAnswer(tunnel, request, timeoutMs, JSON.stringify(request.body ?? {}));
+    return await documentOf(answer);
+  } catch (cause) {
+    if (cause instanceof N3xError) throw cause;
+    throw new N3xError('N3X_UNREACHABLE', `lost the connection to host ${hostName}`, {
+      details: { host: hostName, outcome: 'unknown' },
+      cause,
+    });
+  } finally {
+    tunnel.destroy();
+  }
+}
+
+/** The JSON document of an answer. Rejects with the error in it, if it is one. */
+export async function documentOf(answer: IncomingMessage): Promise<unknown> {
+  let text = '';
+  for await (const chunk of answer.setEncoding('utf8')) {
+    text += String(chunk);
+    if (text.length > ANSWER_BYTES_MAX) throw new Error('the answer is too long');
+  }
+  const document: unknown = JSON.parse(text);
+  if ((answer.statusCode ?? 500) < 400) return document;
+  const { error } = errorResponseSchema.parse(document);
+  throw new N3xError(error.code, error.message, error.details === undefined ? {} : { details: error.details });
+}
+
+/**
+ * Sends an upgrade through `tunnel`, waits for the status 101, and returns the `n3x-` headers of the answer. After any
+ * other answer it closes the tunnel, and rejects like {@link askHost}.
+ */
+export async function upgradeThrough(
+  tunnel: Duplex,
+  request: IncomingMessage,
+  protocol: string,
+  timeoutMs: number,
+  hostName: string,
+): Promise<Record<string, string>> {
+  const switching = new Promise<IncomingMessage>((resolve, reject) => {
+    const own = { host: 'n3x', connection: 'Upgrade', upgrade: protocol, [TIMEOUT_HEADER]: String(timeoutMs) };
+    const headers = { ...own, ...callerOf(request).forwarding() };
+    const outgoing = httpRequest({ createConnection: () => tunnel, path: request.url, headers });
+    outgoing.once('upgrade', (answer, _socket, head) => {
+      tunnel.on('error', () => tunnel.destroy());
+      if (head.length > 0) tunnel.unshift(head);
+      resolve(answer);
+    });
+    outgoing.once('response', (answer) => {
+      documentOf(answer).then(() => reject(new Error('the host did not switch protocols')), reject);
+    });
+    outgoing.on('error', reject);
+    outgoing.end();
+  });
+  try {
+    const { headers } = await withDeadline(switching, timeoutMs, `reaching host ${hostName}`, () => undefined);
+    const ours = Object.entries(headers).filter(([name]) => name.startsWith('n3x-'));
+    return Object.fromEntries(ours.map(([name, value]) => [name, String(value)]));
+  } catch (cause) {
+    tunnel.destroy();
+    if (cause instanceof N3xError) throw cause;
+    const message = `lost the connection to host ${hostName}, which runs the VM`;
+    throw new N3xError('N3X_UNREACHABLE', message, { details: { host: hostName }, cause });
+  }
+}
+
+/** Sends a request in the name of the same caller, and waits for the head of the answer. */
+export async function firstAnswer(
+  tunnel: Duplex,
+  request: FastifyRequest,
+  timeoutMs: number,
+  body?: string,
+  path = request.raw.url ?? request.url,
+): Promise<IncomingMessage> {
+  return await new Promise<IncomingMessage>((resolve, reject) => {
+    const outgoing = httpRequest({
+      createConnection: () => tunnel,
+      method: request.method,
+      path,
+      headers: {
+        host: 'n3x',
+        // A server that closes resets the tunnel, which may drop the unread end of a document.
+        connection: body === undefined ? 'close' : 'keep-alive',
+        ...callerOf(request.raw).forwarding(),
+        [TIMEOUT_HEADER]: String(timeoutMs),
+        ...(body === undefined || request.method === 'GET' ? {} : bodyHeaders(request, body)),
+      },
+    });
+    const timer = setTimeout(() => {
+      const message = `the other host did not answer within ${timeoutMs} ms`;
+      outgoing.destroy(new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'none' } }));
+    }, timeoutMs);
+    outgoing.once('response', (answer) => {
+      clearTimeout(timer);
+      resolve(answer);
+    });
+    // This listener stays for the whole answer. Later errors appear in the answer's own stream.
+    outgoing.on('error', (error) => {
+      clearTimeout(timer);
+      reject(error);
+    });
+    outgoing.end(request.method === 'GET' ? undefined : body);
+  });
+}
+
+function bodyHeaders(request: FastifyRequest, body: string): Record<string, string | number> {
+  const { [REQUEST_ID_HEADER]: id } = request.headers;
+  return {
+    'content-type': 'application/json',
+    'content-length': Buffer.byteLength(body),
+    ...(typeof id === 'string' ? { [REQUEST_ID_HEADER]: id } : {}),
+  };
+}

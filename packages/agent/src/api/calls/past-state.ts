@@ -1,0 +1,108 @@
+/** Earlier states of the cluster: the current objects, with all later changes undone. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { N3xError } from '@n3x/core/base/errors';
+import { ClusterState } from '@n3x/core/machine/state/state';
+import type { ObjectChange, Subject } from '@n3x/core/model/object';
+import { nameOf } from '@n3x/core/model/object';
+import { SUBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import type { Caller } from '../../access/caller.ts';
+import type { ApiBackend } from './backend.ts';
+
+/** Objects that are handled per turn of the event loop. */
+const PIECE_OBJECTS = 256;
+
+/** A moment in the past, by index or by the answering host's clock. */
+export interface Moment {
+  readonly at?: number | undefined;
+  readonly atMs?: number | undefined;
+}
+
+/** Whether a query asks for the past. */
+export function isPast({ at, atMs }: Moment): boolean {
+  return at !== undefined || atMs !== undefined;
+}
+
+function subjectsOf(state: ClusterState): Subject[] {
+  return SUBJECT_KINDS.flatMap((kind): Subject[] => {
+    if (kind === 'cluster') return state.cluster === undefined ? [] : [state.cluster];
+    return kind === 'host' ? [...state.hosts()] : [...state.table(kind).all()];
+  });
+}
+
+/** A host's name can pass to another host, but its id cannot. */
+function keyOf(object: Subject): string {
+  return `${object.kind}/${object.kind === 'host' ? object.id : nameOf(object.kind, object)}`;
+}
+
+async function inPieces<T>(items: Iterable<T>, each: (item: T) => void): Promise<void> {
+  let count = 0;
+  for (const item of items) {
+    each(item);
+    if (++count % PIECE_OBJECTS === 0) await nextTurn();
+  }
+}
+
+/**
+ * The state at `index`, without events, results and released addresses. `later` has all changes since then. `now` is read
+ * before the first pause, so it may change meanwhile.
+ */
+export async function undone(now: ClusterState, later: readonly ObjectChange[], index: number): Promise<ClusterState> {
+  const objects = new Map<string, Subject>();
+  await inPieces(subjectsOf(now), (object) => objects.set(keyOf(object), object));
+  await inPieces(later.toReversed(), ({ before = null, object }) => {
+    if (object !== null && object.kind !== 'event' && before === null) objects.delete(keyOf(object));
+    if (before !== null && before.kind !== 'event') objects.set(keyOf(before), before);
+  });
+  const past = new ClusterState(now.limits);
+  // Hosts stay in the order of their first `put`, which must be by id.
+  const hosts = [...objects.values()].filter((object) => object.kind === 'host');
+  for (const host of hosts.sort((a, b) => a.id - b.id)) past.put(host);
+  await inPieces(objects.values(), (object) => past.put(object));
+  if (index > 0) past.advance(index);
+  return past;
+}
+
+/** The last state in the queue. Only one is built at a time, which bounds memory and the time of a turn. */
+let building: Promise<unknown> = Promise.resolve();
+
+/**
+ * The state at a moment. Rejects with `N3X_COMPACTED` if this host has forgotten it, and with `N3X_INVALID` for an index
+ * in the future.
+ */
+export function pastState(
+  backend: ApiBackend,
+  stateNow: () => ClusterState,
+  { at, atMs }: Moment,
+  signal: AbortSignal,
+): Promise<ClusterState> {
+  const built = building.then(() => {
+    if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    if (at !== undefined && atMs !== undefined) throw new N3xError('N3X_INVALID', 'use either at or atMs');
+    const now = stateNow();
+    const timeline = backend.timeline();
+    const index = at ?? timeline.indexAt(atMs ?? 0);
+    const later = index === null ? null : backend.changesSince(index);
+    if (index === null || later === null) {
+      const { oldest } = timeline;
+      const since = `index ${oldest.index} (${new Date(oldest.atMs).toISOString()})`;
+      const message = `host ${backend.local().name} remembers states only since ${since}: choose a later moment, or read the events`;
+      throw new N3xError('N3X_COMPACTED', message, { details: { oldest } });
+    }
+    if (index > now.index) {
+      throw new N3xError('N3X_INVALID', `index ${index} is in the future: the latest index is ${now.index}`);
+    }
+    return undone(now, later, index);
+  });
+  // The caller gets the error. The queue must keep neither it nor the state.
+  building = Promise.allSettled([built]).then(() => undefined);
+  return built;
+}
+
+/** A role in a project does not reach an earlier project with the same name. Throws `N3X_FORBIDDEN`. */
+export function refuseFormerProjects(caller: Caller, past: ClusterState, now: ClusterState): void {
+  if (caller.seesIn('vm', undefined)) return;
+  for (const { name, createdAtMs } of past.table('project').all()) {
+    if (now.table('project').get(name)?.createdAtMs === createdAtMs || !caller.seesIn('vm', name)) continue;
+    throw new N3xError('N3X_FORBIDDEN', `your project ${name} did not exist yet: choose a later moment`);
+  }
+}

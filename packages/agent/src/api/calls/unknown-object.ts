@@ -1,0 +1,83 @@
+/** Errors about unknown names, with the nearest existing one as a suggestion. */
+import { N3xError } from '@n3x/core/base/errors';
+import { nearest } from '@n3x/core/base/near-miss';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { nameOf } from '@n3x/core/model/object';
+import { SUBJECT_KINDS, type SubjectKind } from '@n3x/core/model/object-kinds';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { AccessHost } from '../../access/access-host.ts';
+import type { Caller } from '../../access/caller.ts';
+
+/**
+ * Maximum number of names to compare. Comparing all names of a large cluster would cost more than the hint is worth.
+ */
+const NAMES_MAX = 1000;
+
+/** Kinds that need another word, or another hint than `n3xctl KIND list`. */
+const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
+  vm: { word: 'VM' },
+  vmset: { word: 'set', hint: () => '`n3xctl vm sets` shows those that do' },
+  secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
+  backup: { word: 'backup job', hint: () => '`n3xctl backup jobs` shows those that do' },
+  backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
+  backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
+  rollout: { hint: () => '`n3xctl rollout history` lists them' },
+  lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
+  project: {
+    hint: (name) => `\`n3xctl project create ${name}\` makes it, \`n3xctl project list\` shows those that do`,
+  },
+};
+
+function wordFor(kind: SubjectKind): string {
+  return WORDS[kind]?.word ?? kind;
+}
+
+function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
+  if (kind === 'cluster') return;
+  if (kind === 'project') yield DEFAULT_PROJECT;
+  let left = NAMES_MAX;
+  for (const object of kind === 'host' ? state.hosts() : state.table(kind).all()) {
+    if (left-- === 0) return;
+    yield nameOf(object.kind, object);
+  }
+}
+
+/** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name that `caller` sees. */
+export function unknownObject(state: ClusterState, kind: SubjectKind, name: string, caller?: Caller): N3xError {
+  const suggestion = nearest(
+    name,
+    [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false),
+  );
+  const word = wordFor(kind);
+  const otherwise = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
+  const hint = suggestion === undefined ? otherwise : `did you mean ${suggestion}?`;
+  return new N3xError('N3X_NOT_FOUND', `${word} ${name} does not exist: ${hint}`, {
+    details: { kind: word.toLowerCase(), name, ...(suggestion === undefined ? {} : { suggestion }) },
+  });
+}
+
+/** Returns `error`. If it says that an object does not exist, adds the nearest existing name. */
+export function suggesting(state: ClusterState | null, error: unknown): unknown {
+  if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || state === null) return error;
+  const { kind: told, name, suggestion: known } = error.details ?? {};
+  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
+  if (typeof name !== 'string' || known !== undefined || kind === undefined) return error;
+  // For the other kinds, the error already says what they were needed for.
+  if (kind !== 'host' && kind !== 'network') return unknownObject(state, kind, name);
+  const suggestion = nearest(name, namesOf(state, kind));
+  if (suggestion === undefined) return error;
+  const details = { ...error.details, suggestion };
+  return new N3xError(error.code, `${error.message}; did you mean ${suggestion}?`, { details, cause: error.cause });
+}
+
+/** Returns `error` without the names that the caller does not see. Every error passes here on its way out. */
+export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'state'>, error: unknown): unknown {
+  if (caller === undefined || caller.isSocket || !(error instanceof N3xError)) return error;
+  const state = host.state();
+  if (state === null || error.code === 'N3X_INTERNAL') return error;
+  const { kind: told, name, suggestion } = error.details ?? {};
+  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === told);
+  if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
+  const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };
+  return new N3xError(error.code, String(caller.shown(error.message)), details);
+}

@@ -1,0 +1,92 @@
+/** Claims of machines that reboot without n3x. They are ordinary claims on the lock of the machine's group. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Command } from '@n3x/core/machine/command';
+import type { Host } from '@n3x/core/model/host';
+import type { Lock } from '@n3x/core/model/lock';
+import type { FleetlockConfig } from '../../config/config.ts';
+import { newRequestId } from '../../http/request-options.ts';
+import type { ApiBackend } from '../calls/backend.ts';
+import { type FleetClient, holderOf, Problem } from './protocol.ts';
+
+/** Who asks, in events about locks. */
+const PRINCIPAL = 'fleetlock';
+/** Time limit in ms for the cluster's decision. */
+const TIMEOUT_MS = 15_000;
+/** Most holders named in an answer. */
+const NAMED = 8;
+
+type Claim = Extract<Command, { type: 'lockAcquire' }>;
+
+/** The parts of the daemon that this needs. */
+export type SlotBackend = Pick<ApiBackend, 'state' | 'command' | 'readBarrier'>;
+
+/** The holders of a lock, and since when they have it. */
+function heldBy({ name, holders }: Lock): string {
+  const named = holders.slice(0, NAMED).map((one) => `${one.holder} since ${new Date(one.acquiredAtMs).toISOString()}`);
+  const more = holders.length - named.length;
+  return `lock ${name} is held by ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+/** Gives machines slots, and takes them back. */
+export class RebootSlots {
+  readonly #backend: SlotBackend;
+  readonly #config: Pick<FleetlockConfig, 'groups' | 'lifetimeSeconds'>;
+
+  constructor(backend: SlotBackend, config: Pick<FleetlockConfig, 'groups' | 'lifetimeSeconds'>) {
+    this.#backend = backend;
+    this.#config = config;
+  }
+
+  /** Gives the machine a slot, or renews its claim. Rejects with `Problem` or `N3xError` if it gets no slot. */
+  async take(client: FleetClient, signal: AbortSignal): Promise<void> {
+    const slots = this.#slotsOf(client);
+    const host = this.#memberOf(client);
+    const claim: Claim = {
+      ...{ type: 'lockAcquire', name: client.group, holder: holderOf(client), reason: 'reboot', wait: false },
+      ...{ ttlMs: this.#config.lifetimeSeconds * 1000 },
+      ...(host === undefined ? {} : { hostId: host.id }),
+    };
+    try {
+      await this.#command({ ...claim, slots }, signal).catch((error: unknown) => {
+        // A lock in use keeps the number of slots that it was first claimed with.
+        if (!(error instanceof N3xError) || error.code !== ERROR_CODES.conflict) throw error;
+        return this.#command(claim, signal);
+      });
+    } catch (error) {
+      const lock = this.#backend.state()?.table('lock').get(client.group);
+      if (!(error instanceof N3xError) || error.code !== ERROR_CODES.locked || lock === undefined) throw error;
+      throw new Problem(423, 'lock_held', heldBy(lock), error);
+    }
+  }
+
+  /** Takes the machine's slot back, if it has one. */
+  async giveBack(client: FleetClient, signal: AbortSignal): Promise<void> {
+    this.#slotsOf(client);
+    await this.#backend.readBarrier({ timeoutMs: TIMEOUT_MS, signal });
+    const holder = holderOf(client);
+    const lock = this.#backend.state()?.table('lock').get(client.group);
+    const hold = lock?.holders.find((one) => one.holder === holder);
+    if (hold === undefined) return;
+    const release = { type: 'lockRelease', name: client.group, holder, token: hold.token } as const;
+    await this.#command(release, signal).catch((error: unknown) => {
+      // It has ended meanwhile.
+      if (!(error instanceof N3xError) || error.code !== ERROR_CODES.lockLost) throw error;
+    });
+  }
+
+  #slotsOf({ group }: FleetClient): number {
+    const slots = Object.hasOwn(this.#config.groups, group) ? this.#config.groups[group] : undefined;
+    if (slots !== undefined) return slots;
+    throw new Problem(400, 'unknown_group', 'this n3xd does not have the group: add it to fleetlock.groups');
+  }
+
+  /** The member that the machine is, if it names itself like one. Its vote then counts. */
+  #memberOf({ id }: FleetClient): Host | undefined {
+    return [...(this.#backend.state()?.hosts() ?? [])].find((host) => host.name === id || String(host.id) === id);
+  }
+
+  async #command(command: Command, signal: AbortSignal): Promise<void> {
+    const options = { requestId: newRequestId(), principal: PRINCIPAL, timeoutMs: TIMEOUT_MS, signal };
+    await this.#backend.command(command, options);
+  }
+}

@@ -1,0 +1,106 @@
+/** Reads the audit log of this host or of another one, in the name of a caller. */
+import { type AuditProof, auditPageSchema, auditProofSchema } from '@n3x/core/api/audit-routes';
+import { ROUTES, type RouteQuery, type RouteResult } from '@n3x/core/api/routes';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { Host } from '@n3x/core/model/host';
+import type { Reading } from '../../audit/search.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import type { Call } from '../calls/call.ts';
+import { documentOf, firstAnswer } from '../calls/forward.ts';
+import { openTunnel } from './vm-streams.ts';
+
+/** The parts of a request that do not depend on its route. */
+export type AuditCall = Pick<Call, 'backend' | 'request' | 'signal' | 'stateNow'>;
+
+/** Time limits in ms: to reach a host or the leader, and for a host's next answer. A search may read all its files. */
+const REACH_MS = 3_000;
+const ANSWER_MS = 120_000;
+const LINE_LENGTH_MAX = 16 * 1_048_576;
+
+/** Waits for everything that is committed, if there is a quorum. The log must be readable without one. */
+export async function catchUp({ backend, signal }: AuditCall): Promise<void> {
+  try {
+    if (backend.withoutQuorumMs() === 0) await backend.readBarrier({ timeoutMs: REACH_MS, signal });
+  } catch (error) {
+    if (!(error instanceof N3xError)) throw error;
+  }
+}
+
+function readingOf(call: AuditCall): Reading {
+  const { id, recoveries = [] } = call.stateNow().cluster;
+  const lineage = [...recoveries.map(({ fromClusterId }) => fromClusterId), id];
+  return { lineage, index: () => call.stateNow().index, signal: call.signal };
+}
+
+/** Lines of this host. */
+export async function ownPage(
+  call: AuditCall,
+  query: RouteQuery<'getLocalAudit'>,
+): Promise<RouteResult<'getLocalAudit'>> {
+  const reading = readingOf(call);
+  const { search } = await import('../../audit/search.ts');
+  try {
+    return await withDeadline(search(call.backend.audit, query, reading), ANSWER_MS, 'the search', () => undefined);
+  } catch (cause) {
+    throw new N3xError('N3X_STORAGE', `cannot read the audit log: ${describeError(cause)}`);
+  }
+}
+
+/** This host's account of its log. */
+export async function* ownProof(call: AuditCall): AsyncGenerator<AuditProof> {
+  await catchUp(call);
+  const { prove } = await import('../../audit/proof.ts');
+  yield* prove(call.backend.audit, readingOf(call));
+}
+
+/** The JSON lines with which another host answers. */
+async function* ask({ backend, request, signal }: AuditCall, host: Host, path: string): AsyncGenerator<unknown> {
+  const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, REACH_MS, '');
+  try {
+    const answer = await firstAnswer(tunnel, request, ANSWER_MS, undefined, path);
+    if (answer.statusCode === 404) throw new N3xError('N3X_VERSION', 'its n3xd is too old to have an audit log');
+    if (answer.statusCode !== 200) await documentOf(answer);
+    const chunks = answer.setEncoding('utf8')[Symbol.asyncIterator]();
+    let rest = '';
+    for (;;) {
+      const { done, value } = await withDeadline(
+        chunks.next(),
+        ANSWER_MS,
+        `reading from host ${host.name}`,
+        () => undefined,
+      );
+      signal.throwIfAborted();
+      if (done === true) break;
+      const lines = (rest + String(value)).split('\n');
+      rest = lines.pop() ?? '';
+      if (rest.length > LINE_LENGTH_MAX) throw new Error('its answer is too long');
+      for (const line of lines) yield JSON.parse(line);
+    }
+    if (rest !== '') yield JSON.parse(rest);
+  } finally {
+    tunnel.destroy();
+  }
+}
+
+/** Lines of any host. Another host cannot put its own lines under a false host name. */
+export async function pageOf(
+  call: AuditCall,
+  host: Host,
+  query: RouteQuery<'getLocalAudit'>,
+): Promise<RouteResult<'getLocalAudit'>> {
+  if (host.id === call.backend.local().hostId) return await ownPage(call, query);
+  const search = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, String(value));
+  for await (const document of ask(call, host, `${ROUTES.getLocalAudit.path}?${search}`)) {
+    const page = auditPageSchema.parse(document);
+    const asked = page.items.filter(({ type }) => type !== 'change' || !query.withoutChanges);
+    return { ...page, items: asked.map((line) => (line.type === 'change' ? line : { ...line, host: host.name })) };
+  }
+  throw new Error('its answer is empty');
+}
+
+/** Any host's account of its log. */
+export async function* proofOf(call: AuditCall, host: Host): AsyncGenerator<AuditProof> {
+  if (host.id === call.backend.local().hostId) return yield* ownProof(call);
+  for await (const step of ask(call, host, ROUTES.getLocalAuditProof.path)) yield auditProofSchema.parse(step);
+}

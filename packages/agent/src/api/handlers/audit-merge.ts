@@ -1,0 +1,118 @@
+/** Merges the audit lines of all hosts into one stream. */
+import { setTimeout } from 'node:timers/promises';
+import type { AuditFilter } from '@n3x/core/api/audit-routes';
+import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { describeError } from '@n3x/core/base/errors';
+import { isConfined } from '@n3x/core/machine/user/guarded';
+import type { AuditLine } from '@n3x/core/model/audit';
+import type { Host } from '@n3x/core/model/host';
+import { byTime } from '../../audit/search.ts';
+import { type AuditCall, catchUp, pageOf } from './audit-hosts.ts';
+
+type Item = RouteResult<'getAudit'>;
+
+/** Time in ms between two looks at the hosts, and lines per series in one look. */
+const FOLLOW_MS = 1_000;
+const FOLLOW_LINES = 1_000;
+/** Number of hosts that are asked at the same time. */
+const HOSTS_AT_ONCE = 16;
+
+/** One reader's position in the logs of all hosts. */
+class Merge {
+  readonly #call: AuditCall;
+  readonly #filter: AuditFilter;
+  readonly #ownId: number | null;
+  readonly #startedAtMs = Date.now();
+  readonly #cursors = new Map<number, string>();
+  /** The last warning about each host, so that it is not repeated. */
+  readonly #warned = new Map<number, string>();
+  readonly #warnings: Item[] = [];
+  /** Changes of the past. Other hosts may have been ahead of this one. */
+  readonly #shown = new Set<number>();
+  #more = false;
+
+  constructor(call: AuditCall, filter: AuditFilter) {
+    this.#call = call;
+    this.#filter = filter;
+    this.#ownId = call.backend.local().hostId;
+  }
+
+  /** Each change comes once, from whichever server has it. So one host's gap is no gap here. */
+  async *past(): AsyncGenerator<Item> {
+    const state = this.#call.stateNow();
+    let kept: AuditLine[] = [];
+    for await (const lines of this.#round(({ id }) => ({
+      withoutChanges: id !== this.#ownId && isConfined(state, id),
+    }))) {
+      const unique = new Map(
+        [...kept, ...lines].map((line) => [line.type === 'change' ? JSON.stringify(line) : line, line]),
+      );
+      const excess = Math.max(0, unique.size - this.#filter.limit);
+      kept = [...unique.values()].sort(byTime).slice(excess);
+      this.#more ||= excess > 0;
+    }
+    for (const line of kept) if (line.type === 'change') this.#shown.add(line.index);
+    if (this.#more) yield { type: 'more' };
+    yield* kept;
+    yield* this.#warnings.splice(0);
+  }
+
+  /** The lines since the last look. A host that was away continues where it stopped. */
+  async *news(): AsyncGenerator<Item> {
+    await setTimeout(this.#more ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
+    this.#more = false;
+    const round = this.#round(({ id }) => ({
+      withoutChanges: id !== this.#ownId,
+      limit: FOLLOW_LINES,
+      after: this.#cursors.get(id) ?? '0.0.0.0.0.0',
+      ...(this.#cursors.has(id) ? {} : { sinceMs: this.#startedAtMs }),
+    }));
+    for await (const lines of round) {
+      yield* lines.filter((line) => line.type !== 'change' || !this.#shown.has(line.index)).sort(byTime);
+    }
+    yield* this.#warnings.splice(0);
+  }
+
+  async *#round(queryFor: (host: Host) => Partial<RouteQuery<'getLocalAudit'>>): AsyncGenerator<AuditLine[]> {
+    const hosts = [...this.#call.stateNow().hosts()];
+    for (let at = 0; at < hosts.length; at += HOSTS_AT_ONCE) {
+      const asked = hosts.slice(at, at + HOSTS_AT_ONCE).map((host) => this.#linesOf(host, queryFor(host)));
+      yield (await Promise.all(asked)).flat();
+    }
+  }
+
+  async #linesOf(host: Host, query: Partial<RouteQuery<'getLocalAudit'>>): Promise<AuditLine[]> {
+    if (this.#ownId !== null && host.id !== this.#ownId && isConfined(this.#call.stateNow(), this.#ownId)) {
+      this.#warn(host, 'does not answer an agent, so its own lines are missing: run this on a server');
+      return [];
+    }
+    try {
+      const page = await pageOf(this.#call, host, { ...this.#filter, withoutChanges: false, ...query });
+      this.#cursors.set(host.id, page.cursor);
+      this.#more ||= page.more;
+      this.#warn(host, page.warnings.join('; it '));
+      return page.items;
+    } catch (error) {
+      if (!this.#warned.get(host.id))
+        this.#warn(host, `did not answer, so its own lines are missing: ${describeError(error)}`);
+      return [];
+    }
+  }
+
+  #warn({ id, name }: Host, what: string): void {
+    const isNew = what !== '' && what !== this.#warned.get(id);
+    if (isNew) this.#warnings.push({ type: 'warning', host: name, message: `host ${name} ${what}` });
+    this.#warned.set(id, what);
+  }
+}
+
+/** The answer of `GET /v1/audit`. */
+export async function* mergedLines(
+  call: AuditCall,
+  { follow, ...filter }: RouteQuery<'getAudit'>,
+): AsyncGenerator<Item> {
+  await catchUp(call);
+  const merge = new Merge(call, filter);
+  yield* merge.past();
+  while (follow) yield* merge.news();
+}

@@ -1,0 +1,125 @@
+/** Finds backups in the repositories, and shows a caller only its projects' backups. */
+import { N3xError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { BackupTarget } from '@n3x/core/model/backup-target';
+import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { isOfLivingProject, isOwn, listStored, type Stored } from '../../backups/catalog.ts';
+import type { Restic } from '../../backups/restic.ts';
+import type { Call } from '../calls/call.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+
+type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'timeoutMs' | 'signal'>;
+
+/** Most requests that run restic at the same time. Each run needs memory to derive its key. */
+const RUNS_MAX = 4;
+let runs = 0;
+
+/** The named target, or all targets. Throws when it finds no target. */
+function targetsFor(state: ClusterState, name: string | undefined): [BackupTarget, ...BackupTarget[]] {
+  const [first, ...others] = [...state.table('backuptarget').all()].filter((one) => (name ?? one.name) === one.name);
+  if (first !== undefined) return [first, ...others];
+  if (name !== undefined) throw unknownObject(state, 'backuptarget', name);
+  throw new N3xError(
+    'N3X_NOT_FOUND',
+    'the cluster has no backup target: an admin adds one with `n3xctl backup target add`',
+  );
+}
+
+/** The named target, or the only one. */
+export function oneTarget(state: ClusterState, name: string | undefined): BackupTarget {
+  const all = targetsFor(state, name);
+  if (all.length === 1) return all[0];
+  throw new N3xError('N3X_INVALID', `choose a backup target with --target: ${all.map((one) => one.name).join(', ')}`);
+}
+
+/** Runs restic for a request, within half of its time limit. */
+export async function withRepository<T>(
+  call: AnyCall,
+  target: Restic['target'],
+  work: (restic: Restic) => Promise<T>,
+): Promise<T> {
+  if (runs >= RUNS_MAX) throw new N3xError('N3X_OVERLOADED', 'this host reads other repositories now: try again');
+  const limitMs = Math.ceil(call.timeoutMs / 2);
+  const late = AbortSignal.timeout(limitMs);
+  runs += 1;
+  try {
+    return await work(call.backend.backups.restic(target, AbortSignal.any([call.signal, late])));
+  } catch (cause) {
+    if (cause instanceof N3xError || !(late.aborted || call.signal.aborted)) throw cause;
+    const message = `backup target ${target.name} has not answered within ${Math.ceil(limitMs / 1000)} s: check its server, or give a longer --timeout`;
+    throw new N3xError('N3X_DRIVER', message, { cause });
+  } finally {
+    runs -= 1;
+  }
+}
+
+/**
+ * Whether the caller may see a backup. A project of another cluster, or an earlier one with the same name, had other
+ * members. So only admins see those backups.
+ */
+function mayKnow(call: AnyCall, backup: Stored): boolean {
+  const state = call.stateNow();
+  return isOwn(state.cluster, backup) && isOfLivingProject(state, backup)
+    ? call.caller.seesIn('backup', projectOf(backup.vm))
+    : call.caller.allows({ action: 'backuptarget.add', project: undefined });
+}
+
+/** The backups that the caller may see, newest first, and the errors of targets. Rejects when no target answers. */
+export async function visibleBackups(
+  call: AnyCall,
+  target: string | undefined,
+): Promise<{ found: Stored[]; problems: string[] }> {
+  const targets = targetsFor(call.stateNow(), target);
+  const found: Stored[] = [];
+  const problems: string[] = [];
+  for (const one of targets) {
+    try {
+      for (const stored of await withRepository(call, one, listStored)) if (stored.isWhole) found.push(stored);
+    } catch (error) {
+      if (!(error instanceof N3xError) || error.code === 'N3X_OVERLOADED' || problems.length + 1 === targets.length)
+        throw error;
+      problems.push(error.message);
+    }
+  }
+  call.caller.recheck();
+  return { found: found.filter((one) => mayKnow(call, one)).sort((a, b) => b.atMs - a.atMs), problems };
+}
+
+/** How a request names a backup. */
+export interface Chosen {
+  readonly backup: string;
+  readonly project?: string | undefined;
+  readonly target?: string | undefined;
+}
+
+/** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
+export async function findBackup(call: AnyCall, action: string, { backup, project, target }: Chosen): Promise<Stored> {
+  const vm = backup.includes('.')
+    ? backup.replace(/^default\./, '')
+    : qualifiedName(project ?? DEFAULT_PROJECT, backup);
+  if (!/^[0-9a-f]{8,}$/.test(backup)) call.caller.require({ action, name: vm, project: projectOf(vm) });
+  await call.stateFor('linearizable');
+  const { found, problems } = await visibleBackups(call, target);
+  const byId = backup.length < 8 ? [] : found.filter(({ id }) => id.startsWith(backup));
+  if (byId.length > 1)
+    throw new N3xError('N3X_INVALID', `${backup} names several backups: give more digits, or --target`);
+  // The newest backup may be in the target that did not answer.
+  if (byId.length === 0 && problems.length > 0)
+    throw new N3xError('N3X_DRIVER', `${problems[0]}. Choose another with --target`);
+  const named = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
+  // Clusters that share a repository may each have a VM with this name.
+  const own = named.filter((one) => isOwn(call.stateNow().cluster, one));
+  if (byId.length + own.length === 0 && new Set(named.map(({ clusterId }) => clusterId)).size > 1) {
+    throw new N3xError(
+      'N3X_INVALID',
+      `several clusters have backups of a VM ${vm}: name an id from \`n3xctl backup list ${vm}\``,
+    );
+  }
+  const chosen = byId[0] ?? own[0] ?? named[0];
+  if (chosen === undefined) {
+    const message = `there is no backup ${backup}, and none of a VM with that name: \`n3xctl backup list -A\` shows all`;
+    throw new N3xError('N3X_NOT_FOUND', message);
+  }
+  call.caller.require({ action, name: chosen.vm, project: projectOf(chosen.vm) });
+  return chosen;
+}

@@ -1,0 +1,33 @@
+/** Requests that only the named host can answer. Any other host passes them on, once. */
+import { N3xError } from '@n3x/core/base/errors';
+import type { Host } from '@n3x/core/model/host';
+import { FORWARDED_HEADER } from '../../access/entrance.ts';
+import type { Call } from '../calls/call.ts';
+import { askHost } from '../calls/forward.ts';
+import { unknownObject } from '../calls/unknown-object.ts';
+import { openTunnel } from './vm-streams.ts';
+
+/** The parts of a request that do not depend on its route. */
+type AnyCall = Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateFor'>;
+
+/** The other host that must answer. Undefined when it is this one. */
+export async function elsewhere(call: AnyCall, name: string): Promise<Host | undefined> {
+  const state = await call.stateFor('linearizable');
+  const host = state.hostByName(name);
+  if (host === undefined) throw unknownObject(state, 'host', name);
+  return host.id === call.backend.local().hostId ? undefined : host;
+}
+
+/** The JSON document with which `host` answers the same request. */
+export async function pass(call: AnyCall, host: Host): Promise<unknown> {
+  mayPass(call, host.name);
+  const place = { type: 'there' as const, hostId: host.id, hostName: host.name };
+  const tunnel = await openTunnel(call.backend, place, call.timeoutMs, '');
+  return await askHost(tunnel, call.request, call.timeoutMs, host.name);
+}
+
+/** Throws when another host has passed the request on already. */
+export function mayPass({ request }: Pick<AnyCall, 'request'>, name: string): void {
+  if (request.headers[FORWARDED_HEADER] === undefined) return;
+  throw new N3xError('N3X_CONFLICT', `host ${name} must answer this request now: try again`);
+}

@@ -1,0 +1,43 @@
+/** Notices how far a host is in its rollout, so that a log that is followed can end. */
+import { hostOf } from '@n3x/core/machine/rollout/guard';
+import type { Rollout } from '@n3x/core/model/rollout';
+import { isThrough } from '@n3x/core/model/rollout-host';
+import type { ApiBackend } from '../calls/backend.ts';
+
+/** Time in ms for the last lines to arrive. */
+const LINGER_MS = 1_500;
+
+/** A host's part in a rollout. */
+export interface RolloutPart {
+  /** Aborts when the host has built its system. */
+  readonly built: AbortSignal;
+  /** Aborts a moment after its part is over. */
+  readonly through: AbortSignal;
+  readonly stop: () => void;
+}
+
+/** Follows the part of a host until `stop` is called. */
+export function followPart(backend: ApiBackend, { name, createdIndex }: Rollout, hostId: number): RolloutPart {
+  const [built, through] = [new AbortController(), new AbortController()];
+  let timer: NodeJS.Timeout | undefined;
+  const look = (): void => {
+    const state = backend.state();
+    const rollout = state?.table('rollout').get(name);
+    const one = state == null || rollout?.createdIndex !== createdIndex ? undefined : hostOf(state, rollout, hostId);
+    if (one?.step === 'building') return;
+    built.abort();
+    clearTimeout(timer);
+    // A host that is taken back is not through any more.
+    if (one === undefined || isThrough(one)) timer = setTimeout(() => through.abort(), LINGER_MS);
+  };
+  const unsubscribe = backend.subscribe({ changed: look, reset: look });
+  look();
+  return {
+    built: built.signal,
+    through: through.signal,
+    stop: () => {
+      clearTimeout(timer);
+      unsubscribe();
+    },
+  };
+}

@@ -1,0 +1,187 @@
+/**
+ * Requests with an HTTP `Upgrade`. Afterwards the connection carries raw bytes in both directions: consoles and tunnels
+ * to guests.
+ */
+
+import type { IncomingMessage } from 'node:http';
+import type { Duplex, Readable, Writable } from 'node:stream';
+import type { Route } from '@n3x/core/api/route';
+import { ROUTES } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import type { Vm } from '@n3x/core/model/vm';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { FORWARDED_HEADER } from '../../access/entrance.ts';
+import { callerOf, knownCaller } from '../../access/gate.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import { timeoutOf } from '../../http/request-options.ts';
+import type { ApiBackend } from '../calls/backend.ts';
+import { upgradeThrough } from '../calls/forward.ts';
+import { errorAnswer, rawErrorAnswer, readInput } from '../calls/problems.ts';
+import { errorFor, unknownObject } from '../calls/unknown-object.ts';
+import { whenVmLeaves } from '../calls/vm-leaving.ts';
+import { cutLater, openTunnel, placeOf } from './vm-streams.ts';
+
+/** Time in ms for a refused client to read its answer. */
+const LINGER_MS = 1_000;
+
+/** The two directions of a connection to a guest. `input` is null when it is read-only. */
+export interface GuestStreams {
+  readonly output: Readable;
+  readonly input: Writable | null;
+  /** Additional headers of the answer. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A kind of connection that a VM offers on its host. */
+export interface GuestUpgrade {
+  readonly operation: 'openVmConsole' | 'openVmTunnel' | 'openVmImport';
+  /** Its name in error messages. */
+  readonly what: string;
+  /** Whether one direction may end before the other. */
+  readonly halfOpen: boolean;
+  /** Opens it on this host, which runs the VM. It ends with the signal, which also fires when the VM leaves the host. */
+  open(
+    backend: ApiBackend,
+    vm: Vm,
+    query: URLSearchParams,
+    signal: AbortSignal,
+    principal: string,
+  ): Promise<GuestStreams>;
+}
+
+/** Everything needed to answer an upgrade. */
+export interface UpgradeContext {
+  readonly backend: ApiBackend;
+  readonly journal: Pick<JournalPort, 'log'>;
+  /** Identifies the caller, or rejects. */
+  enter(request: IncomingMessage, route: Route): Promise<unknown>;
+}
+
+/** The kind that a request asks for. Undefined when the request must be answered as plain HTTP. */
+export function upgradeOf(request: IncomingMessage, kinds: readonly GuestUpgrade[]): GuestUpgrade | undefined {
+  const asked = request.headers.upgrade?.toLowerCase();
+  return kinds.find(
+    ({ operation }) => ROUTES[operation].answer.protocol === asked && encodedName(request, operation) !== undefined,
+  );
+}
+
+/** The VM's name as it appears in the path. */
+function encodedName(request: IncomingMessage, operation: GuestUpgrade['operation']): string | undefined {
+  const [before = '', after = ''] = ROUTES[operation].path.split(':name');
+  const path = request.url?.split('?', 1)[0] ?? '';
+  if (!path.startsWith(before) || !path.endsWith(after)) return undefined;
+  const name = path.slice(before.length, path.length - after.length);
+  return name.includes('/') ? undefined : name;
+}
+
+/**
+ * Answers an upgrade on its connection. `head` is the data that followed the request. Never rejects.
+ */
+export async function answerUpgrade(
+  context: UpgradeContext,
+  kind: GuestUpgrade,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): Promise<void> {
+  const gone = new AbortController();
+  socket.once('close', () => gone.abort());
+  // An error ends the connection, and 'close' reports that.
+  socket.on('error', () => socket.destroy());
+  try {
+    await context.enter(request, ROUTES[kind.operation]);
+    await connect(context.backend, kind, request, socket, head, gone.signal);
+  } catch (error) {
+    const answer = errorAnswer(errorFor(knownCaller(request), context.backend, error), context.journal, kind.operation);
+    // Nothing that the client has sent after its request is ever read as a request.
+    socket.resume().end(rawErrorAnswer(answer));
+    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
+    socket.once('close', () => clearTimeout(timer));
+  }
+}
+
+async function connect(
+  backend: ApiBackend,
+  kind: GuestUpgrade,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+  signal: AbortSignal,
+): Promise<void> {
+  const timeoutMs = timeoutOf(request.headers);
+  const { params, answer, access } = ROUTES[kind.operation];
+  const { name } = readInput(params, { name: decode(encodedName(request, kind.operation) ?? '') });
+  const caller = callerOf(request);
+  caller.admit(access, { params: { name }, query: undefined, body: undefined });
+  caller.guard(socket, () => socket.destroy());
+  const state = backend.state();
+  if (state?.cluster === undefined) {
+    throw new N3xError('N3X_NOT_INITIALISED', 'this host belongs to no cluster yet, so it has no VM');
+  }
+  const vm = state.vm(name);
+  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  const place = placeOf(state, vm, backend.local().hostId, request.headers[FORWARDED_HEADER] !== undefined);
+  await caller.record();
+  if (signal.aborted) return;
+  const left = new AbortController();
+  signal.addEventListener(
+    'abort',
+    whenVmLeaves(backend, vm, place.hostId, () => left.abort()),
+    { once: true },
+  );
+  let opened: GuestStreams;
+  if (place.type === 'there') {
+    const tunnel = await openTunnel(backend, place, timeoutMs);
+    cutLater(tunnel, left.signal);
+    // The client's bytes go into the tunnel only after the other host has stopped reading it as HTTP.
+    const headers = await upgradeThrough(tunnel, request, answer.protocol, timeoutMs, place.hostName);
+    opened = { output: tunnel, input: tunnel, headers };
+  } else {
+    const query = new URLSearchParams(request.url?.split('?')[1]);
+    const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]), caller.name);
+    opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
+      late.output.destroy();
+      late.input?.destroy();
+    });
+  }
+  const headers = Object.entries(opened.headers ?? {}).map(([key, value]) => `${key}: ${value}\r\n`);
+  socket.write(
+    `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${answer.protocol}\r\n${headers.join('')}\r\n`,
+  );
+  if (head.length > 0) opened.input?.write(head);
+  join(socket, opened.output, opened.input, kind.halfOpen);
+}
+
+/**
+ * Carries bytes in both directions until one side ends, then ends the other. With `halfOpen`, the end of the client's
+ * data is passed on and the other direction continues. Without `input`, incoming data is dropped.
+ */
+function join(socket: Duplex, output: Readable, input: Writable | null, halfOpen: boolean): void {
+  const endAll = (): void => {
+    // Output from before the end still reaches the client, but further input is ignored.
+    socket.unpipe().resume().end();
+    if (!output.destroyed) output.destroy();
+    if (input !== null && !input.destroyed) input.destroy();
+  };
+  output.pipe(socket, { end: false });
+  output.once('end', endAll);
+  output.once('close', endAll);
+  output.on('error', endAll);
+  if (input === null) socket.resume();
+  else {
+    input.on('error', endAll);
+    input.once('close', endAll);
+    socket.pipe(input, { end: halfOpen });
+  }
+  if (!halfOpen) socket.once('end', endAll);
+  socket.once('close', endAll);
+  if (socket.destroyed) endAll();
+}
+
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch (cause) {
+    throw new N3xError('N3X_INVALID', 'the path is not a valid URL path: check its percent signs', { cause });
+  }
+}

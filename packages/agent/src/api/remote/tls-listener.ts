@@ -1,0 +1,114 @@
+/** One TCP port of the remote API. It speaks TLS, and hands each connection to the HTTP server. */
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { plainAddress } from '../../http/client-address.ts';
+import type { Credentials } from '../../http/credentials.ts';
+import type { Strangers } from '../../http/strangers.ts';
+import type { ApiServer } from '../server.ts';
+
+/** Time in ms of silence after which the kernel asks whether the client still exists. */
+const PROBE_AFTER_MS = 30_000;
+
+/** Everything that the ports of a host share. */
+export interface ListenerContext extends Pick<ApiServer, 'accept'> {
+  readonly strangers: Strangers;
+  readonly journal: Pick<JournalPort, 'log'>;
+  /** Whether the host may take keys now. */
+  answers(): boolean;
+  clientOf(peer: string, request: IncomingMessage): string;
+}
+
+function secure({ cert, key }: Credentials): SecureContextOptions {
+  return { cert, key, minVersion: 'TLSv1.3' };
+}
+
+/** The same text for a TCP connection and for the TLS connection in it. */
+function endsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
+/** One port. */
+export class TlsListener {
+  readonly #context: ListenerContext;
+  readonly #server: Server;
+  readonly #open = new Map<string, { readonly socket: Socket; readonly peer: string; readonly proven: () => void }>();
+  #credentials: Credentials;
+
+  constructor(context: ListenerContext, credentials: Credentials) {
+    this.#context = context;
+    this.#credentials = credentials;
+    this.#server = createServer({
+      ...secure(credentials),
+      ALPNProtocols: ['http/1.1', 'http/1.0'],
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: PROBE_AFTER_MS,
+    });
+    this.#server.on('connection', (socket: Socket) => this.#arrived(socket));
+    this.#server.on('secureConnection', (socket) => this.#secured(socket));
+    this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
+  }
+
+  /** Returns the port, which the system chooses for 0. Rejects with `N3X_CONFIG`. */
+  async listen(host: string, port: number): Promise<number> {
+    try {
+      await once(this.#server.listen({ host, port, ipv6Only: host.includes(':') }), 'listening');
+    } catch (cause) {
+      throw new N3xError('N3X_CONFIG', `api.listen: cannot listen at ${host} port ${port}`, { cause });
+    }
+    // Later errors concern single connections, for example when the process has too many files open.
+    this.#server.on('error', (error) =>
+      this.#context.journal.log('warn', 'remote.error', { error: describeError(error) }),
+    );
+    const bound = this.#server.address();
+    return typeof bound === 'object' && bound !== null ? bound.port : port;
+  }
+
+  /** Shows this certificate to new connections. Open ones go on. */
+  show(credentials: Credentials): void {
+    if (credentials !== this.#credentials) this.#server.setSecureContext(secure(credentials));
+    this.#credentials = credentials;
+  }
+
+  /** Ends all connections. */
+  cut(): void {
+    for (const { socket } of this.#open.values()) socket.destroy();
+  }
+
+  /** Frees the port and ends all connections. */
+  close(): void {
+    this.#server.close();
+    this.cut();
+  }
+
+  #arrived(socket: Socket): void {
+    const peer = plainAddress(socket.remoteAddress ?? '');
+    if (peer === undefined || !this.#context.answers()) {
+      socket.destroy();
+      return;
+    }
+    const ends = endsOf(socket);
+    const release = this.#context.strangers.add(peer, () => socket.destroy());
+    this.#open.set(ends, { socket, peer, proven: release });
+    socket.once('close', () => {
+      release();
+      if (this.#open.get(ends)?.socket === socket) this.#open.delete(ends);
+    });
+  }
+
+  #secured(socket: TLSSocket): void {
+    const known = this.#open.get(endsOf(socket));
+    if (known === undefined) {
+      socket.destroy();
+      return;
+    }
+    const { peer, proven } = known;
+    // One direction of a tunnel to a guest may end before the other.
+    socket.allowHalfOpen = true;
+    this.#context.accept(socket, { via: 'tls', proven, addressOf: (request) => this.#context.clientOf(peer, request) });
+  }
+}

@@ -1,0 +1,68 @@
+import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ObservedVm } from '@n3x/core/ports/driver';
+import t from 'tap';
+import { FenceDirectory } from '../drivers/fence/fence-directory.ts';
+import { Layout } from '../drivers/microvm/layout.ts';
+import { Observer } from '../drivers/vm/observer.ts';
+import { DirectSupervisor } from '../drivers/vm/supervise/direct-supervisor.ts';
+import { bootedAtMs, keepBootWall } from './boot-wall.ts';
+import { exec } from './exec.ts';
+import { ticksMs } from './process-identity.ts';
+
+const journal = { log: () => undefined, fatal: () => process.exit(1) };
+
+async function temporary(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-clock-'));
+  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  return directory;
+}
+
+t.test('all daemons of one boot count from the same wall time, and the next boot has another', async (t) => {
+  const path = join(await temporary(t), 'clock.json');
+  await keepBootWall(path, journal);
+  const kept = JSON.parse(await readFile(path, 'utf8'));
+  await writeFile(path, JSON.stringify({ ...kept, bootedAtMs: 5 }));
+  t.equal(await keepBootWall(path, journal), 5, 'whatever the clock says by now');
+  await writeFile(path, JSON.stringify({ bootId: 'another', bootedAtMs: 5 }));
+  t.not(await keepBootWall(path, journal), 5);
+  await writeFile(path, 'damaged');
+  t.not(await keepBootWall(path, journal), 5);
+});
+
+t.test('the start of a process is told by the kernel, whatever wall time its marker has', async (t) => {
+  const directory = await temporary(t);
+  const runner = join(directory, 'runner');
+  await mkdir(join(runner, 'bin'), { recursive: true });
+  await writeFile(join(runner, 'bin/microvm-run'), '#!/bin/sh\nexec sleep 600\n');
+  await chmod(join(runner, 'bin/microvm-run'), 0o755);
+  const stateDir = join(directory, 'vms');
+  const layout = new Layout({ stateDir, gcrootsDir: join(directory, 'roots'), owner: undefined, bootedAtMs: 1e12 });
+  await layout.create('vm', { format: 1, uid: 'u', epoch: 1, builtGeneration: 1, restarts: 0, volumes: [], run: null });
+  const fence = await FenceDirectory.open(join(directory, 'run'), stateDir);
+  const supervisor = new DirectSupervisor({
+    ...{ layout, fence, environment: {}, log: () => undefined },
+    onExit: () => undefined,
+  });
+  t.teardown(() => supervisor.stop('vm', 0));
+  await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: true, fenced: false });
+  const { run, again = [] } = await layout.updateMarker('vm', (marker) => ({
+    ...marker,
+    // As an earlier n3xd wrote it, before the clock was set.
+    run: marker.run === null ? null : { ...marker.run, startedAtMs: bootedAtMs() - 1e10 },
+  }));
+  let seen: readonly ObservedVm[] = [];
+  const observer = new Observer({
+    ...{ layout, exec, supervisorOf: () => supervisor },
+    onObserved: (vms) => {
+      seen = vms;
+    },
+    onError: (error) => t.fail(String(error)),
+  });
+  await observer.observe();
+  observer.stop();
+  t.match(seen, [
+    { process: { startedAtMs: ticksMs(run?.startTicks ?? '') }, managed: { again: [(again[0] ?? 0) - 1e12] } },
+  ]);
+});

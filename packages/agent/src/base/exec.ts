@@ -1,0 +1,306 @@
+/** The only module that starts other programs: argument arrays (never a shell), time limits, output limits. */
+
+import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { constants, setPriority } from 'node:os';
+import type { Readable, Writable } from 'node:stream';
+import { hasCode } from './files.ts';
+
+/** How a program is run. */
+export interface RunOptions {
+  readonly cwd?: string;
+  /** The whole environment. Default: {@link childEnvironment}. */
+  readonly env?: NodeJS.ProcessEnv;
+  /** After this many ms the program is ended. */
+  readonly timeoutMs: number;
+  /** Bytes kept of each stream. Longer output loses its beginning. Default 1 MiB. */
+  readonly keepBytes?: number;
+  /** Receives all output as it arrives. */
+  readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
+  /** Ends the program. */
+  readonly signal?: AbortSignal;
+  /** Ends the program by its pid, after the timeout or on `signal`. Default: kills its process group. */
+  readonly end?: (pid: number) => void;
+  /** Standard input: nothing, or a pipe that stays open until the program ends. */
+  readonly stdin?: 'none' | 'open';
+  /** Content for its standard input, in place of `stdin`. */
+  readonly input?: Readable;
+  /** Receives its standard output, which is then not kept. It stays open; the program ends when it closes. */
+  readonly output?: Writable;
+  /** User to run as. Default: the daemon's own. */
+  readonly user?: { readonly uid: number; readonly gid: number };
+  /** When memory runs out, the kernel ends this program and its children before any other. */
+  readonly isExpendable?: boolean;
+  /** It gets the lowest priority for the processor. Linux derives the priority for the disk from that. */
+  readonly isBackground?: boolean;
+}
+
+/** How a program ended. */
+export interface RunResult {
+  /** Exit code; null when a signal ended it or it never started. */
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  /** What it printed, up to `keepBytes`. */
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly timedOut: boolean;
+  /** Why it could not be started, such as `ENOENT`. */
+  readonly spawnError?: string;
+}
+
+/** Runs programs. Tests may substitute their own. */
+export type Exec = (argv: readonly [string, ...string[]], options: RunOptions) => Promise<RunResult>;
+
+const KEEP_BYTES = 1_048_576;
+
+/**
+ * Variables through which systemd talks to the daemon (sd_notify(3), sd_listen_fds(3), systemd.exec(5)). A program that
+ * inherits them speaks in the daemon's name: the runner of cloud-hypervisor would pass on its guest's `READY` and
+ * `STOPPING`.
+ */
+const OWN_VARIABLES = [
+  'NOTIFY_SOCKET',
+  'WATCHDOG_PID',
+  'WATCHDOG_USEC',
+  'LISTEN_PID',
+  'LISTEN_FDS',
+  'LISTEN_FDNAMES',
+  'INVOCATION_ID',
+  'JOURNAL_STREAM',
+  'MAINPID',
+];
+
+/** The daemon's environment as other programs may see it, with some variables set. */
+export function childEnvironment(variables: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv {
+  const environment = { ...process.env };
+  for (const name of OWN_VARIABLES) delete environment[name];
+  return { ...environment, ...variables };
+}
+
+/** Directories with tools that are not on every PATH. */
+const TOOL_PATH = '/usr/sbin:/sbin:/run/current-system/sw/bin';
+
+/** The environment for tools of the system whose output n3x reads. */
+export function toolEnvironment(): NodeJS.ProcessEnv {
+  return childEnvironment({ PATH: `${process.env['PATH'] ?? ''}:${TOOL_PATH}`, LC_ALL: 'C' });
+}
+
+/** Directories with the programs of the host. */
+const HOST_PATH = '/run/current-system/sw/bin:/run/wrappers/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+/**
+ * `PATH` for users' commands: probes of VMs and checks of rollouts. Programs of n3xd's own unit come first, because they
+ * belong to the system that n3xd was started by.
+ */
+export function commandPath(): string {
+  return [process.env['PATH'], HOST_PATH].filter((part) => part !== undefined && part !== '').join(':');
+}
+
+/** Runs a program until it ends. Never rejects: errors are in the result. */
+export const exec: Exec = (argv, options) => {
+  const keep = options.keepBytes ?? KEEP_BYTES;
+  const [command, ...args] = argv;
+  return new Promise((resolve) => {
+    const child = spawn(command, args, {
+      cwd: options.cwd,
+      env: options.env ?? childEnvironment(),
+      stdio: [options.stdin === 'open' || options.input !== undefined ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+      // A separate group, so that the whole group can be ended.
+      detached: true,
+      ...(options.user === undefined ? {} : options.user),
+    });
+    if (child.pid !== undefined) rank(child.pid, options);
+    const out = { stdout: new Tail(keep), stderr: new Tail(keep) };
+    let timedOut = false;
+    let spawnError: string | undefined;
+    const end = () => {
+      if (options.end === undefined || child.pid === undefined) signalGroup(child.pid, 'SIGKILL');
+      else options.end(child.pid);
+    };
+    const timer = setTimeout(() => {
+      timedOut = true;
+      end();
+    }, options.timeoutMs);
+    options.signal?.addEventListener('abort', end, { once: true });
+    const { input, output } = options;
+    if (input !== undefined && child.stdin !== null) {
+      input.pipe(child.stdin);
+      // If the input breaks off, close the pipe so that the program notices.
+      input.on('close', () => child.stdin?.end());
+    }
+    if (output !== undefined) {
+      child.stdout?.pipe(output, { end: false });
+      output.once('close', end);
+    }
+    for (const name of ['stdout', 'stderr'] as const) {
+      if (name === 'stdout' && output !== undefined) continue;
+      child[name]?.on('data', (chunk: Buffer) => {
+        out[name].add(chunk);
+        options.onOutput?.(chunk, name);
+      });
+    }
+    // A program may end without reading its input. That is not an error.
+    child.stdin?.on('error', () => child.stdin?.destroy());
+    child.on('error', (error: NodeJS.ErrnoException) => {
+      spawnError = error.code ?? error.message;
+    });
+    child.on('close', (code, signal) => {
+      clearTimeout(timer);
+      options.signal?.removeEventListener('abort', end);
+      output?.removeListener('close', end);
+      resolve({
+        code: spawnError === undefined ? code : null,
+        signal,
+        stdout: out.stdout.text(),
+        stderr: out.stderr.text(),
+        timedOut,
+        ...(spawnError === undefined ? {} : { spawnError }),
+      });
+    });
+    if (options.signal?.aborted === true) end();
+  });
+};
+
+/** Lowers the standing of a program that has just begun. Its later children inherit it. */
+function rank(pid: number, { isExpendable, isBackground, onOutput }: RunOptions): void {
+  try {
+    if (isBackground === true) setPriority(pid, constants.priority.PRIORITY_LOW);
+    if (isExpendable === true) writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
+  } catch (error) {
+    // It has ended already, or this system does not allow it. The program still works, so this is only a line in its log.
+    onOutput?.(Buffer.from(`n3xd: the priority of this program stays as it is: ${String(error)}\n`), 'stderr');
+  }
+}
+
+/** A program that keeps running when the daemon ends. */
+export interface DetachedOptions {
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+  /** File descriptors for standard input, output and error. */
+  readonly stdio: readonly [number, number, number];
+  readonly user?: { readonly uid: number; readonly gid: number };
+}
+
+/** Starts a program in its own session. Resolves once it runs. Rejects with the system's error when it cannot start. */
+export function execDetached(argv: readonly [string, ...string[]], options: DetachedOptions): Promise<ChildProcess> {
+  return untilSpawned(spawnDetached(argv, options, options.stdio));
+}
+
+/** How long, in ms, a program may take to refuse. */
+const REFUSAL_MS = 10_000;
+
+/** The same for a program that may refuse. It says why on descriptor 3, and closes that when it does not refuse. */
+export async function execUnlessRefused(
+  argv: readonly [string, ...string[]],
+  options: DetachedOptions,
+): Promise<{ readonly child: ChildProcess; readonly refusal: string }> {
+  const child = spawnDetached(argv, options, [...options.stdio, 'pipe']);
+  const stream = child.stdio[3];
+  const refusal = new Tail(1024);
+  // Listened to from the beginning: otherwise what comes right before an exit is lost.
+  const closed = new Promise<void>((resolve) => {
+    if (stream === null || stream === undefined) return resolve();
+    stream.on('data', (chunk: Buffer) => refusal.add(chunk));
+    stream.on('error', () => stream.destroy());
+    stream.once('close', resolve);
+  });
+  await untilSpawned(child);
+  const timer = setTimeout(() => stream?.destroy(), REFUSAL_MS);
+  await closed;
+  clearTimeout(timer);
+  return { child, refusal: refusal.text().trim() };
+}
+
+/** Starts a program that outlives the daemon. It has `socket` as descriptor 3, and its input ends with the daemon. */
+export function execSharing(argv: readonly [string, ...string[]], socket: Socket): Promise<ChildProcess> {
+  const [command, ...args] = argv;
+  const child = spawn(command, args, {
+    env: toolEnvironment(),
+    stdio: ['pipe', 'ignore', 'ignore', socket],
+    detached: true,
+  });
+  // Node stops reading from a socket that it has passed on.
+  socket.resume();
+  return untilSpawned(child);
+}
+
+function spawnDetached(
+  argv: readonly [string, ...string[]],
+  options: DetachedOptions,
+  stdio: readonly (number | 'pipe')[],
+): ChildProcess {
+  const [command, ...args] = argv;
+  return spawn(command, args, {
+    cwd: options.cwd,
+    env: options.env,
+    stdio: [...stdio],
+    detached: true,
+    ...(options.user === undefined ? {} : options.user),
+  });
+}
+
+function untilSpawned(child: ChildProcess): Promise<ChildProcess> {
+  child.unref();
+  return new Promise((resolve, reject) => {
+    child.once('error', reject);
+    child.once('spawn', () => {
+      child.removeListener('error', reject);
+      child.on('error', () => child.unref());
+      resolve(child);
+    });
+  });
+}
+
+/** Starts a program with its input and output connected to the caller. It ends with the caller's streams. */
+export function execPiped(argv: readonly [string, ...string[]]): ChildProcessWithoutNullStreams {
+  const [command, ...args] = argv;
+  return spawn(command, args, { env: childEnvironment(), stdio: 'pipe' });
+}
+
+/** Signals the process group led by `pid`. False when the group no longer exists. */
+export function signalGroup(pid: number | undefined, signal: NodeJS.Signals): boolean {
+  // 0 and 1 would mean the daemon's own group and every process.
+  if (pid === undefined || pid <= 1) return false;
+  return send(-pid, signal);
+}
+
+/** Signals one process. False when it has already ended. */
+export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
+  if (pid <= 1) return false;
+  return send(pid, signal);
+}
+
+function send(pid: number, signal: NodeJS.Signals): boolean {
+  try {
+    process.kill(pid, signal);
+    return true;
+  } catch (error) {
+    if (hasCode(error, 'ESRCH')) return false;
+    throw error;
+  }
+}
+
+/** The last bytes of a stream, up to a limit. */
+export class Tail {
+  readonly #limit: number;
+  #chunks: Uint8Array[] = [];
+  #bytes = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  add(chunk: Uint8Array): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+    while (this.#chunks.length > 1 && this.#bytes - (this.#chunks[0]?.length ?? 0) >= this.#limit) {
+      this.#bytes -= this.#chunks.shift()?.length ?? 0;
+    }
+  }
+
+  /** The kept bytes as UTF-8. */
+  text(): string {
+    return Buffer.concat(this.#chunks).subarray(-this.#limit).toString('utf8');
+  }
+}

@@ -1,0 +1,21 @@
+/** The user that VMs run as. */
+import { readFile } from 'node:fs/promises';
+
+/** Owner of the state directories: microvm.nix's `microvm:kvm`, if that user and group exist. */
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** The user and group of microvm.nix's host module, from the host's user database. Undefined when they do not exist. */
+export async function findOwner(): Promise<Owner | undefined> {
+  // Only root can give files away.
+  if (process.getuid?.() !== 0) return undefined;
+  const field = async (file: string, name: string) => {
+    const text = await readFile(file, 'utf8');
+    const line = text.split('\n').find((entry) => entry.startsWith(`${name}:`));
+    return line === undefined ? undefined : Number(line.split(':')[2]);
+  };
+  const [uid, gid] = [await field('/etc/passwd', 'microvm'), await field('/etc/group', 'kvm')];
+  return uid === undefined || gid === undefined ? undefined : { uid, gid };
+}

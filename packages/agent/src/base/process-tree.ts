@@ -1,0 +1,75 @@
+/**
+ * Ends programs with all their descendants. A process group is not enough for Nix: each of its builders leads its own
+ * session, and outlives a `nix build` that is killed before it can end them.
+ */
+
+import { readdir, readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+import { signalProcess } from './exec.ts';
+import { errorCode } from './files.ts';
+import { readProcess } from './process-identity.ts';
+
+/** Time in ms between two checks for remaining processes. */
+const LOOK_MS = 25;
+
+/**
+ * Terminates processes and their descendants, and kills the remaining ones after `graceMs`. Resolves once all have
+ * ended.
+ */
+export async function endProcesses(pids: readonly number[], graceMs: number): Promise<void> {
+  const known = new Map<number, string>();
+  await addAlive(known, pids);
+  await addDescendants(known);
+  for (const pid of known.keys()) signalProcess(pid, 'SIGTERM');
+  const deadline = performance.now() + graceMs;
+  for (;;) {
+    await addDescendants(known);
+    const left = await alive(known);
+    if (left.length === 0) return;
+    if (performance.now() >= deadline) for (const pid of left) signalProcess(pid, 'SIGKILL');
+    await pause(LOOK_MS);
+  }
+}
+
+/** The known processes that still run. The start time tells them from later processes with the same pid. */
+async function alive(known: ReadonlyMap<number, string>): Promise<number[]> {
+  const left: number[] = [];
+  for (const [pid, startTicks] of known) if ((await readProcess(pid))?.startTicks === startTicks) left.push(pid);
+  return left;
+}
+
+async function addAlive(known: Map<number, string>, pids: readonly number[]): Promise<void> {
+  for (const pid of pids) {
+    const found = await readProcess(pid);
+    if (found !== undefined) known.set(pid, found.startTicks);
+  }
+}
+
+/** Adds all descendants of the known processes. */
+async function addDescendants(known: Map<number, string>): Promise<void> {
+  const children = new Map<number, number[]>();
+  for (const entry of await readdir('/proc')) {
+    if (!/^\d+$/.test(entry)) continue;
+    const parent = await parentOf(Number(entry));
+    if (parent !== undefined) children.set(parent, [...(children.get(parent) ?? []), Number(entry)]);
+  }
+  const next = await alive(known);
+  for (let pid = next.pop(); pid !== undefined; pid = next.pop()) {
+    const more = (children.get(pid) ?? []).filter((child) => !known.has(child));
+    await addAlive(known, more);
+    next.push(...more);
+  }
+}
+
+/** The parent of a process. Undefined when it has ended. */
+export async function parentOf(pid: number): Promise<number | undefined> {
+  try {
+    const text = await readFile(`/proc/${pid}/stat`, 'utf8');
+    // The command, in parentheses, may contain anything.
+    return Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
+  } catch (error) {
+    const code = errorCode(error) ?? '';
+    if (code === 'ENOENT' || code === 'ESRCH') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,52 @@
+/** Waits that end: after a time, at a signal, or at a deadline. */
+import { N3xError } from '@n3x/core/base/errors';
+
+/** Waits for `ms`, or until the signal fires. */
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) {
+      resolve();
+      return;
+    }
+    const done = () => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', done);
+      resolve();
+    };
+    const timer = setTimeout(done, ms);
+    signal.addEventListener('abort', done, { once: true });
+  });
+}
+
+/**
+ * Resolves like `work`, or rejects with `N3X_TIMEOUT` after `timeoutMs`. Calls `late` when the result of the work comes
+ * too late.
+ */
+export async function withDeadline<T>(
+  work: Promise<T>,
+  timeoutMs: number,
+  what: string,
+  late: (result: T) => void,
+): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  let expired = false;
+  const deadline = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => {
+      expired = true;
+      const message = `${what} took longer than ${timeoutMs} ms`;
+      reject(new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'none' } }));
+    }, timeoutMs);
+  });
+  work.then(
+    (result) => {
+      if (expired) late(result);
+    },
+    // The race below reports this error, unless the deadline came first. Then it no longer matters.
+    () => undefined,
+  );
+  try {
+    return await Promise.race([work, deadline]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,79 @@
+/** Collects what a host reports to the cluster about itself. */
+
+import { availableParallelism, release, totalmem } from 'node:os';
+import { join } from 'node:path';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host';
+import type { NixSystem } from '@n3x/core/model/names';
+import type { PoolFacts } from '@n3x/core/model/pool';
+import { type Exec, exec } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
+
+const SYSTEMS: Readonly<Record<string, NixSystem>> = { x64: 'x86_64-linux', arm64: 'aarch64-linux' };
+const MIB = 1_048_576;
+/** Connects QEMU to bridges. The runners of microvm.nix call it by this path. */
+const BRIDGE_HELPER = '/run/wrappers/bin/qemu-bridge-helper';
+/** Unit files of the host's configuration, on NixOS and elsewhere. */
+const UNIT_FILES = ['/etc/systemd/system/microvm@.service', '/usr/lib/systemd/system/microvm@.service'];
+
+/** The Nix name of this machine's system. Throws `N3X_CONFIG` on an unsupported one. */
+export function nixSystem(): NixSystem {
+  const system = process.platform === 'linux' ? SYSTEMS[process.arch] : undefined;
+  if (system === undefined) {
+    throw new N3xError(
+      ERROR_CODES.config,
+      `n3x needs x86_64 or aarch64 Linux; this is ${process.arch} ${process.platform}`,
+    );
+  }
+  return system;
+}
+
+/** Whether all of these are on the daemon's PATH. */
+async function hasPrograms(names: readonly string[]): Promise<boolean> {
+  const directories = (process.env['PATH'] ?? '').split(':').filter((one) => one !== '');
+  for (const name of names) {
+    const found = await Promise.all(directories.map((directory) => exists(join(directory, name))));
+    if (!found.includes(true)) return false;
+  }
+  return true;
+}
+
+/** Facts that the daemon already has. */
+export interface FactInput {
+  readonly n3xVersion: string;
+  readonly commandFormats: readonly [number, number];
+  /** From `probeKvm`. */
+  readonly kvm: boolean;
+  readonly nixBinary: string;
+  /** Whether n3x can change the host's NixOS system. */
+  readonly nixos: boolean;
+  /** From `measurePools`. */
+  readonly pools?: readonly PoolFacts[];
+  readonly exec?: Exec;
+}
+
+/** Collects the facts. */
+export async function collectFacts(input: FactInput): Promise<HostFacts> {
+  const features: string[] = [];
+  if (input.kvm) features.push('kvm');
+  for (const file of UNIT_FILES) {
+    if (!features.includes('microvm') && (await exists(file))) features.push('microvm');
+  }
+  const nix = await (input.exec ?? exec)([input.nixBinary, '--version'], { timeoutMs: 10_000 });
+  // A timeout means that the machine is busy, not that Nix is missing.
+  if (nix.code === 0 || nix.timedOut) features.push('nix');
+  if (await exists(BRIDGE_HELPER)) features.push('bridge-helper');
+  if (await exists('/run/systemd/system')) features.push('systemd');
+  if (input.nixos) features.push(NIXOS);
+  if (await hasPrograms(['ip', 'bridge', 'nft', 'dnsmasq'])) features.push(NETWORKS);
+  return {
+    system: nixSystem(),
+    vcpu: availableParallelism(),
+    memoryMib: Math.floor(totalmem() / MIB),
+    features,
+    kernel: release(),
+    n3xVersion: input.n3xVersion,
+    commandFormats: [...input.commandFormats],
+    ...(input.pools === undefined ? {} : { pools: [...input.pools] }),
+  };
+}

@@ -1,0 +1,119 @@
+/** The target's end of the stream of a copy. It turns everything that can go wrong there into a `DriverFailure`. */
+import type { Duplex } from 'node:stream';
+import { describeError } from '@n3x/core/base/errors';
+import { WireError } from '@n3x/core/wire/wire-error';
+import { DriverFailure } from '../../../base/failure.ts';
+import { CopyChannel } from './copy-channel.ts';
+import { decodeCopyFrame, isRefusal } from './copy-frames.ts';
+import { MAX_ANSWER_BYTES } from './range-frames.ts';
+
+/** A host to copy volumes and snapshots from. */
+export interface VolumeSource {
+  /** Its name, for messages. */
+  readonly name: string;
+  /** Opens a stream to its volume server. An older n3xd has no ranges. Rejects when the host is unreachable. */
+  open(): Promise<{ readonly duplex: Duplex; readonly hasRanges: boolean }>;
+}
+
+/** Where a copy comes from. */
+export interface LinkOptions {
+  readonly source: VolumeSource;
+  /** Aborts the copy. Durable parts stay. */
+  readonly signal: AbortSignal;
+  /** Idle time limit in ms for the source. */
+  readonly idleMs?: number;
+}
+
+const STOPPING = 'this host is stopping its copies';
+
+/** One stream from the source. */
+export class CopyLink {
+  /** What is copied, for messages, such as `volume v5-0`. */
+  readonly what: string;
+  readonly hasRanges: boolean;
+  readonly signal: AbortSignal;
+  readonly #channel: CopyChannel;
+  readonly #host: string;
+
+  private constructor(what: string, { source, signal }: LinkOptions, channel: CopyChannel, hasRanges: boolean) {
+    this.what = what;
+    this.hasRanges = hasRanges;
+    this.signal = signal;
+    this.#channel = channel;
+    this.#host = source.name;
+  }
+
+  /** Runs `work` with a new stream, and ends the stream. */
+  static async use<T>(what: string, options: LinkOptions, work: (link: CopyLink) => Promise<T>): Promise<T> {
+    const { source, signal, idleMs } = options;
+    if (signal.aborted) throw interrupted(what, source.name, STOPPING);
+    const { duplex, hasRanges } = await source.open().catch((error: unknown) => {
+      throw new DriverFailure('SourceUnreachable', describeError(error), true, error);
+    });
+    const channel = new CopyChannel(duplex, MAX_ANSWER_BYTES, idleMs);
+    const abort = (): void => channel.destroy(new Error(STOPPING));
+    signal.addEventListener('abort', abort, { once: true });
+    if (signal.aborted) abort();
+    const link = new CopyLink(what, options, channel, hasRanges);
+    try {
+      return await work(link);
+    } catch (error) {
+      if (error instanceof WireError) throw link.broken(error.message);
+      throw signal.aborted ? interrupted(what, source.name, STOPPING) : error;
+    } finally {
+      signal.removeEventListener('abort', abort);
+      channel.destroy();
+    }
+  }
+
+  /** Sends a frame. If the stream is broken, {@link next} says why. */
+  async send(frame: Uint8Array): Promise<void> {
+    await this.#channel.send(frame).catch(() => undefined);
+  }
+
+  /** The next payload, which is valid until the next call. */
+  async next(): Promise<Buffer> {
+    const payload = await this.#channel.next().catch((error: unknown) => {
+      throw error instanceof WireError
+        ? this.broken(error.message)
+        : interrupted(this.what, this.#host, describeError(error));
+    });
+    if (payload === undefined) throw interrupted(this.what, this.#host, 'the stream ended early');
+    const frame = isRefusal(payload) ? decodeCopyFrame(payload) : undefined;
+    if (frame?.kind === 'refusal') throw this.refused(frame.refusal.message, frame.refusal.retriable);
+    return payload;
+  }
+
+  /** Keeps the source from giving up while `work` runs. */
+  during<T>(work: Promise<T>): Promise<T> {
+    return this.#channel.during(work);
+  }
+
+  /** Ends the stream in good order. */
+  close(): Promise<void> {
+    return this.#channel.close();
+  }
+
+  /** The failure for a source that sends nothing. */
+  refused(why: string, retriable: boolean): DriverFailure {
+    return new DriverFailure('CopyRefused', `host ${this.#host} refuses to send ${this.what}: ${why}`, retriable);
+  }
+
+  /** The failure for a source that sends something wrong. */
+  broken(why: string): DriverFailure {
+    return new DriverFailure('CopyBroken', `the copy of ${this.what} from host ${this.#host} is invalid: ${why}`, true);
+  }
+}
+
+function interrupted(what: string, host: string, why: string): DriverFailure {
+  return new DriverFailure('SourceUnreachable', `the copy of ${what} from host ${host} was interrupted: ${why}`, true);
+}
+
+const MIB = 1_048_576;
+
+/** Throws `DiskFull` unless a pool has room for what a copy needs. */
+export function needRoom(what: string, pool: string, freeBytes: number, neededBytes: number): void {
+  if (freeBytes >= neededBytes) return;
+  const figures = `${Math.floor(freeBytes / MIB)} MiB free, but needs up to ${Math.ceil(neededBytes / MIB)} MiB for ${what}`;
+  throw new DriverFailure('DiskFull', `pool ${pool} of this host has ${figures}: free some space there`, true);
+}

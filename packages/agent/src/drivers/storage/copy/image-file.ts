@@ -1,0 +1,127 @@
+/** Reads and writes the image of a copy. It may be a file or a block device. */
+
+import { constants } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { hasCode } from '../../../base/files.ts';
+import { Slots } from '../../../base/slots.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import { CHUNK_BYTES, isZero } from './copy-frames.ts';
+import { cut, union } from './ranges.ts';
+
+/** Node has four threads for the disk, and Raft's log needs one of them. So all copies together use at most three. */
+const TRANSFERS = new Slots(2);
+const SYNCS = new Slots(1);
+/** Smallest range that is worth starting a program to free it. */
+const HOLE_BYTES = 1_048_576;
+const HOLE_TIMEOUT_MS = 600_000;
+/** Direct writes need memory, offsets and lengths that are multiples of this (open(2), O_DIRECT). */
+const PAGE_BYTES = 4_096;
+/** Smallest write that goes past the page cache. For smaller ones, waiting for the disk takes too long. */
+const DIRECT_BYTES = 256 * 1_024;
+
+/** A buffer whose byte `at` begins a page, so that what follows it can be written directly. */
+export function pagedBuffer(length: number, at: number): Buffer {
+  if (length < DIRECT_BYTES) return Buffer.allocUnsafe(length);
+  // V8 takes whole pages from the kernel for a buffer that can be resized.
+  const pages = new ArrayBuffer(PAGE_BYTES + length, { maxByteLength: PAGE_BYTES + length });
+  return Buffer.from(pages, PAGE_BYTES - at, length);
+}
+
+/** An open image. */
+export class ImageFile implements AsyncDisposable {
+  readonly #path: string;
+  readonly #file: FileHandle;
+  /** The same image without the page cache. That saves a copy, and leaves the cache to the guests. */
+  readonly #direct: FileHandle | undefined;
+  #writesDirectly = true;
+  #makesHoles = true;
+
+  private constructor(path: string, file: FileHandle, direct: FileHandle | undefined) {
+    this.#direct = direct;
+    this.#path = path;
+    this.#file = file;
+  }
+
+  /** Opens an image for reading (`r`), or also for writing (`r+`). */
+  static async open({ driver, directory }: PooledImage, flags: 'r' | 'r+'): Promise<ImageFile> {
+    const path = await driver.open(directory);
+    const file = await open(path, flags);
+    // Some file systems refuse it.
+    const direct =
+      flags === 'r+' ? await open(path, constants.O_WRONLY | constants.O_DIRECT).catch(() => undefined) : undefined;
+    return new ImageFile(path, file, direct);
+  }
+
+  /** Reads ranges into `bytes`, one behind the other. Rejects when the image ends before them. */
+  read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
+    return this.#each(ranges, async (at, length, offset) => {
+      const { bytesRead } = await this.#file.read(bytes, at, length, offset);
+      if (bytesRead === 0) throw new Error(`${this.#path}: the image ends early`);
+      return bytesRead;
+    });
+  }
+
+  /** Writes `bytes` into ranges, one behind the other. */
+  write(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
+    return this.#each(ranges, async (at, length, offset) => {
+      const isPaged = [bytes.byteOffset + at, length, offset].every((number) => number % PAGE_BYTES === 0);
+      if (this.#direct !== undefined && this.#writesDirectly && isPaged && length >= DIRECT_BYTES) {
+        try {
+          return (await this.#direct.write(bytes, at, length, offset)).bytesWritten;
+        } catch (error) {
+          if (!hasCode(error, 'EINVAL')) throw error;
+          this.#writesDirectly = false;
+        }
+      }
+      return (await this.#file.write(bytes, at, length, offset)).bytesWritten;
+    });
+  }
+
+  /** Makes ranges read as zeros. Ranges of `holeBytes` or more become holes, if the pool has holes. */
+  async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_BYTES): Promise<void> {
+    let buffer: Buffer | undefined;
+    for (const range of union(ranges, [])) {
+      if (range.length >= holeBytes && (await this.#punch(range))) continue;
+      buffer ??= pagedBuffer(CHUNK_BYTES, 0);
+      for (const piece of cut([range], CHUNK_BYTES)) {
+        signal?.throwIfAborted();
+        const bytes = buffer.subarray(0, piece.length);
+        await this.read([piece], bytes);
+        // Writing zeros over zeros would take room in a thin pool.
+        if (!isZero(bytes)) await this.write([piece], bytes.fill(0));
+      }
+    }
+  }
+
+  /** Makes everything durable that was written before the call. */
+  sync(): Promise<void> {
+    return SYNCS.run(() => this.#file.sync());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.#file.close(), this.#direct?.close()]);
+  }
+
+  /** Whether the kernel has made a hole. Node cannot ask for one. Unlike a discard, it always reads as zeros. */
+  async #punch({ offset, length }: ByteRange): Promise<boolean> {
+    if (!this.#makesHoles) return false;
+    const argv = ['fallocate', '--punch-hole', `--offset=${offset}`, `--length=${length}`, this.#path] as const;
+    this.#makesHoles = (await exec(argv, { env: toolEnvironment(), timeoutMs: HOLE_TIMEOUT_MS })).code === 0;
+    return this.#makesHoles;
+  }
+
+  #each(
+    ranges: readonly ByteRange[],
+    transfer: (at: number, length: number, offset: number) => Promise<number>,
+  ): Promise<void> {
+    return TRANSFERS.run(async () => {
+      let at = 0;
+      for (const { offset, length } of union(ranges, [])) {
+        for (let done = 0; done < length; ) done += await transfer(at + done, length - done, offset + done);
+        at += length;
+      }
+    });
+  }
+}

@@ -1,0 +1,316 @@
+/**
+ * The target's side of a copy by ranges: it makes an image equal to the source's. The image begins empty, as a clone of
+ * the base, or as an earlier attempt left it. Only the source's list of changes is ever taken on trust.
+ */
+
+import { randomBytes } from 'node:crypto';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { PartRef } from '@n3x/core/ports/snapshots';
+import { WireError } from '@n3x/core/wire/wire-error';
+import { DriverFailure } from '../../../base/failure.ts';
+import { errorCode } from '../../../base/files.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import { type CopyLink, needRoom } from './copy-link.ts';
+import { isRecent, type Receipt, readReceipt, removeReceipt, writeReceipt } from './copy-receipt.ts';
+import { ImageFile } from './image-file.ts';
+import {
+  type Block,
+  type BlocksAnswer,
+  checkRanges,
+  decode,
+  decodeBlocks,
+  encode,
+  encodeRead,
+  type ImageFacts,
+  type Opening,
+  READ_BYTES,
+  TAG_BYTES,
+  tagOf,
+} from './range-frames.ts';
+import { endOfAll, type Holding, planOf, questionsOf } from './range-plan.ts';
+import { bytesIn, common, span, without } from './ranges.ts';
+
+/** Questions without an answer. They keep both disks and the link busy. */
+const QUESTIONS = 8;
+/** Bytes written between two syncs. At most twice as much is not durable, so other syncs on the disk stay short. */
+const DURABLE_BYTES = 64 * 1_048_576;
+/** Time in ms after which progress is made durable anyway. */
+const DURABLE_MS = 5_000;
+
+/** Everything that receiving needs. */
+export interface Receiving {
+  readonly link: CopyLink;
+  readonly wanted: Opening['image'];
+  readonly image: PooledImage;
+  /** Name of the image's pool, for messages. */
+  readonly pool: string;
+  /** Bytes that the copy must leave free in the pool. Default: none. */
+  readonly reserveBytes?: number;
+  /** An older state of the image on this host. */
+  readonly base?: (PooledImage & { readonly ref: PartRef }) | undefined;
+  /** One of `TRUST_MS`. A few samples of the unchanged data are compared in any case. */
+  readonly trustMs: number;
+  /** Called with the source's first answer. The image's directory must exist when it resolves. */
+  begin?(facts: ImageFacts): Promise<void>;
+  /** Called when the image is durable up to `bytes`. */
+  onDurable(bytes: number): Promise<void>;
+}
+
+/** How a copy went. */
+export interface Received {
+  readonly imageBytes: number;
+  /** Bytes of data that came over the link. */
+  readonly sentBytes: number;
+  /** `full`: without a base. `changes`: by the source's list. `compared`: by the digests of all data. */
+  readonly way: 'full' | 'changes' | 'compared';
+  /** Set when the two hosts had different data in their base. The new image is right nevertheless. */
+  readonly baseDiffered?: true;
+}
+
+/**
+ * Resolves once the image is whole and durable, and its receipt says so. Rejects with a `DriverFailure` or an error of
+ * the file system. The next attempt compares what this one has written, and continues.
+ */
+export async function receiveRanges(receiving: Receiving): Promise<Received> {
+  const { link, wanted, image, pool } = receiving;
+  // Only the same pool can clone the base.
+  const base = receiving.base?.driver === image.driver ? receiving.base : undefined;
+  const key = randomBytes(TAG_BYTES);
+  await link.send(encode('open', { image: wanted, base: base?.ref, key: key.toString('hex') }));
+  const facts = decode('facts', await link.next());
+  try {
+    const receipt = await link.during(prepare({ ...receiving, base }, facts));
+    await using file = await link.during(ImageFile.open(image, 'r+'));
+    return await new Transfer({ ...receiving, base }, key, facts, receipt, file).run();
+  } catch (error) {
+    const code = errorCode(error);
+    // A thin pool that is full reports only an error of the disk.
+    const isFull =
+      code === 'EIO' ? (await image.driver.room()).freeBytes < DURABLE_BYTES : code === 'ENOSPC' || code === 'EDQUOT';
+    if (!isFull) throw error;
+    const message = `pool ${pool} of this host became full during the copy of ${link.what}: free some space there`;
+    throw new DriverFailure('DiskFull', message, true, error);
+  }
+}
+
+/** Logs a finished copy. `beganMs` is from `performance.now`. */
+export function logReceived(
+  journal: JournalPort,
+  what: Record<string, string>,
+  received: Received,
+  beganMs: number,
+): void {
+  const { baseDiffered, ...figures } = received;
+  journal.log('info', 'copy.received', { ...what, ...figures, ms: Math.round(performance.now() - beganMs) });
+  if (baseDiffered === undefined) return;
+  const message =
+    'the two hosts had different data in an older snapshot. The new copy is right: check the disks of both';
+  journal.log('warn', 'copy.baseDiffered', { ...what, message });
+}
+
+/** Keeps the image of an earlier attempt, or makes a new one. */
+async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt> {
+  const { link, pool, image, base } = receiving;
+  const { driver, directory } = image;
+  const { imageBytes, usedBytes } = facts;
+  const freeBytes = async () => Math.max(0, (await driver.room()).freeBytes - (receiving.reserveBytes ?? 0));
+  await receiving.begin?.(facts);
+  const earlier = await readReceipt(directory);
+  const size = earlier && (await driver.size(directory));
+  if (earlier?.imageBytes === imageBytes && size?.bytes === imageBytes) {
+    // A clone does not show how much of it is new.
+    const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
+    needRoom(link.what, pool, await freeBytes(), needed);
+    return earlier;
+  }
+  await removeReceipt(directory);
+  await driver.remove(directory);
+  const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
+  const needed = from === undefined ? usedBytes : (facts.base?.changedBytes ?? 0);
+  needRoom(link.what, pool, await freeBytes(), needed);
+  if (from === undefined) await driver.create(directory, imageBytes);
+  else {
+    await driver.clone({ from: from.directory, to: directory });
+    await driver.grow(directory, imageBytes);
+  }
+  const receipt = { format: 1, imageBytes, base: from?.ref, doneBytes: 0 } as const;
+  await writeReceipt(directory, receipt);
+  return receipt;
+}
+
+/** Whether a clone of the base can become the image. A clone cannot shrink, and a guest would see its old tail. */
+async function fits({ driver, directory }: PooledImage, imageBytes: number): Promise<boolean> {
+  const size = await driver.size(directory);
+  return size !== undefined && size.bytes <= imageBytes;
+}
+
+/** One attempt, with an image that exists. */
+class Transfer {
+  readonly #receiving: Receiving;
+  readonly #key: Uint8Array;
+  readonly #facts: ImageFacts;
+  readonly #file: ImageFile;
+  readonly #buffer = Buffer.allocUnsafe(READ_BYTES);
+  #receipt: Receipt;
+  /** The image is written up to here. */
+  #reached = 0;
+  #sentBytes = 0;
+  #baseDiffered = false;
+  #syncing: Promise<void> = Promise.resolve();
+  #synced = { sentBytes: 0, atMs: performance.now() };
+
+  constructor(receiving: Receiving, key: Uint8Array, facts: ImageFacts, receipt: Receipt, file: ImageFile) {
+    this.#receiving = receiving;
+    this.#key = key;
+    this.#facts = facts;
+    this.#receipt = receipt;
+    this.#file = file;
+  }
+
+  async run(): Promise<Received> {
+    const { link, image, base, trustMs } = this.#receiving;
+    const { imageBytes } = this.#facts;
+    const began = this.#receipt.base;
+    const older = base && (await readReceipt(base.directory));
+    const sharedBytes = await this.#sharedBytes();
+    let isTrusted = sharedBytes > 0 && isRecent(older, Date.now(), trustMs);
+    try {
+      if (!(isTrusted && (await this.#pass(sharedBytes, true)))) {
+        isTrusted = false;
+        await this.#pass(sharedBytes, false);
+      }
+      await link.send(encode('close', {}));
+      decode('closed', await link.next());
+    } catch (error) {
+      await this.#syncing;
+      // The stream failed, not the disk. Keep everything received so far.
+      if (error instanceof DriverFailure || error instanceof WireError) await this.#sync();
+      throw error;
+    }
+    await link.close();
+    await this.#syncing;
+    await this.#flush();
+    const { atMs, copies } = older?.compared ?? { atMs: 0, copies: 0 };
+    const compared = isTrusted ? { atMs, copies: copies + 1 } : { atMs: Date.now(), copies: 0 };
+    await writeReceipt(image.directory, { ...this.#receipt, doneBytes: imageBytes, compared });
+    const way = isTrusted ? 'changes' : began === undefined ? 'full' : 'compared';
+    return { imageBytes, sentBytes: this.#sentBytes, way, ...(this.#baseDiffered ? { baseDiffered: true } : {}) };
+  }
+
+  /** The bytes for which the source's changes tell the difference to this image. */
+  async #sharedBytes(): Promise<number> {
+    const { base } = this.#receiving;
+    const [began, theirs] = [this.#receipt.base, this.#facts.base];
+    if (base === undefined || theirs?.changedBytes === undefined) return 0;
+    if (began?.snapshot !== base.ref.snapshot || began.uid !== base.ref.uid) return 0;
+    return Math.min(theirs.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
+  }
+
+  /** Goes through the whole image. False when it trusts the base, and a sample shows that it must not. */
+  async #pass(sharedBytes: number, isTrusted: boolean): Promise<boolean> {
+    const { link, image } = this.#receiving;
+    const { imageBytes } = this.#facts;
+    const data = await link.during(image.driver.data(image.directory));
+    const holding: Holding = { data, trustedBytes: isTrusted ? sharedBytes : 0, doneBytes: this.#receipt.doneBytes };
+    for (let offset = 0; offset < imageBytes; offset = this.#reached) {
+      await link.send(encode('map', { offset }));
+      const map = decode('ranges', await link.next());
+      checkRanges([{ offset, length: map.end - offset }], offset, imageBytes);
+      for (const ranges of [map.data, map.changes]) checkRanges(ranges, offset, map.end);
+      const plan = planOf(offset, map, holding);
+      const unchanged = without(span(offset, Math.min(map.end, sharedBytes)), map.changes);
+      const notice = ({ zeros, sent }: BlocksAnswer): void => {
+        this.#baseDiffered ||= [...zeros, ...sent].some(
+          (block) => block.digest !== undefined && bytesIn(common([block], unchanged)) === block.length,
+        );
+      };
+      await this.#ask(plan.samples, plan.samples, notice);
+      if (isTrusted && this.#baseDiffered) return await this.#distrust();
+      await link.during(this.#file.zero(plan.zero, link.signal));
+      await this.#ask(plan.read, plan.compare, async (answer, blocks) => {
+        notice(answer);
+        await this.#file.write(answer.sent, answer.bytes);
+        await this.#file.zero(common(answer.zeros, data));
+        await this.#advance(endOfAll(blocks));
+      });
+      await this.#advance(map.end);
+    }
+    return true;
+  }
+
+  /** Makes sure that no later attempt trusts the base either. */
+  async #distrust(): Promise<false> {
+    await this.#syncing;
+    this.#receipt = { ...this.#receipt, base: undefined };
+    await writeReceipt(this.#receiving.image.directory, this.#receipt);
+    return false;
+  }
+
+  /** Asks for ranges, with digests for the blocks that touch `compare`, and passes each answer to `take`. */
+  async #ask(
+    ranges: readonly ByteRange[],
+    compare: readonly ByteRange[],
+    take: (answer: BlocksAnswer, blocks: readonly Block[]) => Promise<void> | void,
+  ): Promise<void> {
+    const { link } = this.#receiving;
+    const open: Block[][] = [];
+    const receive = async (left: number): Promise<void> => {
+      for (const blocks of open.splice(0, Math.max(0, open.length - left))) {
+        const answer = decodeBlocks(this.#key, blocks, await link.next());
+        this.#sentBytes += answer.bytes.length;
+        await take(answer, blocks);
+      }
+    };
+    for (const question of questionsOf(ranges)) {
+      const blocks = await this.#withDigests(question, compare);
+      await link.send(encodeRead(blocks));
+      open.push(blocks);
+      await receive(QUESTIONS - 1);
+    }
+    await receive(0);
+  }
+
+  async #withDigests(blocks: ByteRange[], compare: readonly ByteRange[]): Promise<Block[]> {
+    const known = new Set(blocks.filter((block) => common([block], compare).length > 0));
+    if (known.size === 0) return blocks;
+    await this.#file.read([...known], this.#buffer);
+    let at = 0;
+    return blocks.map((block) => {
+      if (!known.has(block)) return block;
+      at += block.length;
+      return { ...block, digest: tagOf(this.#key, this.#buffer.subarray(at - block.length, at)) };
+    });
+  }
+
+  /** Notes progress. Now and then it starts a sync, which runs while the next data arrives. */
+  async #advance(reached: number): Promise<void> {
+    this.#reached = reached;
+    const { sentBytes, atMs } = this.#synced;
+    if (this.#sentBytes - sentBytes < DURABLE_BYTES && performance.now() - atMs < DURABLE_MS) return;
+    await this.#receiving.link.during(this.#syncing);
+    this.#synced = { sentBytes: this.#sentBytes, atMs: performance.now() };
+    this.#syncing = this.#sync();
+    // Its failure is handled by whoever waits for it next.
+    this.#syncing.catch(() => undefined);
+  }
+
+  async #flush(): Promise<void> {
+    try {
+      await this.#file.sync();
+    } catch (error) {
+      // The kernel may now show data that the disk does not have, so a comparison would prove nothing. Start again.
+      await removeReceipt(this.#receiving.image.directory);
+      throw error;
+    }
+  }
+
+  async #sync(): Promise<void> {
+    const doneBytes = this.#reached;
+    await this.#flush();
+    if (doneBytes <= this.#receipt.doneBytes) return;
+    this.#receipt = { ...this.#receipt, doneBytes };
+    await writeReceipt(this.#receiving.image.directory, this.#receipt);
+    await this.#receiving.onDurable(doneBytes);
+  }
+}

@@ -1,0 +1,108 @@
+/** The source's side of a copy by ranges: it answers the target's questions about one image. */
+
+import type { Pace } from '../../../base/pace.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { CopyChannel } from './copy-channel.ts';
+import { isZero } from './copy-frames.ts';
+import { ImageFile } from './image-file.ts';
+import {
+  type Block,
+  BlocksBuffer,
+  decode,
+  decodeRead,
+  encode,
+  type ImageFacts,
+  type ImageMap,
+  KIND,
+  MAP_RANGES,
+  tagOf,
+  VERDICT,
+} from './range-frames.ts';
+import { bytesIn, common, firstAfter, span } from './ranges.ts';
+
+/** An image that a host may read. */
+export interface Sending {
+  readonly channel: CopyChannel;
+  readonly image: PooledImage;
+  readonly stamp?: ImageFacts['stamp'];
+  /** Speed limit for the data that is sent. */
+  readonly pace: Pace;
+  /** Rejects when the reader may not go on. It looks only now and then, unless `isLast`. */
+  check(isLast: boolean): Promise<void>;
+}
+
+interface Survey {
+  readonly facts: ImageFacts;
+  readonly data: readonly ByteRange[];
+  readonly changes: readonly ByteRange[];
+}
+
+/** Answers until the target has everything. Of `base`, only its size and its difference to the image are told. */
+export async function sendRanges(sending: Sending, key: Uint8Array, base: PooledImage | undefined): Promise<void> {
+  const { channel, pace } = sending;
+  await using file = await channel.during(ImageFile.open(sending.image, 'r'));
+  const survey = await channel.during(surveyOf(sending, base));
+  await channel.send(encode('facts', survey.facts));
+  // One buffer is filled from the disk while the other one is sent.
+  let [buffer, other] = [new BlocksBuffer(), new BlocksBuffer()];
+  let sent = Promise.resolve();
+  for (;;) {
+    const question = await channel.next();
+    if (question === undefined) throw new Error('the reader has left');
+    await sending.check(question[0] === KIND.close);
+    if (question[0] === KIND.close) return await channel.send(encode('closed', {}));
+    if (question[0] === KIND.map) {
+      await channel.send(encode('ranges', mapOf(survey, decode('map', question).offset)));
+      continue;
+    }
+    const blocks = decodeRead(question, survey.facts.imageBytes);
+    await file.read(blocks, buffer.data);
+    const { bytes, verdicts } = judge(key, blocks, buffer.data);
+    const frame = buffer.frame(key, question, bytes, verdicts);
+    if (bytes > 0) await channel.during(pace.take(bytes, channel.over));
+    await sent;
+    sent = channel.send(frame);
+    // The next turn handles a failure, or the stream's end does.
+    sent.catch(() => undefined);
+    [buffer, other] = [other, buffer];
+  }
+}
+
+async function surveyOf({ image, stamp }: Sending, base: PooledImage | undefined): Promise<Survey> {
+  const { driver, directory } = image;
+  const size = await driver.size(directory);
+  if (size === undefined || size.bytes === 0) throw new Error('the image is missing or empty');
+  const data = await driver.data(directory);
+  const facts = { imageBytes: size.bytes, usedBytes: Math.min(size.usedBytes, bytesIn(data)), stamp };
+  const baseSize = await base?.driver.size(base.directory);
+  if (base === undefined || baseSize === undefined || baseSize.bytes > size.bytes) return { facts, data, changes: [] };
+  // The base may be dropped at any moment. The target then compares everything, which is only slower.
+  const changes =
+    base.driver === driver ? await driver.changes(base.directory, directory).catch(() => undefined) : undefined;
+  const changedBytes = changes?.reduce((sum, range) => sum + bytesIn(common([range], data)), 0);
+  return { facts: { ...facts, base: { bytes: baseSize.bytes, changedBytes } }, data, changes: changes ?? [] };
+}
+
+/** As much of the image from `offset` on as fits into one answer. */
+function mapOf({ facts, data, changes }: Survey, offset: number): ImageMap {
+  const limits = [data, changes].map((ranges) => ranges[firstAfter(ranges, offset) + MAP_RANGES]?.offset ?? Infinity);
+  const end = Math.min(facts.imageBytes, ...limits);
+  return { end, data: common(span(offset, end), data), changes: common(span(offset, end), changes) };
+}
+
+/** Decides which blocks are sent, and moves their bytes to the start of `data`. */
+function judge(key: Uint8Array, blocks: readonly Block[], data: Buffer): { bytes: number; verdicts: number[] } {
+  let [at, bytes] = [0, 0];
+  const verdicts = blocks.map(({ length, digest }) => {
+    const start = at;
+    at += length;
+    const block = data.subarray(start, at);
+    if (digest !== undefined && tagOf(key, block).equals(digest)) return VERDICT.same;
+    if (isZero(block)) return VERDICT.zero;
+    if (start > bytes) data.copyWithin(bytes, start, at);
+    bytes += length;
+    return VERDICT.data;
+  });
+  return { bytes, verdicts };
+}

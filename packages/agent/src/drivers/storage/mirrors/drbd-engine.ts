@@ -1,0 +1,253 @@
+/**
+ * Mirrors by DRBD, driven through drbdadm. The image is a file under a loop device.
+ *
+ *     <pool>/<name>/backing.img   the image, with the metadata of DRBD at its end
+ *     <pool>/<name>/mirror.json   the last epoch for which this host was primary
+ *     /run/n3x-drbd/<name>.res    the configuration, which /etc/drbd.conf must include
+ *     /run/n3x-drbd/<name>.json   the settings that the kernel has
+ *     /run/n3x-drbd/<name>.asks/  requests of the fence-peer handler
+ */
+import { randomUUID } from 'node:crypto';
+import { mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { basename, join } from 'node:path';
+import type { DrbdSetup, MirrorRef } from '@n3x/core/ports/mirrors';
+import { z } from 'zod';
+import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
+import { CLOSED_MODE } from '../../../base/close-file.ts';
+import type { Exec } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, isMissing } from '../../../base/files.ts';
+import { scriptText } from '../../../base/inline-script.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { resourceText } from './drbd-config.ts';
+import { type DrbdStatus, parseStatus } from './drbd-status.ts';
+import {
+  type Engine,
+  type FoundMirror,
+  mirrorsIn,
+  namesIn,
+  readIfThere,
+  readMirrorStamp,
+  stampMirror,
+  tool,
+} from './engine.ts';
+
+/** It is not below /run/n3x, which systemd removes when n3xd stops. The kernel needs these files meanwhile. */
+export const DRBD_DIRECTORY = '/run/n3x-drbd';
+const HANDLER = scriptText(new URL('fence-peer.sh', import.meta.url));
+const IMAGE = 'backing.img';
+const HELPER = '/sys/module/drbd/parameters/usermode_helper';
+/** Time in ms that a resource may be frozen without a request, before n3xd makes one in place of the handler. */
+const HANDLER_LATE_MS = 5_000;
+
+const setupSchema = z.strictObject({
+  ...{ minor: z.int(), port: z.int(), pairedAt: z.int(), node: z.int() },
+  ...{ address: z.string(), peerAddress: z.string() },
+});
+
+/** Options of the engine. */
+export interface DrbdOptions {
+  /** Directory of the pool. */
+  readonly path: string;
+  readonly exec: Exec;
+  /** Rejects unless the pool's disk is mounted. */
+  readonly checkPool: () => Promise<void>;
+}
+
+function runFile(name: string, ending: 'res' | 'json' | 'asks'): string {
+  return join(DRBD_DIRECTORY, `${name}.${ending}`);
+}
+
+/** Two calls of `losetup --find` at the same time may choose the same device. */
+const loops = new KeyedQueue();
+
+/** The DRBD mirrors of one pool. */
+export class DrbdEngine implements Engine {
+  readonly #options: DrbdOptions;
+  /** Frozen resources without a handler: since when, and the request that stands in for it. */
+  readonly #unasked = new Map<string, { readonly sinceMs: number; readonly ask: string }>();
+
+  constructor(options: DrbdOptions) {
+    this.#options = options;
+  }
+
+  async look(): Promise<FoundMirror[]> {
+    const names = await mirrorsIn(this.#options.path);
+    const statuses = names.length === 0 ? new Map<string, DrbdStatus>() : await this.#statuses();
+    const found: FoundMirror[] = [];
+    for (const name of names) {
+      const directory = join(this.#options.path, name);
+      if (!(await exists(join(directory, IMAGE)))) continue;
+      const status = statuses.get(name);
+      const mirror = { name, ...(await readMirrorStamp(directory)), isOpen: status?.isPrimary === true };
+      const text = await readIfThere(runFile(name, 'json'));
+      if (status === undefined || text === undefined) {
+        found.push(mirror);
+        continue;
+      }
+      const setup = setupSchema.parse(JSON.parse(text));
+      const ask = await this.#ask(name, status);
+      const drbd = { setup, disk: status.disk, link: status.link, ...(ask === undefined ? {} : { ask }) };
+      found.push({ ...mirror, drbd, ...(mirror.isOpen ? { device: `/dev/drbd${setup.minor}` } : {}) });
+    }
+    return found;
+  }
+
+  async act(action: Parameters<Engine['act']>[0]): Promise<void> {
+    const { name } = action.mirror;
+    switch (action.type) {
+      case 'setUp':
+        return await this.#setUp(action.mirror, action.setup);
+      case 'begin':
+        // Both images are new files, and so read as zeros.
+        return await this.#adm('new-current-uuid', '--clear-bitmap', `${name}/0`);
+      case 'connect':
+        return await this.#adm('connect', ...(action.discards ? ['--discard-my-data'] : []), name);
+      case 'answer':
+        return await this.#answer(name, action.ask, action.isGranted);
+      case 'open':
+        await stampMirror(join(this.#options.path, name), { epoch: action.epoch });
+        return await this.#adm('primary', name);
+      case 'close':
+        return await this.#close(name, action.isTakenOver);
+      case 'remove':
+        return await this.#remove(name);
+    }
+  }
+
+  async #adm(...words: string[]): Promise<void> {
+    await tool(this.#options.exec, ['drbdadm', ...words]);
+  }
+
+  async #statuses(): Promise<Map<string, DrbdStatus>> {
+    if (!(await exists('/proc/drbd'))) return new Map();
+    return parseStatus(await tool(this.#options.exec, ['drbdsetup', 'events2', '--now', 'all']));
+  }
+
+  /** The waiting request. drbdadm gives up on a handler after some minutes, and DRBD then stays frozen without one. */
+  async #ask(name: string, { isFrozen, isPrimary, link }: DrbdStatus): Promise<string | undefined> {
+    const ask = (await namesIn(runFile(name, 'asks'))).find((file) => !file.includes('.'));
+    if (ask !== undefined || !isFrozen || !isPrimary || (link !== 'alone' && link !== 'searching')) {
+      this.#unasked.delete(name);
+      return ask;
+    }
+    const own = this.#unasked.get(name) ?? { sinceMs: performance.now(), ask: randomUUID() };
+    this.#unasked.set(name, own);
+    return performance.now() - own.sinceMs >= HANDLER_LATE_MS ? own.ask : undefined;
+  }
+
+  async #answer(name: string, ask: string, isGranted: boolean): Promise<void> {
+    if (this.#unasked.get(name)?.ask === ask) {
+      if (isGranted) await this.#adm('resume-io', name);
+      this.#unasked.delete(name);
+      return;
+    }
+    const file = join(runFile(name, 'asks'), ask);
+    try {
+      await (isGranted ? rename(file, `${file}.granted`) : rm(file));
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+  }
+
+  /** Loads the module, and returns its major version. Rejects when the kernel would not run the handler. */
+  async #version(): Promise<8 | 9> {
+    const isLoaded = (await exists('/proc/drbd')) && (await exists('/dev/loop-control'));
+    if (!isLoaded) await tool(this.#options.exec, ['modprobe', '--all', 'drbd', 'loop']);
+    const helper = (await readIfThere(HELPER))?.trim() ?? '';
+    if (basename(helper) !== 'drbdadm' || !(await exists(helper))) {
+      const message = `the kernel must call drbdadm when it loses a peer, but would call "${helper}": write the path of drbdadm into ${HELPER}`;
+      throw new DriverFailure('MirrorFailed', message, true);
+    }
+    return (await readIfThere('/proc/drbd'))?.startsWith('version: 8.') === true ? 8 : 9;
+  }
+
+  async #loopsOf(image: string): Promise<string[]> {
+    const argv = ['losetup', '--noheadings', '--output', 'NAME', '--associated', image] as const;
+    return (await tool(this.#options.exec, argv)).split('\n').filter((line) => line !== '');
+  }
+
+  #attachLoop(image: string): Promise<string> {
+    return loops.run('loop', async () => {
+      const [known] = await this.#loopsOf(image);
+      return known ?? (await tool(this.#options.exec, ['losetup', '--find', '--show', image])).trim();
+    });
+  }
+
+  async #dropImage(image: string): Promise<void> {
+    if (!(await exists(image))) return;
+    for (const loop of await this.#loopsOf(image)) await tool(this.#options.exec, ['losetup', '--detach', loop]);
+    await rm(image);
+  }
+
+  async #setUp({ name, sizeMib }: MirrorRef, setup: DrbdSetup): Promise<void> {
+    const { path, exec, checkPool } = this.#options;
+    const version = await this.#version();
+    const directory = join(path, name);
+    const image = join(directory, IMAGE);
+    const blank = (await exists(image)) ? undefined : `${image}.new`;
+    if (blank !== undefined) {
+      await checkPool();
+      await this.#dropImage(blank);
+      await rm(directory, { recursive: true, force: true });
+      await mkdir(directory, { mode: 0o700 });
+      await writeFile(blank, '', { mode: CLOSED_MODE });
+      // The metadata has a bit for every 4 KiB, and less than 1 MiB of other things.
+      await tool(exec, ['fallocate', '--length', `${sizeMib + Math.ceil(sizeMib / 32_768) + 1}MiB`, blank]);
+    }
+    await this.#configure({ name, setup, version, disk: await this.#attachLoop(blank ?? image) });
+    if (blank !== undefined) {
+      // This only keeps drbdadm from asking. The file is new.
+      await this.#adm('create-md', '--force', name);
+      await using file = await open(blank, 'r+');
+      await file.sync();
+      await rename(blank, image);
+      for (const one of [directory, path]) await syncDirectory(one);
+    }
+    await this.#adm('adjust', name);
+    await writeFileAtomically(runFile(name, 'json'), JSON.stringify(setup), 0o600);
+  }
+
+  async #configure(
+    file: Pick<Parameters<typeof resourceText>[0], 'name' | 'setup' | 'version' | 'disk'>,
+  ): Promise<void> {
+    const { name } = file;
+    const script = join(DRBD_DIRECTORY, `${name}.sh`);
+    await mkdir(runFile(name, 'asks'), { recursive: true, mode: 0o700 });
+    await writeFileAtomically(script, HANDLER, 0o600);
+    const handler = `/bin/sh ${script} ${runFile(name, 'asks')}`;
+    await writeFileAtomically(runFile(name, 'res'), resourceText({ ...file, nodeName: hostname(), handler }), 0o600);
+    try {
+      await this.#adm('dump', name);
+    } catch (error) {
+      if (
+        !(error instanceof DriverFailure) ||
+        !/not defined|no resources defined|drbd\.conf.*No such/.test(error.message)
+      )
+        throw error;
+      const message = `drbdadm does not read the files of n3x: add the line include "${DRBD_DIRECTORY}/*.res"; to /etc/drbd.conf`;
+      throw new DriverFailure('MirrorFailed', message, true, error);
+    }
+  }
+
+  async #close(name: string, isTakenOver: boolean): Promise<void> {
+    // A killed guest cannot end while its writes wait, and keeps the device open.
+    if (isTakenOver && (await this.#statuses()).get(name)?.isFrozen === true) await this.#adm('resume-io', name);
+    await this.#adm('secondary', name);
+  }
+
+  async #remove(name: string): Promise<void> {
+    const { path, exec, checkPool } = this.#options;
+    await checkPool();
+    if ((await this.#statuses()).has(name)) await tool(exec, ['drbdsetup', 'down', name]);
+    const directory = join(path, name);
+    for (const file of [IMAGE, `${IMAGE}.new`]) await this.#dropImage(join(directory, file));
+    for (const ending of ['res', 'json', 'asks', 'sh']) {
+      await rm(join(DRBD_DIRECTORY, `${name}.${ending}`), { recursive: true, force: true });
+    }
+    await rm(directory, { recursive: true, force: true });
+    await syncDirectory(path);
+    this.#unasked.delete(name);
+  }
+}

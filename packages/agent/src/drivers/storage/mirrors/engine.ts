@@ -1,0 +1,87 @@
+/** What the engines of mirrors have in common: a directory per mirror in the pool, a stamp in it, and their tools. */
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { mirrorNameSchema } from '@n3x/core/model/mirror';
+import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { type Exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { isMissing } from '../../../base/files.ts';
+
+/** What an engine finds of a mirror. `device` is set while it is open. */
+export type FoundMirror = ObservedMirror & { readonly device?: string };
+
+/** Keeps the mirrors of one pool. */
+export interface Engine {
+  /** Reads the state of all its mirrors from the kernel and the disk. */
+  look(): Promise<FoundMirror[]>;
+  /** Rejects with a `DriverFailure`. Actions for another engine do nothing. */
+  act(action: Exclude<MirrorAction, { type: 'format' }>): Promise<void>;
+}
+
+const stampSchema = z.strictObject({ format: z.literal(1), epoch: z.int().min(0), isFormatted: z.boolean() });
+type Stamp = Omit<z.infer<typeof stampSchema>, 'format'>;
+const STAMP_FILE = 'mirror.json';
+
+/** The content of a file; undefined when it does not exist. */
+export async function readIfThere(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, 'utf8');
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw error;
+  }
+}
+
+/** The sorted names in a directory; none when it does not exist. */
+export async function namesIn(directory: string): Promise<string[]> {
+  try {
+    return (await readdir(directory)).sort();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}
+
+/** The names of the mirrors that have a directory in a pool. */
+export async function mirrorsIn(pool: string): Promise<string[]> {
+  return (await namesIn(pool)).filter((name) => mirrorNameSchema.safeParse(name).success);
+}
+
+/** The stamp in a mirror's directory. Without one, the mirror was never opened here. */
+export async function readMirrorStamp(directory: string): Promise<Stamp> {
+  const text = await readIfThere(join(directory, STAMP_FILE));
+  if (text === undefined) return { epoch: 0, isFormatted: false };
+  const { epoch, isFormatted } = stampSchema.parse(JSON.parse(text));
+  return { epoch, isFormatted };
+}
+
+/** Changes that stamp. Durable when it resolves. */
+export async function stampMirror(directory: string, changes: Partial<Stamp>): Promise<void> {
+  const stamp = { format: 1, ...(await readMirrorStamp(directory)), ...changes };
+  await writeFileAtomically(join(directory, STAMP_FILE), `${JSON.stringify(stamp)}\n`, 0o644);
+}
+
+const TOOL_TIMEOUT_MS = 120_000;
+
+/** Runs a tool and returns its output. Rejects with `DriverFailure` `MirrorFailed` or `DiskFull`. */
+export async function tool(
+  exec: Exec,
+  argv: readonly [string, ...string[]],
+  timeoutMs = TOOL_TIMEOUT_MS,
+): Promise<string> {
+  const { code, stdout, stderr, spawnError, timedOut } = await exec(argv, { env: toolEnvironment(), timeoutMs });
+  if (code === 0) return stdout;
+  if (spawnError !== undefined) {
+    const message = `cannot run ${argv[0]} (${spawnError}): install it on this host, in the PATH of n3xd`;
+    throw new DriverFailure('MirrorFailed', message, true);
+  }
+  const all = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');
+  // After the reason, drbdadm repeats the command that failed.
+  const reasons = all.filter((line) => !line.startsWith("Command '"));
+  const lines = reasons.length > 0 ? reasons : all;
+  const said = timedOut ? `no answer within ${timeoutMs / 1000} s` : lines.slice(-2).join(' | ');
+  const reason = stderr.includes('No space left on device') ? 'DiskFull' : 'MirrorFailed';
+  throw new DriverFailure(reason, `${argv[0]} failed: ${said}`, true);
+}

@@ -1,0 +1,160 @@
+/** The mirror driver of a host. It performs the loop's actions with the engine of each pool, and reports what it finds. */
+import { join } from 'node:path';
+import type { DriverOutcome } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { FoundMirrors, MirrorAction, MirrorPort, ObservedMirror } from '@n3x/core/ports/mirrors';
+import type { Exec } from '../../../base/exec.ts';
+import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
+import { makeFileSystem } from '../pools/file-system.ts';
+import type { Pool } from '../pools/pool.ts';
+import type { PoolMarks } from '../pools/pool-marks.ts';
+import { DrbdEngine } from './drbd-engine.ts';
+import { type Engine, stampMirror, tool } from './engine.ts';
+import { RbdEngine } from './rbd-engine.ts';
+
+/** Time in ms between two looks, and its limit. A guest whose mirror has lost its peer waits for the next one. */
+const LOOK_MS = 1_000;
+const LOOK_MAX_MS = 10_000;
+
+/** Options of the driver. */
+export interface MirrorDriverOptions {
+  /** All pools of the host. It takes the mirrored ones. */
+  readonly pools: readonly Pool[];
+  readonly marks: Pick<PoolMarks, 'check'>;
+  readonly exec: Exec;
+  readonly journal: JournalPort;
+  /** Gives a device to the user that the runners run as. */
+  readonly own: (path: string) => Promise<void>;
+  /** Finds this host on the storage network, and throws while it has no address there. Null without such a network. */
+  readonly storage: (() => { readonly ip: string }) | null;
+  readonly onDone: (token: number, outcome: DriverOutcome) => void;
+  /** Called with all mirrors when one has changed. */
+  readonly onObserved: (found: FoundMirrors) => void;
+}
+
+/** The mirror driver. Without mirrored pools it does nothing. */
+export class MirrorDriver implements MirrorPort {
+  readonly #options: MirrorDriverOptions;
+  readonly #pools = new Map<string, { readonly engine: Engine; readonly type: string; readonly path: string }>();
+  #timer: NodeJS.Timeout | undefined;
+  /** Looks run one after the other, so that an older one never overwrites a newer one. */
+  #looks: Promise<void> = Promise.resolve();
+  #isLookWaiting = false;
+  #reported = '';
+  #failure = '';
+  #closed = false;
+
+  constructor(options: MirrorDriverOptions) {
+    this.#options = options;
+    const { exec, marks } = options;
+    for (const pool of options.pools) {
+      const { name, path, keys } = pool;
+      if (keys?.type !== 'drbd' && keys?.type !== 'rbd') continue;
+      const engine =
+        keys.type === 'rbd'
+          ? new RbdEngine({ path, exec, access: keys })
+          : new DrbdEngine({ path, exec, checkPool: () => marks.check(pool) });
+      this.#pools.set(name, { engine, path, type: keys.type });
+    }
+  }
+
+  /** Reports all mirrors now, because there is a new receiver, and from then on when they change. */
+  watch(): void {
+    if (this.#pools.size === 0 || this.#closed) return;
+    this.#reported = '';
+    void this.#observe();
+  }
+
+  /** Stops reporting. Mirrors stay as they are, and running guests keep them. */
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+  }
+
+  perform(token: number, action: MirrorAction): void {
+    void this.#perform(token, action);
+  }
+
+  /** The device for a VM that is about to start. Rejects with `VolumeMissing` unless the mirror is open for `epoch`. */
+  async device(pool: string, name: string, epoch: number): Promise<string> {
+    const found = (await this.#pools.get(pool)?.engine.look())?.find((one) => one.name === name);
+    if (found?.device === undefined || found.epoch !== epoch) {
+      throw new DriverFailure('VolumeMissing', `the mirror ${name} is not open for epoch ${epoch} on this host`, true);
+    }
+    await this.#options.own(found.device);
+    return found.device;
+  }
+
+  async #perform(token: number, action: MirrorAction): Promise<void> {
+    let outcome: DriverOutcome = { ok: true };
+    try {
+      await this.#act(action);
+    } catch (error) {
+      outcome = failedOutcome(error);
+    }
+    await this.#observe();
+    if (!this.#closed) this.#options.onDone(token, outcome);
+  }
+
+  async #act(action: MirrorAction): Promise<void> {
+    const { name, pool: poolName, engine: type } = action.mirror;
+    const pool = this.#pools.get(poolName);
+    if (pool?.type !== type) {
+      throw new DriverFailure('PoolMissing', `the configuration of this host has no ${type} pool ${poolName}`, true);
+    }
+    if (action.type !== 'format') return await pool.engine.act(action);
+    const found = (await pool.engine.look()).find((one) => one.name === name);
+    if (found?.isFormatted === true) return;
+    if (found?.device === undefined) throw new DriverFailure('VolumeMissing', `the mirror ${name} is not open`, true);
+    await makeFileSystem(this.#options.exec, found.device, action.fsType, action.label);
+    await tool(this.#options.exec, ['sync', found.device]);
+    await stampMirror(join(pool.path, name), { isFormatted: true });
+  }
+
+  /** Resolves after a look that began after the call. */
+  #observe(): Promise<void> {
+    if (this.#isLookWaiting) return this.#looks;
+    this.#isLookWaiting = true;
+    this.#looks = this.#looks.then(async () => {
+      this.#isLookWaiting = false;
+      const beganMs = performance.now();
+      try {
+        await this.#look();
+        this.#failure = '';
+      } catch (error) {
+        const text = String(error);
+        if (text !== this.#failure) this.#options.journal.log('error', 'mirror.lookFailed', { error: text });
+        this.#failure = text;
+      }
+      // On a host where a look takes long, looks leave time for the rest.
+      clearTimeout(this.#timer);
+      const pauseMs = Math.max(LOOK_MS, 2 * (performance.now() - beganMs));
+      if (!this.#closed) this.#timer = setTimeout(() => void this.#observe(), Math.min(pauseMs, LOOK_MAX_MS));
+    });
+    return this.#looks;
+  }
+
+  async #look(): Promise<void> {
+    const mirrors: ObservedMirror[] = [];
+    for (const { engine } of this.#pools.values()) {
+      for (const { device: _, ...found } of await engine.look()) {
+        mirrors.push(found);
+      }
+    }
+    const { storage } = this.#options;
+    const found = { mirrors, ...(storage === null ? {} : { storageAddress: addressOf(storage) }) };
+    const text = JSON.stringify(found);
+    if (this.#closed || text === this.#reported) return;
+    this.#reported = text;
+    this.#options.onObserved(found);
+  }
+}
+
+/** Null while the host has no address there. The reconciler reports that. */
+function addressOf(storage: () => { readonly ip: string }): string | null {
+  try {
+    return storage().ip;
+  } catch {
+    return null;
+  }
+}

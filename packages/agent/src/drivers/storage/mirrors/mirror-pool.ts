@@ -1,0 +1,39 @@
+/** A mirrored pool as the other drivers see it: it has a size, and takes no images from them. */
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { Exec } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import type { PoolKeys } from '../../../config/pool-keys.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import type { PoolDriver } from '../pools/pool-driver.ts';
+import { cephRoom } from './rbd-engine.ts';
+
+/** The keys of a mirrored pool. */
+export type MirrorKeys = Extract<PoolKeys, { type: 'drbd' | 'rbd' }>;
+
+const NOTE = 'its volumes are mirrored, and n3x cannot take snapshots of them, copy them or enlarge them';
+
+/** Volumes from before the pool was mirrored are plain files, and keep working. */
+export class MirrorPool extends DirectoryPool {
+  readonly #keys: MirrorKeys;
+  readonly #exec: Exec;
+
+  constructor(path: string, keys: MirrorKeys, exec: Exec) {
+    super(path, exec);
+    this.#keys = keys;
+    this.#exec = exec;
+  }
+
+  override abilities(): Promise<PoolAbilities> {
+    return Promise.resolve({ backend: this.#keys.type, snapshots: 'none', changes: false, note: NOTE });
+  }
+
+  override room(): ReturnType<PoolDriver['room']> {
+    return this.#keys.type === 'rbd' ? cephRoom(this.#exec, this.#keys) : super.room();
+  }
+
+  override create(): Promise<void> {
+    const message =
+      'a mirrored pool takes only new, empty volumes, and only once all hosts run a build that knows mirrors';
+    return Promise.reject(new DriverFailure('Unsupported', message, false));
+  }
+}

@@ -1,0 +1,263 @@
+/** A pool whose images are block devices. The directory of an image has a record of its device, and a link to it. */
+import { lstat, open, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import { syncDirectory } from '../../../../base/atomic-file.ts';
+import { DriverFailure, failedOutcome } from '../../../../base/failure.ts';
+import { isMissing } from '../../../../base/files.ts';
+import { joinRanges } from '../extents.ts';
+import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from '../pool-driver.ts';
+import { newDeviceName, RECORD_FILE, readRecord, writeRecord } from './device-record.ts';
+import type { DeviceSize, DeviceStore } from './device-store.ts';
+
+const MIB = 1_048_576;
+/** The share of a pool that is left to running guests. Their writes fail when the pool is full. */
+const KEPT_FREE = 0.05;
+/** How long, in ms, one list of all devices answers questions about sizes. The host asks for each volume in turn. */
+const SIZES_MS = 5_000;
+/** How long udev may take to make the link of a device, and how often n3xd looks, in ms. */
+const [APPEAR_MS, LOOK_MS] = [120_000, 20];
+
+/** A pool whose images are block devices. */
+export class DevicePool implements PoolDriver {
+  readonly #store: DeviceStore;
+  #sizes: { readonly all: Promise<ReadonlyMap<string, DeviceSize>>; until: number } | undefined;
+
+  constructor(store: DeviceStore) {
+    this.#store = store;
+  }
+
+  async abilities(): Promise<PoolAbilities> {
+    const { backend } = this.#store;
+    try {
+      const { refusal } = await this.#store.state();
+      // A full pool keeps its abilities.
+      if (refusal !== undefined && refusal.reason !== 'DiskFull') throw refusal;
+      return { backend, snapshots: 'instant', changes: true };
+    } catch (error) {
+      const note = (error instanceof Error ? error.message : String(error)).slice(0, 256);
+      return { backend, snapshots: 'none', changes: false, note };
+    }
+  }
+
+  async room(): Promise<{ sizeBytes: number; freeBytes: number }> {
+    const { sizeBytes, freeBytes, refusal } = await this.#store.state();
+    const usable = refusal === undefined ? Math.floor(freeBytes - sizeBytes * KEPT_FREE) : 0;
+    return { sizeBytes, freeBytes: Math.max(0, usable) };
+  }
+
+  create(directory: string, bytes: number): Promise<void> {
+    return this.#changing(async () => {
+      await this.#remove(directory);
+      await this.#admit(bytes);
+      const name = await this.#reserve(directory);
+      await this.#store.create(name, bytes);
+      await this.#ready(directory, name);
+    });
+  }
+
+  snapshot(pairs: readonly ImagePair[]): Promise<void> {
+    return this.#changing(async () => {
+      // What an earlier attempt has left is of another moment.
+      for (const { to } of pairs) await this.#remove(to);
+      await this.#admit();
+      const devices = [];
+      for (const { from, to } of pairs) {
+        devices.push({ from: await this.#flushed(from), to: await this.#reserve(to), directory: to });
+      }
+      await this.#store.snapshot(devices);
+      for (const { directory, to } of devices) await this.#link(directory, to);
+    });
+  }
+
+  snapshotMs(): Promise<number> {
+    return Promise.resolve(this.#store.snapshotMs);
+  }
+
+  clone({ from, to }: ImagePair): Promise<void> {
+    return this.#changing(async () => {
+      await this.#remove(to);
+      await this.#admit();
+      const pair = { from: await this.#flushed(from), to: await this.#reserve(to) };
+      await this.#store.clone(pair);
+      await this.#ready(to, pair.to);
+    });
+  }
+
+  seal(directory: string): Promise<void> {
+    return this.#changing(async () => this.#store.seal(await this.#flushed(directory)));
+  }
+
+  open(directory: string): Promise<string> {
+    return this.#changing(async () => {
+      const name = await this.#required(directory);
+      if (!(await this.#isActive(name))) await this.#store.activate(name);
+      await this.#ready(directory, name);
+      return join(directory, IMAGE_FILE);
+    });
+  }
+
+  async size(directory: string): Promise<DeviceSize | undefined> {
+    const name = await this.#nameIn(directory);
+    if (name === undefined) return undefined;
+    const known = this.#sizes !== undefined && performance.now() < this.#sizes.until ? this.#sizes.all : undefined;
+    // Only a new list proves that a device does not exist.
+    return (await known)?.get(name) ?? (await this.#listSizes()).get(name);
+  }
+
+  grow(directory: string, bytes: number): Promise<void> {
+    return this.#changing(async () => {
+      const name = await this.#required(directory);
+      if ((await this.#bytes(name)) >= bytes) return;
+      await this.#admit(bytes);
+      await this.#store.grow(name, bytes);
+    });
+  }
+
+  remove(directory: string): Promise<void> {
+    return this.#changing(() => this.#remove(directory));
+  }
+
+  async data(directory: string): Promise<readonly ByteRange[]> {
+    const name = await this.#flushed(directory);
+    const bytes = await this.#bytes(name);
+    return joinRanges((await this.#store.data(name)) ?? [{ offset: 0, length: bytes }], bytes);
+  }
+
+  async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
+    const old = await readRecord(base);
+    if (old?.backend !== this.#store.backend || old.place !== this.#store.place) return undefined;
+    const name = await this.#flushed(directory);
+    const bytes = await this.#bytes(name);
+    const ranges = await this.#store.changes(old.name, name);
+    return ranges && joinRanges(ranges, bytes);
+  }
+
+  /** Refuses a new device, or a new size, that the pool cannot bear. */
+  async #admit(bytes?: number): Promise<void> {
+    const { backend, place } = this.#store;
+    const { sizeBytes, freeBytes, unit, refusal } = await this.#store.state();
+    if (refusal !== undefined) throw refusal;
+    if (freeBytes <= sizeBytes * KEPT_FREE) {
+      const full = `the ${backend} pool ${place} is ${Math.floor(100 - (100 * freeBytes) / sizeBytes)} % full`;
+      const message = `${full}, and running guests need the rest: enlarge it, or delete snapshots or volumes`;
+      throw new DriverFailure('DiskFull', message, true);
+    }
+    // A guest would use the bytes that rounding adds, and no copy of its volume would have them.
+    if (bytes !== undefined && unit !== undefined && bytes % unit.bytes !== 0) {
+      const rule = `the sizes of volumes in ${place} must be multiples of ${unit.bytes / MIB} MiB`;
+      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is none: ${unit.wayOut}`, true);
+    }
+  }
+
+  async #reserve(directory: string): Promise<string> {
+    const { backend, place } = this.#store;
+    const name = newDeviceName();
+    await writeRecord(directory, { backend, place, name });
+    return name;
+  }
+
+  async #remove(directory: string): Promise<void> {
+    const name = (await readRecord(directory)) && (await this.#nameIn(directory));
+    if (name !== undefined) await this.#store.remove(name);
+    for (const file of [IMAGE_FILE, RECORD_FILE]) await rm(join(directory, file), { force: true });
+    if (name !== undefined) await syncDirectory(directory);
+  }
+
+  /** The device of a directory. Rejects when the image was made under another configuration of the pool. */
+  async #nameIn(directory: string): Promise<string | undefined> {
+    const { backend, place } = this.#store;
+    const record = await readRecord(directory);
+    if (record?.backend === backend && record.place === place) return record.name;
+    if (record === undefined && (await unlessMissing(lstat(join(directory, IMAGE_FILE))))?.isFile() !== true) {
+      return undefined;
+    }
+    const was = record === undefined ? 'a file' : `in the ${record.backend} pool ${record.place}`;
+    const message = `the image in ${directory} is ${was}, but its pool is now ${backend} in ${place}: configure the pool as before`;
+    throw new DriverFailure('PoolMissing', message, true);
+  }
+
+  async #required(directory: string): Promise<string> {
+    const name = await this.#nameIn(directory);
+    if (name === undefined) throw new DriverFailure('VolumeMissing', `${directory} has no image`, true);
+    return name;
+  }
+
+  /** The device of a directory, once it has all writes that were in the kernel's cache. */
+  async #flushed(directory: string): Promise<string> {
+    const name = await this.#required(directory);
+    await using device = await unlessMissing(open(this.#store.path(name), 'r'));
+    await device?.sync().catch(async (error: unknown) => {
+      // ZFS refuses to flush a read-only device, which has no writes anyway.
+      if (!(await this.#store.isSealed(name))) throw error;
+    });
+    return name;
+  }
+
+  async #bytes(name: string): Promise<number> {
+    const size = (await this.#listSizes()).get(name);
+    if (size === undefined) throw new DriverFailure('VolumeMissing', `${this.#store.path(name)} is gone`, true);
+    return size.bytes;
+  }
+
+  async #listSizes(): Promise<ReadonlyMap<string, DeviceSize>> {
+    const sizes = { all: this.#store.sizes(), until: Number.POSITIVE_INFINITY };
+    this.#sizes = sizes;
+    try {
+      return await sizes.all;
+    } finally {
+      sizes.until = performance.now() + SIZES_MS;
+    }
+  }
+
+  async #isActive(name: string): Promise<boolean> {
+    await using device = await open(this.#store.path(name), 'r').catch((error: NodeJS.ErrnoException) => {
+      // The node of a device can be there a moment before the device, and a moment after it.
+      if (isMissing(error) || error.code === 'ENXIO') return undefined;
+      throw error;
+    });
+    return device !== undefined;
+  }
+
+  /** Waits for a device, and links it into its directory. */
+  async #ready(directory: string, name: string): Promise<void> {
+    const until = performance.now() + APPEAR_MS;
+    while (!(await this.#isActive(name))) {
+      if (performance.now() > until) {
+        throw new DriverFailure('HostError', `${this.#store.path(name)} does not appear: check that udev runs`, true);
+      }
+      await sleep(LOOK_MS);
+    }
+    await this.#link(directory, name);
+  }
+
+  async #link(directory: string, name: string): Promise<void> {
+    const [link, path] = [join(directory, IMAGE_FILE), this.#store.path(name)];
+    if ((await unlessMissing(lstat(link)))?.isSymbolicLink() === true && (await readlink(link)) === path) return;
+    const temporary = join(directory, `.${newDeviceName()}`);
+    await symlink(path, temporary);
+    await rename(temporary, link);
+    await syncDirectory(directory);
+  }
+
+  /** Runs work after which sizes may be different, and turns the errors of the system into failures. */
+  async #changing<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      const outcome = failedOutcome(error);
+      if (error instanceof DriverFailure || outcome.ok) throw error;
+      throw new DriverFailure(outcome.reason === 'DiskFull' ? 'DiskFull' : 'HostError', outcome.message, true, error);
+    } finally {
+      this.#sizes = undefined;
+    }
+  }
+}
+
+function unlessMissing<T>(attempt: Promise<T>): Promise<T | undefined> {
+  return attempt.catch((error: unknown) => {
+    if (isMissing(error)) return undefined;
+    throw error;
+  });
+}

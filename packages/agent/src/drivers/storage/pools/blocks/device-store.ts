@@ -1,0 +1,58 @@
+/** What makes and removes the block devices of a pool. It knows them by name, and knows nothing of directories. */
+import type { DriverFailure } from '../../../../base/failure.ts';
+import type { ByteRange } from '../pool-driver.ts';
+
+/** The names of n3x's devices. nix/n3x-pools.rules and the filter of LVM recognise them too. */
+export const DEVICE_NAME = /^n3x_[0-9a-f]{16}$/;
+
+/** The name of an existing device, and a name that was never used. */
+export interface DevicePair {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The size of a device, and the space that it takes. */
+export interface DeviceSize {
+  readonly bytes: number;
+  readonly usedBytes: number;
+}
+
+/** The state of a store. */
+export interface StoreState {
+  readonly sizeBytes: number;
+  readonly freeBytes: number;
+  /** The size of every device must be a multiple of this, and how to make it smaller. */
+  readonly unit?: { readonly bytes: number; readonly wayOut: string };
+  /** Why it must not get more devices, whatever its free space. */
+  readonly refusal?: DriverFailure;
+}
+
+/** What makes and removes block devices. `PoolDriver` describes the methods. */
+export interface DeviceStore {
+  /** Its type, for display. */
+  readonly backend: string;
+  /** Its name for the tools that manage it. */
+  readonly place: string;
+  /** Assumed time of one snapshot, in ms. */
+  readonly snapshotMs: number;
+  /** Rejects with `PoolMissing` when the store does not exist. So does every method that would miss a device then. */
+  state(): Promise<StoreState>;
+  /** Where a device is while it is active. */
+  path(name: string): string;
+  /** The sizes of all devices. */
+  sizes(): Promise<ReadonlyMap<string, DeviceSize>>;
+  create(name: string, bytes: number): Promise<void>;
+  snapshot(pairs: readonly DevicePair[]): Promise<void>;
+  clone(pair: DevicePair): Promise<void>;
+  seal(name: string): Promise<void>;
+  /** Whether the device is a snapshot, or was sealed. */
+  isSealed(name: string): Promise<boolean>;
+  /** Makes the device appear at its path, maybe a moment later. */
+  activate(name: string): Promise<void>;
+  grow(name: string, bytes: number): Promise<void>;
+  /** Succeeds when the device does not exist. */
+  remove(name: string): Promise<void>;
+  /** Undefined when the store cannot tell. Ranges may reach beyond the end of the device. */
+  data(name: string): Promise<readonly ByteRange[] | undefined>;
+  changes(base: string, name: string): Promise<readonly ByteRange[] | undefined>;
+}

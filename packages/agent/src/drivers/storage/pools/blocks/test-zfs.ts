@@ -1,0 +1,162 @@
+/** A double of zfs(8) for tests: volumes, snapshots and clones, with the refusals and the inheritance of the real one. */
+import type { Exec } from '../../../../base/exec.ts';
+
+/** Bytes in a block, and blocks in a volume. */
+export const [BLOCK, BLOCKS] = [16_384, 8];
+
+interface Entry {
+  path: string;
+  origin: Entry | undefined;
+  readonly created: number;
+  /** For each block, the number of the write that made it. 0 is a hole. */
+  readonly blocks: number[];
+  readonly properties: Map<string, string>;
+}
+
+class Refusal extends Error {}
+
+/** A record of a send stream. `fields` are 64-bit numbers by their offsets. */
+export function streamRecord(type: number, fields: Readonly<Record<number, number | bigint>>, payload = 0): Buffer {
+  const record = Buffer.alloc(312 + payload);
+  record.writeUInt32LE(type);
+  for (const [at, value] of Object.entries(fields)) record.writeBigUInt64LE(BigInt(value), Number(at));
+  return record;
+}
+
+/** The datasets of one pool. */
+export class TestZfs {
+  entries: Entry[] = [];
+  /** After this many further changes, every call fails as if n3xd had died. */
+  changesLeft = Number.POSITIVE_INFINITY;
+  /** The options of each send. */
+  readonly sends: string[][] = [];
+  /** The `volmode` of the dataset, which volumes inherit. */
+  mode = 'dev';
+  /** Volumes that began with another mode than their own. ZFS shows their partitions, and then replaces their device. */
+  readonly replaced: string[] = [];
+  /** Volumes for which udev has made no link, as happens during an import. */
+  readonly unlinked = new Set<string>();
+  #clock = 0;
+
+  readonly exec: Exec = async ([, verb = '', ...words], { output }) => {
+    const result = { code: 0, signal: null, stdout: '', stderr: '', timedOut: false };
+    if (this.changesLeft <= 0) throw new Error('died');
+    try {
+      if (verb === 'list') return { ...result, stdout: words.includes('-t') ? this.#list() : this.#state() };
+      if (verb === 'trigger') this.unlinked.clear();
+      else if (verb === 'send') output?.write(this.#send(words));
+      else this.#change(verb, words);
+      return result;
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      return { ...result, code: 1, stderr: error.message };
+    }
+  };
+
+  /** Writes a block of a volume, or trims it. */
+  write(path: string, block: number, isTrim: boolean): void {
+    this.get(path).blocks[block] = isTrim ? 0 : ++this.#clock;
+  }
+
+  get(path: string | undefined): Entry {
+    const entry = this.entries.find((one) => one.path === path);
+    if (entry === undefined) throw new Refusal(`cannot open '${path}': dataset does not exist`);
+    return entry;
+  }
+
+  /** The volumes that were cloned from a snapshot. */
+  clones(snapshot: Entry): Entry[] {
+    return this.entries.filter(({ origin }) => origin === snapshot);
+  }
+
+  /** Whether a flush of a volume's device succeeds. */
+  takesFlush(path: string): boolean {
+    return this.get(path).properties.get('readonly') !== 'on';
+  }
+
+  #state(): string {
+    return `filesystem\t6362112\t1872391680\t${this.mode}\n`;
+  }
+
+  #list(): string {
+    const rows = this.entries.map(({ path, origin, created, properties }) => {
+      const isSnapshot = path.includes('@');
+      const volume = this.get(volumeOf(path)).properties;
+      const own = isSnapshot ? [properties.get('deferred') ?? 'off', '-'] : ['-', properties.get('readonly') ?? 'off'];
+      return [path, origin?.path ?? '-', created, BLOCK * BLOCKS, 0, ...own, volume.get('n3x:removed') ?? '-'];
+    });
+    return rows
+      .map((row) => `${row.join('\t')}\n`)
+      .sort()
+      .join('');
+  }
+
+  #change(verb: string, words: readonly string[]): void {
+    this.changesLeft -= 1;
+    const path = words.at(-1) ?? '';
+    if (verb === 'create') this.#add(path, undefined);
+    else if (verb === 'snapshot') for (const one of words) this.#add(one, this.get(volumeOf(one)));
+    else if (verb === 'clone') this.#add(path, this.get(words.at(-2))).origin = this.get(words.at(-2));
+    else if (verb === 'promote') this.#promote(this.get(path));
+    else if (verb === 'destroy') this.#destroy(this.get(path), words.includes('-d'));
+    for (const [key = '', value = ''] of words.filter((word) => word.includes('=')).map((word) => word.split('='))) {
+      this.get(path).properties.set(key, value);
+      if (key === 'volmode' && value !== this.mode) this.replaced.push(path);
+    }
+  }
+
+  #add(path: string, from: Entry | undefined): Entry {
+    if (this.entries.some((one) => one.path === path)) throw new Refusal(`'${path}': dataset already exists`);
+    const blocks = [...(from?.blocks ?? Array<number>(BLOCKS).fill(0))];
+    const entry: Entry = { path, origin: undefined, created: ++this.#clock, blocks, properties: new Map() };
+    this.entries.push(entry);
+    return entry;
+  }
+
+  #snapshots(volume: string): Entry[] {
+    return this.entries.filter(({ path }) => path.startsWith(`${volume}@`));
+  }
+
+  #promote(clone: Entry): void {
+    const { origin } = clone;
+    if (origin === undefined) throw new Refusal('not a cloned filesystem');
+    const parent = this.get(volumeOf(origin.path));
+    for (const snapshot of this.#snapshots(parent.path)) {
+      if (snapshot.created <= origin.created) snapshot.path = snapshot.path.replace(parent.path, clone.path);
+    }
+    [clone.origin, parent.origin] = [parent.origin, origin];
+  }
+
+  #destroy(entry: Entry, isDeferred: boolean): void {
+    if (this.#snapshots(entry.path).length > 0) throw new Refusal('volume has children');
+    if (this.clones(entry).length > 0) {
+      if (!isDeferred) throw new Refusal('snapshot has dependent clones');
+      entry.properties.set('deferred', 'on');
+      return;
+    }
+    this.entries = this.entries.filter((one) => one !== entry);
+    if (entry.origin?.properties.has('deferred') === true) this.#destroy(entry.origin, true);
+  }
+
+  #isBefore(base: Entry, snapshot: Entry): boolean {
+    if (volumeOf(base.path) === volumeOf(snapshot.path)) return base.created < snapshot.created;
+    const { origin } = this.get(volumeOf(snapshot.path));
+    return origin !== undefined && (origin === base || this.#isBefore(base, origin));
+  }
+
+  #send(words: readonly string[]): Buffer {
+    this.sends.push([...words]);
+    const snapshot = this.get(words.at(-1));
+    const base = words.includes('-i') ? this.get(words.at(-2)) : undefined;
+    if (base !== undefined && !this.#isBefore(base, snapshot)) throw new Refusal('not an earlier snapshot');
+    const records = snapshot.blocks.flatMap((write, block) => {
+      if (write === 0) return streamRecord(4, { 8: 1, 16: block * BLOCK, 24: BLOCK });
+      return write === base?.blocks[block] ? [] : streamRecord(3, { 8: 1, 24: block * BLOCK, 32: BLOCK }, BLOCK);
+    });
+    return Buffer.concat([streamRecord(0, { 8: 0x2f5bacbacn }), ...records, streamRecord(5, {})]);
+  }
+}
+
+function volumeOf(path: string): string {
+  return path.replace(/@.*/, '');
+}

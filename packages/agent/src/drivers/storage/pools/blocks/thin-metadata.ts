@@ -1,0 +1,112 @@
+/** Reads which blocks thin volumes have, from a snapshot of their pool's metadata. That reads none of their data. */
+import { Writable } from 'node:stream';
+import type { Exec } from '../../../../base/exec.ts';
+import { DriverFailure } from '../../../../base/failure.ts';
+import { KeyedQueue } from '../../../../base/keyed-queue.ts';
+import type { ByteRange } from '../pool-driver.ts';
+import { RangeList } from './range-list.ts';
+import { runTool, type ToolCall } from './tool.ts';
+
+const SECTOR_BYTES = 512;
+const READ_TIMEOUT_MS = 1_800_000;
+const LINE_MAX = 4096;
+/** Elements that name no block, or only blocks that two volumes share. */
+const OTHER_ELEMENTS = new Set(['device', 'diff', 'same', 'def', 'ref']);
+
+/** A thin pool has one snapshot of its metadata at a time. */
+const readers = new KeyedQueue();
+
+/** Takes the XML of thin_dump(8) or thin_delta(8), which has one element on each line. */
+export class BlockList extends Writable {
+  readonly #list = new RangeList();
+  #rest = '';
+  #blockBytes = Number.NaN;
+  #hasVolume = false;
+  #hasEnded = false;
+  #isUnderstood = true;
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    const lines = (this.#rest + chunk.toString('latin1')).split('\n');
+    this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
+    for (const line of lines) this.#read(line);
+    done();
+  }
+
+  /** The mapped or differing bytes. Undefined unless the whole output was understood. */
+  ranges(): ByteRange[] | undefined {
+    const hasEnded = this.#hasEnded || this.#rest.trim() === '</superblock>';
+    return this.#isUnderstood && this.#hasVolume && hasEnded ? this.#list.ranges() : undefined;
+  }
+
+  #read(line: string): void {
+    const element = /^\s*<(\/?\w+)[^<]*$/.exec(line)?.[1] ?? line.trim();
+    const number = (key: string): number => Number(new RegExp(` ${key}="(\\d+)"`).exec(line)?.[1]);
+    if (element === 'device' || element === 'diff') this.#hasVolume = true;
+    if (element === 'superblock') this.#blockBytes = number('data_block_size') * SECTOR_BYTES;
+    else if (element === '/superblock') this.#hasEnded = true;
+    else if (element === 'single_mapping') this.#add(number('origin_block'), 1);
+    else if (element === 'range_mapping') this.#add(number('origin_begin'), number('length'));
+    else if (/^(?:different|left_only|right_only)$/.test(element)) this.#add(number('begin'), number('length'));
+    else if (element !== '' && !OTHER_ELEMENTS.has(element.replace('/', ''))) this.#isUnderstood = false;
+  }
+
+  #add(block: number, blocks: number): void {
+    const [offset, length] = [block * this.#blockBytes, blocks * this.#blockBytes];
+    if (Number.isSafeInteger(offset) && length > 0) this.#list.add(offset, length);
+    else this.#isUnderstood = false;
+  }
+}
+
+/** The metadata of one thin pool. The pool must be active. */
+export class ThinMetadata {
+  readonly #exec: Exec;
+  /** The pool's name in the device mapper, which doubles the dashes within LVM's names. */
+  readonly #mapped: string;
+
+  constructor(group: string, pool: string, exec: Exec) {
+    this.#exec = exec;
+    this.#mapped = [group, pool].map((name) => name.replaceAll('-', '--')).join('-');
+  }
+
+  /** The bytes of a volume that have blocks. */
+  mapped(id: string): Promise<ByteRange[] | undefined> {
+    return this.#read(['thin_dump', '--metadata-snap', '--dev-id', id]);
+  }
+
+  /** The bytes in which two volumes have neither the same block nor both none. */
+  differing(one: string, other: string): Promise<ByteRange[] | undefined> {
+    return this.#read(['thin_delta', '--metadata-snap', '--snap1', one, '--snap2', other]);
+  }
+
+  #read(call: ToolCall): Promise<ByteRange[] | undefined> {
+    return readers.run(this.#mapped, async () => {
+      await this.#reserve();
+      const output = new BlockList();
+      try {
+        await runTool(this.#exec, [...call, `/dev/mapper/${this.#mapped}_tmeta`], {
+          output,
+          timeoutMs: READ_TIMEOUT_MS,
+        });
+      } finally {
+        // This fails if somebody else has released the snapshot meanwhile. Then the list cannot be trusted.
+        await this.#send('release_metadata_snap');
+      }
+      return output.ranges();
+    });
+  }
+
+  async #reserve(): Promise<void> {
+    try {
+      await this.#send('reserve_metadata_snap');
+    } catch (error) {
+      if (!(error instanceof DriverFailure && error.message.includes('busy'))) throw error;
+      // A crash has left it, and it does not know the newer writes.
+      await this.#send('release_metadata_snap');
+      await this.#send('reserve_metadata_snap');
+    }
+  }
+
+  async #send(message: string): Promise<void> {
+    await runTool(this.#exec, ['dmsetup', 'message', `${this.#mapped}-tpool`, '0', message]);
+  }
+}

@@ -1,0 +1,144 @@
+/** The outputs here were printed by LVM 2.03.16 and thin-provisioning-tools 0.9.0. */
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import type { Exec, RunResult } from '../../../../base/exec.ts';
+import { DevicePool } from './device-pool.ts';
+import { RECORD_FILE, writeRecord } from './device-record.ts';
+import { BlockList } from './thin-metadata.ts';
+import { ThinStore } from './thin-store.ts';
+
+const MIB = 1_048_576;
+const CHUNK = 65_536;
+const NAME = 'n3x_0000000000000001';
+const REPORT = `  {
+      "report": [
+          {
+              "seg": [
+                  {"lv_name":"n3x_0000000000000001", "lv_attr":"Vwi-a-tz--", "lv_size":"67108864", "pool_lv":"vms", "thin_id":"1", "data_percent":"0.00", "metadata_percent":"", "lv_tags":"", "vg_extent_size":"1048576"},
+                  {"lv_name":"vms", "lv_attr":"twi-aotz--", "lv_size":"1073741824", "pool_lv":"", "thin_id":"", "data_percent":"0.00", "metadata_percent":"12.11", "lv_tags":"", "vg_extent_size":"1048576"}
+              ]
+          }
+      ]
+  }
+`;
+const DUMP = `<superblock uuid="" time="1" transaction="2" flags="0" version="1" data_block_size="128" nr_data_blocks="1000">
+  <device dev_id="1" mapped_blocks="5" transaction="0" creation_time="0" snap_time="1">
+    <range_mapping origin_begin="0" data_begin="0" length="4" time="0"/>
+    <single_mapping origin_block="9" data_block="4" time="0"/>
+  </device>
+</superblock>
+`;
+const DELTA = `<superblock uuid="" time="1" transaction="2" data_block_size="128" nr_data_blocks="1000">
+  <diff left="1" right="2">
+    <same begin="0" length="3"/>
+    <different begin="3" length="1"/>
+    <left_only begin="9" length="1"/>
+    <right_only begin="20" length="1"/>
+  </diff>
+</superblock>
+`;
+
+const root = await mkdtemp(join(tmpdir(), 'n3x-thin-'));
+t.teardown(() => rm(root, { recursive: true }));
+
+/** A pool whose tools succeed unless `answer` says otherwise, and a directory with the volume of the report. */
+async function setUp(report: string, answer: (call: string) => Partial<RunResult> | undefined = () => undefined) {
+  const calls: string[] = [];
+  const exec: Exec = async (argv, { output }) => {
+    if (argv[1] !== 'lvs') calls.push(argv.join(' '));
+    output?.write(DUMP);
+    return { code: 0, signal: null, stdout: report, stderr: '', timedOut: false, ...answer(argv.join(' ')) };
+  };
+  const [image, empty] = [await mkdtemp(join(root, 'a')), await mkdtemp(join(root, 'b'))];
+  await writeRecord(image, { backend: 'lvm-thin', place: 'lab-vg/vms', name: NAME });
+  return { pool: new DevicePool(new ThinStore('lab-vg/vms', exec)), calls, image, empty };
+}
+
+function chunksOf(xml: string): number[][] | undefined {
+  const list = new BlockList();
+  for (const piece of xml.match(/.{1,7}/gs) ?? []) list.write(piece);
+  return list.ranges()?.map(({ offset, length }) => [offset / CHUNK, length / CHUNK]);
+}
+
+t.test('lists of blocks are read, or not trusted at all', async (t) => {
+  t.same(chunksOf(DUMP)?.flat(), [0, 4, 9, 1]);
+  t.same(chunksOf(DELTA)?.flat(), [3, 1, 9, 1, 20, 1]);
+  t.equal(chunksOf(DELTA.replace('</superblock>', '')), undefined, 'cut off');
+  t.equal(chunksOf(DELTA.replace('left_only', 'moved')), undefined, 'an unknown element');
+  t.equal(chunksOf(DELTA.replace('begin="9"', 'start="9"')), undefined, 'an unknown attribute');
+  t.equal(chunksOf(DUMP.replaceAll('\n', '')), undefined, 'another layout');
+  t.equal(chunksOf(DUMP.replace(/ {2}<device.*<\/device>/s, '')), undefined, 'no volume');
+});
+
+t.test('a working pool reports its room and its images', async (t) => {
+  const { pool, image, empty } = await setUp(REPORT);
+  t.same(await pool.abilities(), { backend: 'lvm-thin', snapshots: 'instant', changes: true });
+  t.same(await pool.room(), { sizeBytes: 1024 * MIB, freeBytes: Math.floor(0.95 * 1024 * MIB) });
+  t.same([await pool.size(image), await pool.size(empty)], [{ bytes: 64 * MIB, usedBytes: 0 }, undefined]);
+});
+
+t.test('a pool that would harm guests gets nothing new, and can be emptied', async (t) => {
+  for (const [found, put, reason, message] of [
+    ['"0.00", "metadata_percent":"12', '"95.10", "metadata_percent":"12', 'DiskFull', /lab-vg\/vms is 95 % full/],
+    ['"12.11"', '"91.00"', 'DiskFull', /metadata .* is 91 % full/],
+    ['twi-aotz--', 'twi-aot---', 'Unsupported', /lvchange --zero y lab-vg\/vms/],
+    ['twi-aotz--', 'twi-cotzM-', 'HostError', /is damaged/],
+  ] as const) {
+    const { pool, calls, image, empty } = await setUp(REPORT.replace(found, put));
+    const pair = { from: image, to: empty };
+    await t.rejects(pool.create(empty, MIB), { reason, message });
+    await t.rejects(pool.snapshot([pair]), { reason, message });
+    await t.rejects(pool.clone(pair), { reason, message });
+    await t.rejects(pool.grow(image, 128 * MIB), { reason, message });
+    t.same([calls, await readdir(empty), (await pool.room()).freeBytes], [[], [], 0]);
+    await pool.remove(image);
+    t.match(calls, [new RegExp(`lvremove .* lab-vg/${NAME}$`)]);
+  }
+});
+
+t.test('a size that LVM would round is refused', async (t) => {
+  const { pool, empty } = await setUp(REPORT.replaceAll('"1048576"', '"4194304"'));
+  await t.rejects(pool.create(empty, 10 * MIB), /multiples of 4 MiB, and 10 MiB is none: .*vgchange -s 1m lab-vg/);
+});
+
+t.test('a device has its record before it is made', async (t) => {
+  const { pool, calls, empty } = await setUp(REPORT, (call) => (call.includes('lvcreate') ? { code: 5 } : undefined));
+  await t.rejects(pool.create(empty, MIB), /lvm lvcreate failed/);
+  t.match(calls[0], JSON.parse(await readFile(join(empty, RECORD_FILE), 'utf8')).name);
+});
+
+t.test('a missing pool is not mistaken for an empty one', async (t) => {
+  for (const [answer, message] of [
+    [{ code: 5, stderr: '  Volume group "lab-vg" not found\n' }, /has no volume group lab-vg/],
+    [{ code: null, spawnError: 'ENOENT' }, /cannot run lvm/],
+    [{ stdout: REPORT.replace('"lv_name":"vms"', '"lv_name":"other"') }, /has no thin pool vms/],
+  ] as const) {
+    const { pool, image } = await setUp(REPORT, () => answer);
+    t.match(await pool.abilities(), { snapshots: 'none', note: message });
+    await t.rejects(pool.size(image), { reason: 'PoolMissing', message });
+    await t.rejects(pool.remove(image), { reason: 'PoolMissing', message });
+    t.same(await readdir(image), [RECORD_FILE]);
+  }
+});
+
+t.test('only devices of this pool and of n3x are touched', async (t) => {
+  const { pool, calls, image, empty } = await setUp(REPORT);
+  await writeRecord(image, { backend: 'lvm-thin', place: 'old/vms', name: NAME });
+  await t.rejects(pool.remove(image), /is in the lvm-thin pool old\/vms, but its pool is now/);
+  await writeRecord(image, { backend: 'lvm-thin', place: 'lab-vg/vms', name: 'root' });
+  await t.rejects(pool.remove(image), /device.json is damaged/);
+  await writeFile(join(empty, 'volume.img'), '');
+  await t.rejects(pool.size(empty), /is a file, but its pool is now lvm-thin/);
+  t.same(calls, []);
+});
+
+t.test('a snapshot of the metadata that a crash has left is replaced', async (t) => {
+  const stderr = 'device-mapper: message ioctl on lab--vg-vms-tpool  failed: Device or resource busy\n';
+  const answers = [{ code: 1, stderr }];
+  const { pool, calls, image } = await setUp(REPORT, (call) => (call.includes('reserve') ? answers.pop() : undefined));
+  t.equal((await pool.data(image)).length, 2);
+  const steps = calls.map((call) => /reserve|release|thin_dump/.exec(call)?.[0]);
+  t.same(steps, ['reserve', 'release', 'reserve', 'thin_dump', 'release']);
+});

@@ -1,0 +1,133 @@
+/** Devices in a thin pool of LVM. Images, snapshots and clones are all thin volumes, and none depends on another. */
+import type { Exec } from '../../../../base/exec.ts';
+import { DriverFailure } from '../../../../base/failure.ts';
+import type { ByteRange } from '../pool-driver.ts';
+import type { DevicePair, DeviceSize, DeviceStore, StoreState } from './device-store.ts';
+import { ThinMetadata } from './thin-metadata.ts';
+import { parseReport, REPORT_OPTIONS, type ThinReport, type ThinVolume, USED_TAG } from './thin-report.ts';
+import { runTool } from './tool.ts';
+
+/** Without this, every replica would add two files to /etc/lvm/archive. Old metadata cannot restore a thin pool anyway. */
+const NO_ARCHIVE = ['--config', 'backup/archive=0'];
+
+/** Devices in a thin pool of LVM. */
+export class ThinStore implements DeviceStore {
+  readonly backend = 'lvm-thin';
+  readonly snapshotMs = 300;
+  readonly place: string;
+  readonly #group: string;
+  readonly #pool: string;
+  readonly #exec: Exec;
+  readonly #metadata: ThinMetadata;
+
+  /** `place` is `GROUP/POOL`. */
+  constructor(place: string, exec: Exec) {
+    this.place = place;
+    [this.#group = '', this.#pool = ''] = place.split('/');
+    this.#exec = exec;
+    this.#metadata = new ThinMetadata(this.#group, this.#pool, exec);
+  }
+
+  async state(): Promise<StoreState> {
+    let { state } = await this.#report();
+    if (state === undefined) {
+      await this.#lvm('lvchange', '--activate', 'y', this.place);
+      ({ state } = await this.#report());
+    }
+    if (state !== undefined) return state;
+    const message = `LVM does not activate the thin pool ${this.place}: try lvchange --activate y ${this.place}`;
+    throw new DriverFailure('PoolMissing', message, true);
+  }
+
+  path(name: string): string {
+    return `/dev/${this.#full(name)}`;
+  }
+
+  async sizes(): Promise<ReadonlyMap<string, DeviceSize>> {
+    const { volumes } = await this.#report();
+    return new Map([...volumes].map(([name, { bytes, usedBytes }]) => [name, { bytes, usedBytes }]));
+  }
+
+  create(name: string, bytes: number): Promise<void> {
+    return this.#lvm('lvcreate', '--name', name, '--virtualsize', `${bytes}b`, '--thin', this.place);
+  }
+
+  async snapshot(pairs: readonly DevicePair[]): Promise<void> {
+    const report = await this.#report();
+    for (const { from, to } of pairs) {
+      const sealed = sealedOptions(this.#volume(report, from));
+      await this.#lvm('lvcreate', '--name', to, ...sealed, '--snapshot', this.#full(from));
+    }
+  }
+
+  clone({ from, to }: DevicePair): Promise<void> {
+    const writable = ['--permission', 'rw', '--setactivationskip', 'n'];
+    return this.#lvm('lvcreate', '--name', to, ...writable, '--snapshot', this.#full(from));
+  }
+
+  async seal(name: string): Promise<void> {
+    const volume = this.#volume(await this.#report(), name);
+    if (volume.isWritable) await this.#lvm('lvchange', ...sealedOptions(volume), this.#full(name));
+  }
+
+  async isSealed(name: string): Promise<boolean> {
+    return !this.#volume(await this.#report(), name).isWritable;
+  }
+
+  async activate(name: string): Promise<void> {
+    this.#volume(await this.#report(), name);
+    await this.#lvm('lvchange', '--activate', 'y', '--ignoreactivationskip', this.#full(name));
+  }
+
+  grow(name: string, bytes: number): Promise<void> {
+    return this.#lvm('lvextend', '--size', `${bytes}b`, this.#full(name));
+  }
+
+  async remove(name: string): Promise<void> {
+    if ((await this.#report()).volumes.has(name)) await this.#lvm('lvremove', '--yes', this.#full(name));
+  }
+
+  async data(name: string): Promise<readonly ByteRange[] | undefined> {
+    return await this.#metadata.mapped(this.#volume(await this.#activeReport(), name).id);
+  }
+
+  async changes(base: string, name: string): Promise<readonly ByteRange[] | undefined> {
+    const report = await this.#activeReport();
+    const old = report.volumes.get(base);
+    return old && (await this.#metadata.differing(old.id, this.#volume(report, name).id));
+  }
+
+  async #activeReport(): Promise<ThinReport> {
+    const report = await this.#report();
+    if (report.state === undefined) await this.state();
+    return report;
+  }
+
+  async #report(): Promise<ThinReport> {
+    const text = await runTool(this.#exec, ['lvm', 'lvs', ...REPORT_OPTIONS, this.#group]).catch((error: unknown) => {
+      if (!(error instanceof DriverFailure && error.message.includes(`"${this.#group}" not found`))) throw error;
+      const message = `this host has no volume group ${this.#group}: attach its disks, or correct thin_pool in the configuration`;
+      throw new DriverFailure('PoolMissing', message, true);
+    });
+    return parseReport(text, this.#group, this.#pool);
+  }
+
+  #volume({ volumes }: ThinReport, name: string): ThinVolume {
+    const volume = volumes.get(name);
+    if (volume === undefined) throw new DriverFailure('VolumeMissing', `${this.path(name)} is gone`, true);
+    return volume;
+  }
+
+  #full(name: string): string {
+    return `${this.#group}/${name}`;
+  }
+
+  async #lvm(command: string, ...options: string[]): Promise<void> {
+    await runTool(this.#exec, ['lvm', command, ...NO_ARCHIVE, ...options]);
+  }
+}
+
+/** A snapshot is read-only, and stays inactive until somebody opens it. */
+function sealedOptions({ usedBytes }: ThinVolume): string[] {
+  return ['--permission', 'r', '--setactivationskip', 'y', '--addtag', `${USED_TAG}${usedBytes}`];
+}

@@ -1,0 +1,261 @@
+/** Devices as sparse volumes of ZFS, below one dataset. zfs-datasets.ts describes their names and their removal. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Exec } from '../../../../base/exec.ts';
+import { DriverFailure } from '../../../../base/failure.ts';
+import { KeyedQueue } from '../../../../base/keyed-queue.ts';
+import type { ByteRange } from '../pool-driver.ts';
+import { newDeviceName } from './device-record.ts';
+import type { DevicePair, DeviceSize, DeviceStore, StoreState } from './device-store.ts';
+import { runTool } from './tool.ts';
+import {
+  COLUMNS,
+  type Dataset,
+  findDevice,
+  lineage,
+  nextStep,
+  parseDatasets,
+  REMOVED_PROPERTY,
+  type Step,
+} from './zfs-datasets.ts';
+import { ZfsRanges } from './zfs-ranges.ts';
+
+/** The kernel makes no devices for a guest's partitions or for snapshots, and zfs-auto-snapshot leaves the volume alone. */
+const PROPERTIES = ['volmode=dev', 'snapdev=hidden', 'com.sun:auto-snapshot=false'].flatMap((one) => ['-o', one]);
+/** Lets udev look at all volumes again. Without its link, n3x cannot tell the device of a volume. */
+const RELINK = ['udevadm', 'trigger', '--action=change', '--subsystem-match=block', '--sysname-match=zd*'] as const;
+/** Ends the name of a snapshot that exists only while n3x reads it. */
+const PASSING = '_now';
+/** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
+const [DESTROY_TRIES, DESTROY_WAIT_MS] = [10, 500];
+
+/** Promotion renames snapshots. So the changes below one dataset happen one at a time. */
+const changers = new KeyedQueue();
+
+/** Devices as volumes of ZFS. */
+export class ZfsStore implements DeviceStore {
+  readonly backend = 'zfs';
+  readonly snapshotMs = 300;
+  readonly place: string;
+  readonly #exec: Exec;
+  readonly #ranges: ZfsRanges;
+  /** The snapshots that each running read needs under their present names. */
+  readonly #reads = new Set<readonly Dataset[]>();
+
+  /** `place` is the dataset that holds the volumes. */
+  constructor(place: string, exec: Exec) {
+    this.place = place;
+    this.#exec = exec;
+    this.#ranges = new ZfsRanges(exec);
+  }
+
+  async state(): Promise<StoreState> {
+    const { place } = this;
+    const [type, used, free, mode] = (await this.#list('-o', 'type,used,available,volmode')).trim().split('\t');
+    if (type !== 'filesystem') {
+      throw new DriverFailure('PoolMissing', `${place} is a ${type}: name a file system of ZFS as dataset`, true);
+    }
+    const room = { sizeBytes: Number(used) + Number(free), freeBytes: Number(free) };
+    if (mode === 'dev') return room;
+    // ZFS makes a device in the inherited mode, and replaces it a moment after `zfs create` or `zfs clone` has ended.
+    // n3x does not set the mode itself, because that would also change the other volumes in the dataset.
+    const message = `the dataset ${place} has volmode=${mode}, and n3x needs dev to hide the partitions of guests: run zfs set volmode=dev ${place}`;
+    return { ...room, refusal: new DriverFailure('Unsupported', message, true) };
+  }
+
+  path(name: string): string {
+    return `/dev/zvol/${this.place}/${name}`;
+  }
+
+  sizes(): Promise<ReadonlyMap<string, DeviceSize>> {
+    return this.#changing(async (all) => {
+      const sizes = new Map<string, DeviceSize>();
+      for (const { name, bytes, usedBytes, isSnapshot } of all) {
+        if (isSnapshot || !sizes.has(name)) sizes.set(name, { bytes, usedBytes });
+      }
+      for (const { name, isRemoved } of all) if (isRemoved) sizes.delete(name);
+      return sizes;
+    });
+  }
+
+  create(name: string, bytes: number): Promise<void> {
+    return this.#zfs('create', '-s', '-b', '16k', '-V', String(bytes), ...PROPERTIES, `${this.place}/${name}`);
+  }
+
+  snapshot(pairs: readonly DevicePair[]): Promise<void> {
+    return this.#changing(async (all) => {
+      const paths = [];
+      for (const { from, to } of pairs) paths.push(`${await this.#volume(all, from)}@${to}`);
+      // One call takes them at one moment.
+      if (paths.length > 0) await this.#zfs('snapshot', ...paths);
+    });
+  }
+
+  clone({ from, to }: DevicePair): Promise<void> {
+    return this.#changing(async (all) => {
+      const source = this.#device(all, from);
+      const origin = source.isSnapshot ? source.path : await this.#passing(source);
+      await this.#zfs('clone', ...PROPERTIES, origin, `${this.place}/${to}`);
+      if (!source.isSnapshot) await this.#zfs('destroy', '-d', origin);
+    });
+  }
+
+  seal(name: string): Promise<void> {
+    return this.#changing(async (all) => {
+      if (!this.#device(all, name).isSnapshot) await this.#zfs('snapshot', `${this.place}/${name}@${name}`);
+      const volume = all.find((one) => one.name === name && one.isWritable);
+      if (volume !== undefined) await this.#zfs('set', 'readonly=on', volume.path);
+    });
+  }
+
+  isSealed(name: string): Promise<boolean> {
+    return this.#changing(async (all) => this.#device(all, name).isSnapshot);
+  }
+
+  async activate(name: string): Promise<void> {
+    const isOld = await this.#changing(async (all) => {
+      const path = await this.#volume(all, name);
+      return all.some((one) => one.path === path);
+    });
+    // udev makes no link when it cannot open a device, as during the import of a pool. It does not try again.
+    if (isOld) await runTool(this.#exec, RELINK);
+  }
+
+  grow(name: string, bytes: number): Promise<void> {
+    return this.#zfs('set', `volsize=${bytes}`, `${this.place}/${name}`);
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#changing(async (all) => {
+      const named = all.filter((one) => one.name === name && !one.isRemoved);
+      const [snapshot, volume] = [true, false].map((is) => named.find(({ isSnapshot }) => isSnapshot === is));
+      // The snapshot goes first. While it lives, a crash must not leave it with a removed volume of the same name.
+      if (snapshot !== undefined) await this.#zfs('destroy', '-d', snapshot.path);
+      if (volume !== undefined) await this.#zfs('set', `${REMOVED_PROPERTY}=yes`, volume.path);
+      await this.#collect(name);
+    });
+  }
+
+  data(name: string): Promise<readonly ByteRange[] | undefined> {
+    return this.#reading(name, undefined, (line) => this.#ranges.data(line));
+  }
+
+  changes(base: string, name: string): Promise<readonly ByteRange[] | undefined> {
+    return this.#reading(name, base, (line, old) => this.#ranges.changes(old, line));
+  }
+
+  /** Runs a read with the lineages of a device and of a base. It may take hours, so other work goes on meanwhile. */
+  async #reading<T>(
+    name: string,
+    base: string | undefined,
+    read: (line: Dataset[], old: Dataset[]) => Promise<T>,
+  ): Promise<T> {
+    const { line, old, needed } = await this.#changing(async (before) => {
+      const device = this.#device(before, name);
+      const path = device.isSnapshot ? device.path : await this.#passing(device);
+      const all = device.isSnapshot ? before : await this.#datasets();
+      const since = base === undefined ? undefined : findDevice(all, base);
+      const [line, old] = [lineage(all, path), since === undefined ? [] : lineage(all, since.path)];
+      const needed = [...line, ...old];
+      this.#reads.add(needed);
+      return { line, old, needed };
+    });
+    try {
+      return await read(line, old);
+    } finally {
+      this.#reads.delete(needed);
+      await changers.run(this.place, () => this.#collect());
+    }
+  }
+
+  /**
+   * Destroys removed volumes and passing snapshots, including what a crash has left. Rejects only when it fails at the
+   * device `own`. Any other stays marked, and its own removal has failed and will be repeated.
+   */
+  async #collect(own?: string): Promise<void> {
+    const failed = new Set<string>();
+    let all = await this.#datasets();
+    // A volume takes at most three steps, and one more for each snapshot.
+    for (let left = 4 * all.length; left > 0; left -= 1) {
+      const [dataset, step] = this.#nextWork(all, failed) ?? [];
+      if (dataset === undefined || step === undefined) return;
+      try {
+        await this.#take(step, step.dataset.name === own ? DESTROY_TRIES : 1);
+      } catch (error) {
+        if (dataset.name === own) throw error;
+        failed.add(dataset.path);
+      }
+      all = await this.#datasets();
+    }
+  }
+
+  #nextWork(all: readonly Dataset[], failed: ReadonlySet<string>): [Dataset, Step] | undefined {
+    const needed = [...this.#reads].flat();
+    for (const dataset of all) {
+      const { isSnapshot, isRemoved, name, path } = dataset;
+      const isOver = isSnapshot ? !isRemoved && name.startsWith('n3x_') && name.endsWith(PASSING) : isRemoved;
+      if (!isOver || failed.has(path)) continue;
+      const step: Step | undefined = isSnapshot ? { action: 'drop', dataset } : nextStep(all, dataset);
+      if (step === undefined) continue;
+      const renamed = step.action === 'promote' ? step.dataset.origin?.split('@')[0] : step.dataset.path;
+      if (!needed.some((one) => one.volume === renamed || one.path === renamed)) return [dataset, step];
+    }
+    return undefined;
+  }
+
+  async #take({ action, dataset }: Step, tries: number): Promise<void> {
+    if (action === 'view') return await this.#view(dataset);
+    if (action === 'drop') return await this.#zfs('destroy', '-d', dataset.path);
+    for (let left = tries - 1; ; left -= 1) {
+      try {
+        return await this.#zfs(action, dataset.path);
+      } catch (error) {
+        if (left === 0 || !(error instanceof DriverFailure && error.message.includes('busy'))) throw error;
+        await sleep(DESTROY_WAIT_MS);
+      }
+    }
+  }
+
+  /** The path of a device's volume. A snapshot gets one if it has none. */
+  async #volume(all: readonly Dataset[], name: string): Promise<string> {
+    const [device, path] = [this.#device(all, name), `${this.place}/${name}`];
+    if (!all.some((one) => one.path === path)) await this.#view(device);
+    return path;
+  }
+
+  #view({ path, name }: Dataset): Promise<void> {
+    return this.#zfs('clone', ...PROPERTIES, '-o', 'readonly=on', path, `${this.place}/${name}`);
+  }
+
+  async #passing(volume: Dataset): Promise<string> {
+    const path = `${volume.path}@${newDeviceName()}${PASSING}`;
+    await this.#zfs('snapshot', path);
+    return path;
+  }
+
+  #device(all: readonly Dataset[], name: string): Dataset {
+    const device = findDevice(all, name);
+    if (device === undefined) throw new DriverFailure('VolumeMissing', `${this.path(name)} is gone`, true);
+    return device;
+  }
+
+  #changing<T>(work: (all: readonly Dataset[]) => Promise<T>): Promise<T> {
+    return changers.run(this.place, async () => work(await this.#datasets()));
+  }
+
+  async #datasets(): Promise<Dataset[]> {
+    return parseDatasets(await this.#list('-t', 'volume,snapshot', '-d', '2', '-o', COLUMNS), this.place);
+  }
+
+  #list(...options: string[]): Promise<string> {
+    return runTool(this.#exec, ['zfs', 'list', '-H', '-p', ...options, this.place]).catch((error: unknown) => {
+      if (!(error instanceof DriverFailure && error.message.includes(`'${this.place}': dataset does not exist`)))
+        throw error;
+      const message = `this host has no dataset ${this.place}: import its pool, or create it with zfs create -o volmode=dev`;
+      throw new DriverFailure('PoolMissing', message, true);
+    });
+  }
+
+  async #zfs(...words: string[]): Promise<void> {
+    await runTool(this.#exec, ['zfs', ...words]);
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * A pool whose images are sparse files. On btrfs and XFS a snapshot is a reflink: a file that shares its blocks with the
+ * image until one of them is written. Elsewhere it is a copy.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { constants } from 'node:fs';
+import { copyFile, open, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { PoolAbilities } from '@n3x/core/model/pool';
+import { syncDirectory } from '../../../base/atomic-file.ts';
+import { CLOSED_MODE } from '../../../base/close-file.ts';
+import { type Exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { errorCode, isFull, isMissing } from '../../../base/files.ts';
+import { countExtents, differingRanges, type Extent, joinRanges, listExtents } from './extents.ts';
+import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from './pool-driver.ts';
+
+/** Unit of `st_blocks`, independent of the file system's block size (stat(2)). */
+const BLOCK_BYTES = 512;
+const SEALED_MODE = 0o440;
+const COPY_TIMEOUT_MS = 24 * 3_600_000;
+/** Assumed speed of a copy. */
+const COPY_BYTES_PER_MS = 100_000;
+
+/** What n3x knows about a file system. */
+interface Backend {
+  readonly name: string;
+  /** Whether its extent lists name all data. */
+  readonly hasExtents?: true;
+  /** Time that a reflink takes for each extent. Present if a reflink is one moment even while the file is written. */
+  readonly msPerExtent?: number;
+}
+
+/** File systems by their number in statfs(2). */
+const BACKENDS: ReadonlyMap<number, Backend> = new Map([
+  [0x9123683e, { name: 'btrfs', hasExtents: true, msPerExtent: 0.0125 }],
+  [0x58465342, { name: 'xfs', hasExtents: true, msPerExtent: 0.04 }],
+  [0xef53, { name: 'ext4', hasExtents: true }],
+  [0x794c7630, { name: 'overlay', hasExtents: true }],
+  [0x01021994, { name: 'tmpfs' }],
+  [0x2fc12fc1, { name: 'zfs directory' }],
+  [0x6969, { name: 'nfs' }],
+]);
+
+/** A pool whose images are files. */
+export class DirectoryPool implements PoolDriver {
+  readonly #path: string;
+  readonly #exec: Exec;
+  /** The result of the trial clone, by device: a disk may be mounted later. */
+  #tried: { readonly device: number; readonly clones: boolean } | undefined;
+
+  constructor(path: string, exec: Exec) {
+    this.#path = path;
+    this.#exec = exec;
+  }
+
+  async abilities(): Promise<PoolAbilities> {
+    try {
+      const { name: backend, msPerExtent } = await this.#backend();
+      if (await this.#clones()) {
+        const found = await this.#exec(['filefrag', '-V'], { env: toolEnvironment(), timeoutMs: 30_000 });
+        if (found.spawnError === undefined) return { backend, snapshots: 'instant', changes: true };
+        const note = 'filefrag is not in the PATH of n3xd, so copies read whole images: install e2fsprogs';
+        return { backend, snapshots: 'instant', changes: false, note };
+      }
+      const why = msPerExtent === undefined ? 'only btrfs and XFS have reflinks' : 'it was made without reflinks';
+      return { backend, snapshots: 'copy', changes: false, note: `snapshots are full copies of stopped VMs: ${why}` };
+    } catch (error) {
+      const note = isMissing(error) ? 'its directory does not exist' : String(error).slice(0, 256);
+      return { backend: 'directory', snapshots: 'none', changes: false, note };
+    }
+  }
+
+  async room(): Promise<{ sizeBytes: number; freeBytes: number }> {
+    const { blocks, bavail, bsize } = await statfs(this.#path);
+    return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize };
+  }
+
+  create(directory: string, bytes: number): Promise<void> {
+    return this.#writing(async () => {
+      await rm(imageIn(directory), { force: true });
+      // Copy on write would split the image at every write of the guest. New files inherit the flag.
+      if ((await this.#backend()).name === 'btrfs') await this.#setNoCow(directory, '+C');
+      await using file = await open(imageIn(directory), 'wx', CLOSED_MODE);
+      await file.truncate(bytes);
+      await file.sync();
+      await syncDirectory(directory);
+    });
+  }
+
+  snapshot(pairs: readonly ImagePair[]): Promise<void> {
+    return this.#writing(async () => {
+      for (const pair of pairs) await this.#duplicate(pair);
+      for (const { to } of pairs) await settle(to, SEALED_MODE);
+    });
+  }
+
+  async snapshotMs(directory: string): Promise<number> {
+    const { msPerExtent } = await this.#backend();
+    if (msPerExtent === undefined || !(await this.#clones())) {
+      return Math.ceil(((await this.size(directory))?.usedBytes ?? 0) / COPY_BYTES_PER_MS);
+    }
+    return Math.ceil(((await countExtents(this.#exec, imageIn(directory))) ?? 0) * msPerExtent);
+  }
+
+  clone(pair: ImagePair): Promise<void> {
+    return this.#writing(async () => {
+      await this.#duplicate(pair);
+      await settle(pair.to, CLOSED_MODE);
+    });
+  }
+
+  seal(directory: string): Promise<void> {
+    return this.#writing(() => settle(directory, SEALED_MODE));
+  }
+
+  open(directory: string): Promise<string> {
+    return Promise.resolve(imageIn(directory));
+  }
+
+  async size(directory: string): Promise<{ bytes: number; usedBytes: number } | undefined> {
+    try {
+      const { size, blocks } = await stat(imageIn(directory));
+      return { bytes: size, usedBytes: blocks * BLOCK_BYTES };
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+  }
+
+  grow(directory: string, bytes: number): Promise<void> {
+    return this.#writing(async () => {
+      await using file = await open(imageIn(directory), 'r+');
+      if ((await file.stat()).size < bytes) await file.truncate(bytes);
+      await file.sync();
+    });
+  }
+
+  async remove(directory: string): Promise<void> {
+    await rm(imageIn(directory), { force: true });
+  }
+
+  async data(directory: string): Promise<readonly ByteRange[]> {
+    const { size } = await stat(imageIn(directory));
+    const extents = (await this.#backend()).hasExtents ? await listExtents(this.#exec, imageIn(directory)) : undefined;
+    return joinRanges(extents ?? [{ offset: 0, length: size }], size);
+  }
+
+  async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
+    if (!(await this.#clones())) return undefined;
+    const [old, now] = [await stat(imageIn(base)), await stat(imageIn(directory))];
+    // Places on two file systems have nothing to do with each other.
+    if (old.dev !== now.dev) return undefined;
+    const before = await listExtents(this.#exec, imageIn(base));
+    const after = before && (await listExtents(this.#exec, imageIn(directory)));
+    // A balance may have moved the base in between, and given its old place to other data.
+    const again = after && (await listExtents(this.#exec, imageIn(base)));
+    if (before === undefined || after === undefined || again === undefined) return undefined;
+    return isSameList(before, again) ? joinRanges(differingRanges(before, after), now.size) : undefined;
+  }
+
+  async #backend(): Promise<Backend> {
+    return BACKENDS.get((await statfs(this.#path)).type) ?? { name: 'directory' };
+  }
+
+  /** Whether snapshots are reflinks. XFS can be made without them, so only a trial tells. */
+  async #clones(): Promise<boolean> {
+    if ((await this.#backend()).msPerExtent === undefined) return false;
+    const { dev: device } = await stat(this.#path);
+    if (this.#tried?.device === device) return this.#tried.clones;
+    const trial = join(this.#path, `.trial-${randomBytes(4).toString('hex')}`);
+    try {
+      await writeFile(trial, 'n3x', { flag: 'wx', mode: 0o600 });
+      await copyFile(trial, `${trial}.clone`, constants.COPYFILE_FICLONE_FORCE);
+      this.#tried = { device, clones: true };
+    } catch (error) {
+      // A full pool must not lose its abilities. If it has no reflinks after all, a snapshot fails cleanly.
+      if (isFull(error)) return true;
+      if (errorCode(error) !== 'ENOTSUP' && errorCode(error) !== 'EOPNOTSUPP') throw error;
+      this.#tried = { device, clones: false };
+    } finally {
+      for (const path of [trial, `${trial}.clone`]) await rm(path, { force: true });
+    }
+    return this.#tried.clones;
+  }
+
+  async #duplicate({ from, to }: ImagePair): Promise<void> {
+    const [source, target] = [imageIn(from), imageIn(to)];
+    await rm(target, { force: true });
+    if (!(await this.#clones())) return await this.#copy(source, target);
+    // btrfs clones only between files that agree on NOCOW. Images of older builds lack the flag.
+    const flags: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
+    for (;;) {
+      try {
+        return await copyFile(source, target, constants.COPYFILE_FICLONE_FORCE | constants.COPYFILE_EXCL);
+      } catch (error) {
+        const flag = flags.shift();
+        if (errorCode(error) !== 'EINVAL' || flag === undefined) throw error;
+        await rm(target, { force: true });
+        await this.#setNoCow(to, flag);
+      }
+    }
+  }
+
+  /** Copies a file. cp(1) asks the kernel for the holes, which Node cannot do. */
+  async #copy(source: string, target: string): Promise<void> {
+    await writeFile(target, '', { flag: 'wx', mode: CLOSED_MODE });
+    const options = { env: toolEnvironment(), timeoutMs: COPY_TIMEOUT_MS };
+    const result = await this.#exec(['cp', '--sparse=always', '--', source, target], options);
+    if (result.code === 0) return;
+    await rm(target, { force: true });
+    if (/No space left on device|quota exceeded/.test(result.stderr)) throw this.#full();
+    throw new DriverFailure('HostError', `cannot copy ${source}: ${result.spawnError ?? result.stderr.trim()}`, true);
+  }
+
+  async #setNoCow(directory: string, flag: '+C' | '-C'): Promise<void> {
+    const result = await this.#exec(['chattr', flag, directory], { env: toolEnvironment(), timeoutMs: 60_000 });
+    if (result.code === 0) return;
+    if (/No space left on device/.test(result.stderr)) throw this.#full();
+    const why = result.spawnError === undefined ? result.stderr.trim() : 'install e2fsprogs in the PATH of n3xd';
+    throw new DriverFailure('HostError', `chattr ${flag} failed on ${directory}: ${why}`, true);
+  }
+
+  /** Turns the errors of the file system into failures. */
+  async #writing(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (error instanceof DriverFailure) throw error;
+      if (isFull(error)) throw this.#full();
+      throw new DriverFailure('HostError', error instanceof Error ? error.message : String(error), true, error);
+    }
+  }
+
+  #full(): DriverFailure {
+    return new DriverFailure('DiskFull', `the pool in ${this.#path} is full: delete snapshots or volumes`, true);
+  }
+}
+
+function imageIn(directory: string): string {
+  return join(directory, IMAGE_FILE);
+}
+
+/** Sets the mode of an image, and makes the image and its name durable. */
+async function settle(directory: string, mode: number): Promise<void> {
+  await using file = await open(imageIn(directory), 'r');
+  await file.chmod(mode);
+  await file.sync();
+  await syncDirectory(directory);
+}
+
+/** Whether no shared block of the first list has another place in the second. */
+function isSameList(one: readonly Extent[], other: readonly Extent[]): boolean {
+  return (
+    one.length === other.length &&
+    one.every(({ offset, length, sharedAt }, at) => {
+      const same = other[at];
+      return same?.offset === offset && same.length === length && same.sharedAt === sharedAt;
+    })
+  );
+}

@@ -1,0 +1,98 @@
+/** Where the blocks of a file are on its disk, from filefrag(8). That shows holes and shared blocks without reading data. */
+import { type Exec, toolEnvironment } from '../../../base/exec.ts';
+import type { ByteRange } from './pool-driver.ts';
+
+/** Most extents in one list. A file with more counts as unknown. */
+const EXTENTS_MAX = 2_000_000;
+const LIST_TIMEOUT_MS = 600_000;
+
+/** A line of `filefrag -v -b1`: number, first and last byte, the same on the disk, length, expected place, flags. */
+const LINE = /^\s*\d+:\s*(\d+)\.\.\s*(\d+):\s*(\d+)\.\.\s*\d+:\s*\d+:(?:\s*\d+:)?\s*(\S*)$/;
+const SUMMARY = /: (\d+) extents? found/;
+/** Flags that leave the place of an extent meaningful. Any other one does not: delayed, inline, encoded, unknown. */
+const HARMLESS = new Set(['', 'last', 'eof', 'shared', 'merged', 'unwritten']);
+
+/** Bytes of a file that may hold data. */
+export interface Extent extends ByteRange {
+  /** Its place on the disk, in bytes. Undefined unless another file shares it and the place is certain. */
+  readonly sharedAt: number | undefined;
+}
+
+/** Reads one line. `zeros` is space that was reserved and never written. Undefined for any other line. */
+export function parseExtent(line: string): Extent | 'zeros' | undefined {
+  const [, first, last, place, flagText] = LINE.exec(line) ?? [];
+  if (flagText === undefined) return undefined;
+  const flags = flagText.split(',');
+  const isCertain = flags.every((flag) => HARMLESS.has(flag)) && Number.isSafeInteger(Number(place));
+  if (isCertain && flags.includes('unwritten')) return 'zeros';
+  const sharedAt = isCertain && flags.includes('shared') ? Number(place) : undefined;
+  return { offset: Number(first), length: Number(last) - Number(first) + 1, sharedAt };
+}
+
+/** The sorted extents of a file, after its data was written to the disk. Undefined when the list is not surely whole. */
+export async function listExtents(exec: Exec, file: string): Promise<Extent[] | undefined> {
+  const extents: Extent[] = [];
+  const abort = new AbortController();
+  let [rest, end] = ['', 0];
+  const onOutput = (chunk: Uint8Array, stream: string): void => {
+    if (stream !== 'stdout' || abort.signal.aborted) return;
+    const lines = (rest + Buffer.from(chunk).toString('latin1')).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      if (!/^\s*\d+:/.test(line)) continue;
+      const extent = parseExtent(line);
+      if (extent === 'zeros') continue;
+      if (extent === undefined || extent.offset < end || extent.length <= 0 || extents.length >= EXTENTS_MAX) {
+        abort.abort();
+        return;
+      }
+      extents.push(extent);
+      end = extent.offset + extent.length;
+    }
+  };
+  const result = await exec(['filefrag', '-v', '-s', '-b1', file], {
+    ...{ env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS, keepBytes: 8192, signal: abort.signal },
+    onOutput,
+  });
+  return result.code === 0 && !abort.signal.aborted && SUMMARY.test(result.stdout) ? extents : undefined;
+}
+
+/** The number of extents of a file that may be in use. Undefined when the file system does not tell. */
+export async function countExtents(exec: Exec, file: string): Promise<number | undefined> {
+  const result = await exec(['filefrag', file], { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS });
+  const count = SUMMARY.exec(result.stdout)?.[1];
+  return result.code === 0 && count !== undefined ? Number(count) : undefined;
+}
+
+/** Joins sorted ranges that touch, and cuts them off at `bytes`. */
+export function joinRanges(ranges: Iterable<ByteRange>, bytes: number): ByteRange[] {
+  const joined: { offset: number; length: number }[] = [];
+  for (const range of ranges) {
+    const length = Math.min(range.length, bytes - range.offset);
+    if (length <= 0) continue;
+    const last = joined.at(-1);
+    if (last !== undefined && last.offset + last.length === range.offset) last.length += length;
+    else joined.push({ offset: range.offset, length });
+  }
+  return joined;
+}
+
+/** The ranges in which two files of one file system have neither the same blocks nor both a hole, in order. */
+export function* differingRanges(one: readonly Extent[], other: readonly Extent[]): Generator<ByteRange> {
+  let [i, j, at] = [0, 0, 0];
+  while (i < one.length || j < other.length) {
+    const [a, b] = [stretchAt(one[i], at), stretchAt(other[j], at)];
+    const end = Math.min(a.end, b.end);
+    if (a.place === undefined || a.place !== b.place) yield { offset: at, length: end - at };
+    at = end;
+    if (a.place !== 'hole' && a.end === end) i += 1;
+    if (b.place !== 'hole' && b.end === end) j += 1;
+  }
+}
+
+/** What a file has at the byte `at`, and where that ends. `next` is its first extent that ends after `at`. */
+function stretchAt(next: Extent | undefined, at: number): { place: number | 'hole' | undefined; end: number } {
+  if (next === undefined || next.offset > at) return { place: 'hole', end: next?.offset ?? Number.POSITIVE_INFINITY };
+  const place = next.sharedAt === undefined ? undefined : next.sharedAt + at - next.offset;
+  return { place, end: next.offset + next.length };
+}

@@ -1,0 +1,36 @@
+/** Creates the file system of a new image with the host's tools, like a runner of microvm.nix. */
+import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume';
+import { type Exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+
+const MKFS_TIMEOUT_MS = 600_000;
+
+/** Options for unattended use, and the option for the label (mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8), mkfs.fat(8)). */
+const ARGUMENTS: Readonly<Record<FileSystem, { readonly quiet: readonly string[]; readonly label: string }>> = {
+  ext2: { quiet: ['-q', '-F'], label: '-L' },
+  ext3: { quiet: ['-q', '-F'], label: '-L' },
+  ext4: { quiet: ['-q', '-F'], label: '-L' },
+  xfs: { quiet: ['-q', '-f'], label: '-L' },
+  btrfs: { quiet: ['-q', '-f'], label: '-L' },
+  vfat: { quiet: [], label: '-n' },
+};
+
+/** Creates a file system in an image. Rejects with `DriverFailure` `FileSystemFailed` or `DiskFull`. */
+export async function makeFileSystem(exec: Exec, image: string, fsType: FileSystem, name: string): Promise<void> {
+  const tool = `mkfs.${fsType}`;
+  const { quiet, label } = ARGUMENTS[fsType];
+  const text = fileSystemLabel(name, fsType);
+  const named = text === undefined ? [] : [label, text];
+  const env = toolEnvironment();
+  const result = await exec([tool, ...quiet, ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
+  if (result.spawnError !== undefined) {
+    const message = `cannot run ${tool} (${result.spawnError}): install it on this host, in the PATH of n3xd`;
+    throw new DriverFailure('FileSystemFailed', message, true);
+  }
+  if (result.code === 0) return;
+  const lines = result.stderr.trim().split('\n');
+  // After the reason, mkfs.xfs prints how it is used.
+  const said = (fsType === 'xfs' ? lines.slice(0, 1) : lines.slice(-3)).join(' | ');
+  const isFull = /No space left on device/.test(result.stderr);
+  throw new DriverFailure(isFull ? 'DiskFull' : 'FileSystemFailed', `${tool} failed on a new volume: ${said}`, true);
+}

@@ -1,0 +1,112 @@
+/**
+ * Lets a host recognise its pools, with a mark in the pool's directory and a copy of it next to the host's own data. If
+ * the disk of a pool is not mounted, its directory looks like an empty pool. Anything created there would disappear
+ * under the mount.
+ *
+ * The mark next to the host's own data also tells that this host used the pool before volumes named their creator. Once
+ * they all do, or the host has moved to another cluster, `<pool>.named` is next to it. Then a volume without a name
+ * belongs to someone else.
+ */
+import { randomBytes } from 'node:crypto';
+import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, isMissing } from '../../../base/files.ts';
+import type { Pool } from './pool.ts';
+
+/** Name of the mark in a pool's directory. */
+export const MARK_FILE = '.n3x-pool.json';
+
+const markSchema = z.strictObject({ format: z.literal(1), id: z.string().regex(/^[0-9a-f]{32}$/) });
+
+async function read(path: string): Promise<string | undefined> {
+  try {
+    return markSchema.parse(JSON.parse(await readFile(path, 'utf8'))).id;
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw new DriverFailure('PoolMissing', `cannot read the pool mark ${path}: ${String(error)}`, true);
+  }
+}
+
+async function write(path: string, id: string): Promise<void> {
+  await writeFileAtomically(path, `${JSON.stringify({ format: 1, id })}\n`, 0o644);
+}
+
+/** The marks of a host's pools. */
+export class PoolMarks {
+  readonly #directory: string;
+  #last: Promise<void> = Promise.resolve();
+
+  /** `directory` belongs to this host, on a disk that is always mounted. It is created when needed. */
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /**
+   * Verifies that a known pool is still the same one, and marks a new pool. Call this before creating anything in
+   * it. Rejects with `DriverFailure` `PoolMissing`, which calls the pool `what`.
+   */
+  async check(pool: Pool, what = `the pool ${pool.name}`): Promise<void> {
+    // Run one check at a time. Two simultaneous ones would each create a mark.
+    const checked = this.#last.then(() => this.#check(pool, what));
+    this.#last = checked.catch(() => undefined);
+    await checked;
+  }
+
+  async #check(pool: Pool, what: string): Promise<void> {
+    const [there, own] = [join(pool.path, MARK_FILE), join(this.#directory, `${pool.name}.json`)];
+    const [found, known] = [await read(there), await read(own)];
+    if (found !== undefined && found === known) return;
+    if (known !== undefined) {
+      const state = found === undefined ? 'is not there' : 'is another one';
+      const message = `${what} that this host has used ${state} in ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
+      throw new DriverFailure('PoolMissing', message, true);
+    }
+    const id = found ?? randomBytes(16).toString('hex');
+    if (found === undefined) {
+      await mkdir(pool.path, { recursive: true });
+      await write(there, id);
+    }
+    // Write this copy last. After a crash before it, the marked pool is simply accepted.
+    await mkdir(this.#directory, { recursive: true });
+    await this.named(pool.name);
+    await write(own, id);
+  }
+
+  /**
+   * The same check for the directory of the microVMs, which may also be on a disk. A VM rebuilt there would lack its
+   * data.
+   */
+  async checkStateDirectory(path: string): Promise<void> {
+    // Its mark is in the same place as the default pool's, hidden from `ls`.
+    await this.check({ name: '.microvms', path: join(path, '.volumes') }, 'the directory of microVMs');
+  }
+
+  /**
+   * Whether volumes without a named creator belong to this host, because it used the pool when volumes had none.
+   * Undefined while the pool's disk is not mounted.
+   */
+  async hasOld(pool: Pool): Promise<boolean | undefined> {
+    if (await exists(join(this.#directory, `${pool.name}.named`))) return false;
+    const known = await read(join(this.#directory, `${pool.name}.json`));
+    if (known === undefined) return false;
+    return (await read(join(pool.path, MARK_FILE))) === known ? true : undefined;
+  }
+
+  /** From now on, volumes without a named creator in this pool do not belong to this host. */
+  async named(pool: string): Promise<void> {
+    await writeFileAtomically(join(this.#directory, `${pool}.named`), '', 0o644);
+  }
+
+  /** Does the same for every pool that this host has used. Called when it joins another cluster. */
+  async allNamed(): Promise<void> {
+    const names = await readdir(this.#directory).catch((error: unknown) => {
+      if (isMissing(error)) return [];
+      throw error;
+    });
+    for (const name of names)
+      if (name.endsWith('.json') && !name.startsWith('.')) await this.named(name.slice(0, -'.json'.length));
+  }
+}

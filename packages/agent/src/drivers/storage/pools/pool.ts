@@ -1,0 +1,12 @@
+import type { PoolKeys } from '../../../config/pool-keys.ts';
+
+/** A place for volumes. */
+export interface Pool {
+  readonly name: string;
+  /** Absolute path of its directory. */
+  readonly path: string;
+  /** MiB that snapshots leave free. Default: none. */
+  readonly reserveMib?: number;
+  /** Its type, and the keys of that type. Default: the images are files in its directory. */
+  readonly keys?: PoolKeys;
+}

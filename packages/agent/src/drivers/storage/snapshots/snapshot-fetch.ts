@@ -1,0 +1,63 @@
+/** Copies a snapshot from another host, one volume after the other. */
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { PartRef, SnapshotAction } from '@n3x/core/ports/snapshots';
+import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
+import { readReceipt, TRUST_MS } from '../copy/copy-receipt.ts';
+import { logReceived, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
+import type { Pool } from '../pools/pool.ts';
+import type { SnapshotImages } from '../pools/snapshot-images.ts';
+
+/** Everything that a fetch needs. */
+export interface FetchOptions extends LinkOptions {
+  readonly images: SnapshotImages;
+  readonly action: Pick<Extract<SnapshotAction, { type: 'fetch' }>, 'id' | 'volumes'>;
+  /** Whether a VM is about to move with this data. */
+  readonly isForMove: boolean;
+  /** The pools. Snapshots leave their reserve to the guests. */
+  readonly pools?: readonly Pool[];
+  readonly journal: JournalPort;
+}
+
+/** The base of a copy, if this host has it. */
+export async function baseIn(
+  images: Pick<SnapshotImages, 'part'>,
+  ref: PartRef | undefined,
+): Promise<Receiving['base']> {
+  const part = ref && (await images.part(ref));
+  return ref && part && { directory: part.directory, driver: part.driver, ref };
+}
+
+/**
+ * Resolves once the snapshot is whole on this host. Rejects with a `DriverFailure` or with an error of the file system.
+ * The next attempt keeps the volumes that are complete, and continues the next one.
+ */
+export async function fetchSnapshot(options: FetchOptions): Promise<void> {
+  const { images, action, journal } = options;
+  const { id, volumes } = action;
+  const places = await images.receive(id, volumes);
+  if (places === undefined) return;
+  let wholeBytes = 0;
+  const onDurable = (bytes: number): Promise<void> => images.progress(id, wholeBytes + bytes);
+  for (const [index, { uid, pool, base }] of volumes.entries()) {
+    const image = places[index];
+    if (image === undefined) throw new Error(`snapshot ${id} has no place for volume ${uid}`);
+    const receipt = await readReceipt(image.directory);
+    if (receipt?.compared !== undefined && (await image.driver.size(image.directory)) !== undefined) {
+      wholeBytes += receipt.imageBytes;
+      continue;
+    }
+    const began = performance.now();
+    const received = await CopyLink.use(`volume ${uid} of snapshot ${id}`, options, async (link) => {
+      if (!link.hasRanges) throw link.refused('its n3xd is too old for snapshots: upgrade it', true);
+      return await receiveRanges({
+        ...{ link, image, pool, onDurable, wanted: { snapshot: id, uid }, base: await baseIn(images, base) },
+        reserveBytes: (options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576,
+        trustMs: options.isForMove ? TRUST_MS.beforeMove : TRUST_MS.replica,
+      });
+    });
+    logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);
+    await onDurable(received.imageBytes);
+    wholeBytes += received.imageBytes;
+  }
+  await images.finish(id);
+}

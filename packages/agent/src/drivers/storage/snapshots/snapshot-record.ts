@@ -1,0 +1,40 @@
+/** `snapshot.json`: what a snapshot consists of, and how far it is. Each pool with a part of the snapshot has a copy. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { momentSchema } from '@n3x/core/model/snapshot';
+import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { isMissing } from '../../../base/files.ts';
+
+/** Name of the file in a snapshot's directory. */
+export const RECORD_FILE = 'snapshot.json';
+
+const recordSchema = z.object({
+  format: z.literal(1),
+  id: snapshotIdSchema,
+  /** Random. Parts of two attempts never make one snapshot. */
+  attempt: z.string(),
+  parts: z.array(z.object({ uid: volumeUidSchema, name: z.string(), pool: z.string() })).min(1),
+  /** `received`: all data of a fetch is durable, and some images may be sealed. */
+  state: z.enum(['partial', 'received', 'whole']),
+  copiedBytes: z.int().min(0),
+  moment: momentSchema.optional(),
+});
+/** The record of a snapshot. */
+export type SnapshotRecord = z.infer<typeof recordSchema>;
+
+/** Reads a record. Undefined when it does not exist. Throws when it cannot be read or parsed. */
+export async function readRecord(directory: string): Promise<SnapshotRecord | undefined> {
+  try {
+    return recordSchema.parse(JSON.parse(await readFile(join(directory, RECORD_FILE), 'utf8')));
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Writes a record. Durable when it resolves. */
+export async function writeRecord(directory: string, record: SnapshotRecord): Promise<void> {
+  await writeFileAtomically(join(directory, RECORD_FILE), `${JSON.stringify(record)}\n`, 0o644);
+}

@@ -1,0 +1,331 @@
+/**
+ * The snapshots in the pools of a host:
+ *
+ *     <pool>/snapshots/<id>/snapshot.json      the record (snapshot-record.ts)
+ *     <pool>/snapshots/<id>/n3x-host.json      its creator (../mark.ts)
+ *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume
+ *
+ * If another cluster or host already uses the id, the name continues with `@` and some digits.
+ *
+ * A snapshot has such a directory in each pool of its volumes. It is whole when all their records say so. They are
+ * written after all images are durable, and deleted before any image. So a crash never leaves half a snapshot that
+ * counts.
+ */
+import { randomBytes } from 'node:crypto';
+import { lstat, mkdir, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import type { Moment } from '@n3x/core/model/snapshot';
+import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
+import { syncDirectory } from '../../../base/atomic-file.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, isMissing } from '../../../base/files.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
+import { namesIn, VolumePlaces } from '../volumes/volume-places.ts';
+import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
+import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
+
+const FOLDER = 'snapshots';
+const ENTRY = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
+const MIB = 1_048_576;
+
+/** The directory of a snapshot in one pool. */
+interface Place {
+  readonly id: string;
+  readonly pool: string;
+  readonly path: string;
+}
+
+/** The directories of one snapshot. */
+interface Found {
+  readonly places: readonly Place[];
+  /** Undefined unless every pool of the snapshot has a record of the same attempt. */
+  readonly record: SnapshotRecord | undefined;
+}
+
+/** The snapshots of a host. */
+export class SnapshotStore implements SnapshotImages {
+  readonly #volumes: VolumeStore;
+  readonly #marks: VolumePlaces;
+  readonly #queue = new KeyedQueue();
+  /** Called when a fetch has made progress. */
+  onProgress: () => void = () => undefined;
+
+  /** Without `member`, everything in a pool belongs to this host. */
+  constructor(volumes: VolumeStore, member?: MemberView) {
+    this.#volumes = volumes;
+    this.#marks = new VolumePlaces(member);
+  }
+
+  /** All snapshots, whoever created them. An unreadable one goes to `onError` and is left out. */
+  async list(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
+    const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: Place[] }>();
+    for (const place of await this.#places()) {
+      try {
+        const mark = await readMark(place.path);
+        const isOwn = await this.#marks.isOwn(place.path);
+        if (mark === undefined && !isOwn) continue;
+        const key = isOwn ? place.id : `${place.id} ${mark?.cluster} ${mark?.host}`;
+        const group = groups.get(key) ?? { observed: { id: place.id, ...(mark && { mark }) }, places: [] };
+        group.places.push(place);
+        groups.set(key, group);
+      } catch (error) {
+        onError(place.id, error);
+      }
+    }
+    const snapshots: ObservedSnapshot[] = [];
+    for (const { observed, places } of groups.values()) {
+      try {
+        const { record } = await examine(places);
+        const isWhole = record?.state === 'whole';
+        const moment = isWhole && record.moment !== undefined ? { moment: record.moment } : {};
+        snapshots.push({ ...observed, isWhole, copiedBytes: record?.copiedBytes ?? 0, ...moment });
+      } catch (error) {
+        onError(observed.id, error);
+      }
+    }
+    return snapshots;
+  }
+
+  /** Whether this host has the whole snapshot. */
+  async has(id: string): Promise<boolean> {
+    return (await this.#find(id)).record?.state === 'whole';
+  }
+
+  async part({ snapshot, uid }: PartRef): Promise<(PooledImage & { readonly pool: string }) | undefined> {
+    const { places, record } = await this.#find(snapshot);
+    const part = record?.state === 'whole' ? record.parts.find((one) => one.uid === uid) : undefined;
+    return part && { ...this.#image(places, part), pool: part.pool };
+  }
+
+  /**
+   * Makes a snapshot, unless it is whole already. `fill` puts an image into the directory of each volume. If it rejects,
+   * nothing stays.
+   */
+  make(
+    id: string,
+    volumes: readonly HostVolume[],
+    fill: (to: readonly PooledImage[]) => Promise<Moment>,
+  ): Promise<void> {
+    return this.#queue.run(id, async () => {
+      await this.#checkPools(volumes);
+      if (await this.has(id)) return;
+      try {
+        const { places, record } = await this.#begin(id, volumes);
+        const moment = await fill(volumes.map((volume) => this.#image(places, volume)));
+        await writeRecords(places, { ...record, state: 'whole', moment });
+      } catch (error) {
+        await this.#drop(id);
+        throw error;
+      }
+    });
+  }
+
+  receive(id: string, volumes: readonly HostVolume[]): Promise<readonly PooledImage[] | undefined> {
+    return this.#queue.run(id, async () => {
+      await this.#checkPools(volumes);
+      let found = await this.#find(id);
+      if (found.record !== undefined && found.record.state !== 'partial') {
+        await this.#seal(found.places, found.record);
+        return undefined;
+      }
+      const parts = found.record?.parts ?? [];
+      if (!volumes.every(({ uid, pool }) => parts.some((part) => part.uid === uid && part.pool === pool))) {
+        for (const pool of poolsOf(volumes)) await this.checkRoom(pool, 0);
+        found = await this.#begin(id, volumes);
+      }
+      return volumes.map((volume) => this.#image(found.places, volume));
+    });
+  }
+
+  progress(id: string, copiedBytes: number): Promise<void> {
+    return this.#queue.run(id, async () => {
+      const { places, record } = await this.#find(id);
+      if (record?.state !== 'partial') return;
+      await writeRecords(places, { ...record, copiedBytes });
+      this.onProgress();
+    });
+  }
+
+  finish(id: string): Promise<void> {
+    return this.#queue.run(id, async () => {
+      const { places, record } = await this.#find(id);
+      if (record === undefined) throw new DriverFailure('VolumeMissing', `the copy of snapshot ${id} is gone`, true);
+      await this.#seal(places, record);
+    });
+  }
+
+  /** Deletes a snapshot, whole or not. It writes nothing, so it also works in a full pool. */
+  drop(id: string): Promise<void> {
+    return this.#queue.run(id, () => this.#drop(id));
+  }
+
+  /** Rejects with `DiskFull` unless a pool keeps its reserve after `bytes` more. */
+  async checkRoom(pool: string, bytes: number): Promise<void> {
+    const reserveMib = this.#volumes.pools.find(({ name }) => name === pool)?.reserveMib ?? 0;
+    const freeMib = Math.floor((await this.#volumes.freeBytes({ pool })) / MIB);
+    const neededMib = Math.ceil(bytes / MIB);
+    if (freeMib - neededMib >= reserveMib) return;
+    const needs = neededMib === 0 ? '' : `, and the snapshot needs ${neededMib} MiB`;
+    const message = `the pool ${pool} has ${freeMib} MiB free and keeps ${reserveMib} MiB in reserve${needs}: delete snapshots or volumes`;
+    throw new DriverFailure('DiskFull', message, true);
+  }
+
+  /** The snapshots that others left in the pools, whole or not. */
+  async left(): Promise<LeftVolume[]> {
+    const found: LeftVolume[] = [];
+    for (const { pool, path } of await this.#places()) {
+      const mark = await readMark(path).catch(() => undefined);
+      if (mark === undefined || (await this.#marks.isOwn(path))) continue;
+      let usedBytes = 0;
+      for (const part of await partsIn(path))
+        usedBytes += (await this.#volumes.driver(pool).size(part))?.usedBytes ?? 0;
+      const name = (await readRecord(path).catch(() => undefined))?.parts.find((part) => part.pool === pool)?.name;
+      found.push({ what: `${pool}/${FOLDER}/${basename(path)}`, pool, path, usedBytes, mark, ...(name && { name }) });
+    }
+    return found;
+  }
+
+  /** Deletes the directory of a snapshot in one pool. The mark goes last, so the rest of it always has an owner. */
+  async erase(pool: string, path: string): Promise<void> {
+    await rm(join(path, RECORD_FILE), { force: true });
+    await syncDirectory(path);
+    for (const part of await partsIn(path)) await this.#volumes.erase(pool, part);
+    for (const name of await namesIn(path))
+      if (name !== HOST_MARK_FILE) await rm(join(path, name), { recursive: true });
+    await rm(path, { recursive: true, force: true });
+    await syncDirectory(dirname(path));
+  }
+
+  /** Removes the empty directories that a crash left before their mark. */
+  async sweep(): Promise<void> {
+    for (const { id, path } of await this.#places()) {
+      await this.#queue.run(id, async () => {
+        if ((await namesIn(path)).every((name) => name.endsWith('.tmp')))
+          await rm(path, { recursive: true, force: true });
+      });
+    }
+  }
+
+  /** An unmounted pool would make a whole snapshot look like the rest of an attempt. */
+  async #checkPools(volumes: readonly HostVolume[]): Promise<void> {
+    for (const pool of poolsOf(volumes)) await this.#volumes.poolToFill(pool);
+  }
+
+  /** Replaces what exists of a snapshot with empty directories. */
+  async #begin(id: string, volumes: readonly HostVolume[]): Promise<Found & { readonly record: SnapshotRecord }> {
+    await this.#drop(id);
+    const places: Place[] = [];
+    for (const pool of poolsOf(volumes)) {
+      const folder = join(this.#volumes.pool(pool), FOLDER);
+      await mkdir(folder, { recursive: true });
+      const plain = join(folder, snapshotIdSchema.parse(id));
+      const path = (await exists(plain)) ? `${plain}@${randomBytes(4).toString('hex')}` : plain;
+      await mkdir(path, { mode: 0o750 });
+      try {
+        await this.#marks.sign(path);
+      } catch (error) {
+        await rm(path, { recursive: true, force: true });
+        throw error;
+      }
+      for (const volume of volumes)
+        if (volume.pool === pool) await mkdir(join(path, volumeUidSchema.parse(volume.uid)));
+      for (const directory of [folder, dirname(folder)]) await syncDirectory(directory);
+      places.push({ id, pool, path });
+    }
+    const parts = volumes.map(({ uid, name, pool }) => ({ uid, name, pool }));
+    const attempt = randomBytes(8).toString('hex');
+    const record: SnapshotRecord = { format: 1, id, attempt, parts, state: 'partial', copiedBytes: 0 };
+    await writeRecords(places, record);
+    return { places, record };
+  }
+
+  async #seal(places: readonly Place[], record: SnapshotRecord): Promise<void> {
+    if (record.state === 'whole') return;
+    // A receiver cannot write to a sealed image. So after a crash, sealing must go on without it.
+    await writeRecords(places, { ...record, state: 'received' });
+    for (const part of record.parts) {
+      const { driver, directory } = this.#image(places, part);
+      await driver.seal(directory);
+    }
+    await writeRecords(places, { ...record, state: 'whole' });
+  }
+
+  async #drop(id: string): Promise<void> {
+    for (const { pool, path } of await this.#own(id)) await this.erase(pool, path);
+  }
+
+  #image(places: readonly Place[], { uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): PooledImage {
+    const place = places.find((one) => one.pool === pool);
+    if (place === undefined) throw new DriverFailure('VolumeMissing', `the snapshot of ${uid} is gone`, true);
+    return { directory: join(place.path, uid), driver: this.#volumes.driver(pool) };
+  }
+
+  async #find(id: string): Promise<Found> {
+    return await examine(await this.#own(id));
+  }
+
+  async #own(id: string): Promise<Place[]> {
+    const own: Place[] = [];
+    for (const place of await this.#places())
+      if (place.id === id && (await this.#marks.isOwn(place.path))) own.push(place);
+    return own;
+  }
+
+  async #places(): Promise<Place[]> {
+    const places: Place[] = [];
+    for (const { name: pool, path } of this.#volumes.pools) {
+      for (const name of await namesIn(join(path, FOLDER))) {
+        const id = ENTRY.exec(name)?.[1];
+        if (id !== undefined) places.push({ id, pool, path: join(path, FOLDER, name) });
+      }
+    }
+    return places;
+  }
+}
+
+function poolsOf(volumes: readonly Pick<HostVolume, 'pool'>[]): Set<string> {
+  return new Set(volumes.map(({ pool }) => pool));
+}
+
+async function partsIn(path: string): Promise<string[]> {
+  return (await namesIn(path)).filter((name) => volumeUidSchema.safeParse(name).success).map((uid) => join(path, uid));
+}
+
+async function writeRecords(places: readonly Place[], record: SnapshotRecord): Promise<void> {
+  for (const { path } of places) await writeRecord(path, record);
+}
+
+/** Joins the records of one snapshot. It is as far as the pool that is furthest behind. */
+async function examine(places: readonly Place[]): Promise<Found> {
+  const records = new Map<string, { record: SnapshotRecord; path: string }>();
+  for (const { pool, path } of places) {
+    const record = await readRecord(path);
+    if (record !== undefined) records.set(pool, { record, path });
+  }
+  let [{ record } = { record: undefined }] = records.values();
+  for (const { uid, pool } of record?.parts ?? []) {
+    const other = records.get(pool);
+    if (other === undefined || other.record.attempt !== record?.attempt) return { places, record: undefined };
+    if (other.record.state === 'partial' || record.state === 'whole') record = other.record;
+    // Somebody has deleted the image by hand.
+    if (other.record.state !== 'partial' && !(await isEntry(join(other.path, uid, IMAGE_FILE)))) {
+      return { places, record: undefined };
+    }
+  }
+  return { places, record };
+}
+
+/** Whether a name exists, even as a link to a device that is not active. */
+async function isEntry(path: string): Promise<boolean> {
+  try {
+    await lstat(path);
+    return true;
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,142 @@
+/** Takes one snapshot of some volumes, at one moment of their guest. */
+import { open } from 'node:fs/promises';
+import type { Moment } from '@n3x/core/model/snapshot';
+import type { SnapshotAction } from '@n3x/core/ports/snapshots';
+import { DriverFailure } from '../../../base/failure.ts';
+import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-agent.ts';
+import { PAUSE_LIMIT_MS, refuseWithoutPause, whilePaused } from '../../guests/guest-pause.ts';
+import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
+import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+import type { SnapshotStore } from './snapshot-store.ts';
+
+/** A guest that waits longer than this many ms gets a note. */
+const NOTED_MS = 2_000;
+/** Longest estimate in ms with which a guest is paused. The rest of the limit is for errors of the estimate. */
+const ESTIMATE_MAX_MS = PAUSE_LIMIT_MS / 2;
+
+type Take = Extract<SnapshotAction, { type: 'take' }>;
+
+/** What a snapshot is taken with. */
+export interface TakeContext {
+  readonly volumes: VolumeStore;
+  readonly snapshots: SnapshotStore;
+  readonly guests: Guests;
+}
+
+/** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
+export async function takeSnapshot(context: TakeContext, action: Take): Promise<void> {
+  const { snapshots, guests } = context;
+  const { id, vm } = action;
+  if (await snapshots.has(id)) return;
+  // Its rest may take the room that the new attempt needs.
+  for (const { pool } of action.volumes) await context.volumes.poolToFill(pool);
+  await snapshots.drop(id);
+  const found = await findVolumes(context.volumes, action);
+  const copying = await checkPools(snapshots, found);
+  // This may take long, so it comes before anything that makes the guest wait.
+  const isLive = vm !== undefined && copying === undefined && (await guests.isRunning(vm));
+  const estimateMs = isLive ? await prepare(found) : 0;
+  await snapshots.make(id, action.volumes, async (targets) => {
+    const clone = () => cloneAll(found, targets);
+    if (vm === undefined) return await ofStopped(clone);
+    return await guests.hold(vm, (guest) => {
+      if (guest === undefined) return ofStopped(clone);
+      if (copying !== undefined) {
+        const message = `the pool ${copying} cannot take snapshots of a running VM: stop ${vm} first, or use a pool on XFS or btrfs`;
+        throw new DriverFailure('Unsupported', message, false);
+      }
+      return ofRunning(guest, action, estimateMs, clone);
+    });
+  });
+}
+
+async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<FoundVolume[]> {
+  const all: FoundVolume[] = [];
+  for (const volume of volumes) {
+    const found = await store.find(volume);
+    if (found === undefined) {
+      throw new DriverFailure('VolumeMissing', `the volume ${volume.name} is not in the pool ${volume.pool}`, true);
+    }
+    if (found.epoch < volume.writer) {
+      const message = `the volume ${volume.name} on this host is older than its last writer: it is from an old disk or a copy`;
+      throw new DriverFailure('VolumeStale', message, true);
+    }
+    all.push(found);
+  }
+  return all;
+}
+
+/** Rejects unless every pool has snapshots and room. Returns a pool whose snapshots are copies, if there is one. */
+async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[]): Promise<string | undefined> {
+  let copying: string | undefined;
+  for (const pool of new Set(found.map((volume) => volume.pool))) {
+    const volumes = found.filter((volume) => volume.pool === pool);
+    const can = await volumes[0]?.driver.abilities();
+    if (can === undefined || can.snapshots === 'none') {
+      const why = can?.note === undefined ? '' : `: ${can.note}`;
+      throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
+    }
+    if (can.snapshots === 'copy') copying = pool;
+    const usedBytes = volumes.reduce((sum, volume) => sum + volume.usedBytes, 0);
+    await snapshots.checkRoom(pool, can.snapshots === 'copy' ? usedBytes : 0);
+  }
+  return copying;
+}
+
+/** Writes out what the host has cached, so that this is not part of the pause. Returns the estimated pause in ms. */
+async function prepare(found: readonly FoundVolume[]): Promise<number> {
+  let estimateMs = 0;
+  for (const { driver, directory } of found) {
+    await using image = await open(await driver.open(directory), 'r');
+    await image.datasync();
+    estimateMs += await driver.snapshotMs(directory);
+  }
+  return estimateMs;
+}
+
+async function cloneAll(found: readonly FoundVolume[], targets: readonly PooledImage[]): Promise<void> {
+  const byDriver = new Map<PoolDriver, ImagePair[]>();
+  for (const [at, { driver, directory: to }] of targets.entries()) {
+    const from = found[at]?.directory;
+    if (from !== undefined) byDriver.set(driver, [...(byDriver.get(driver) ?? []), { from, to }]);
+  }
+  // Every pool must have finished before the directories may be deleted.
+  const results = await Promise.allSettled([...byDriver].map(([driver, pairs]) => driver.snapshot(pairs)));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+async function ofStopped(clone: () => Promise<void>): Promise<Moment> {
+  const atMs = Date.now();
+  await clone();
+  return { atMs, consistency: 'stopped' };
+}
+
+async function ofRunning(
+  guest: RunningGuest,
+  { volumes, quiesce }: Take,
+  estimateMs: number,
+  clone: () => Promise<void>,
+): Promise<Moment> {
+  // The snapshot of a single image is always one moment.
+  const mustPause = volumes.length > 1;
+  if (mustPause) refuseWithoutPause(guest);
+  if (mustPause && estimateMs > ESTIMATE_MAX_MS) {
+    const message = `${guest.name} would be paused for about ${Math.round(estimateMs / 1000)} s, because its images are fragmented: stop it first, or take snapshots of single volumes`;
+    throw new DriverFailure('Unsupported', message, false);
+  }
+  let [atMs, pausedMs] = [0, 0];
+  const timed = async (): Promise<void> => {
+    atMs = Date.now();
+    if (!mustPause) return await clone();
+    pausedMs = await whilePaused(guest, clone);
+  };
+  const frozen = quiesce === true ? await whileFrozen(guest, timed, FREEZE_LIMIT_MS) : await timed();
+  pausedMs = Math.round(Math.max(pausedMs, frozen?.frozenMs ?? 0));
+  const slow = `the guest had to wait, because its images are fragmented (estimate: ${Math.round(estimateMs / 1000)} s)`;
+  const notes = [frozen?.problem && `not quiesced: ${frozen.problem}`, estimateMs > NOTED_MS && slow];
+  const note = notes.filter(Boolean).join('; ').slice(0, 256);
+  const consistency = frozen !== undefined && frozen.problem === undefined ? 'quiesced' : 'running';
+  return { atMs, consistency, ...(pausedMs > 0 && { pausedMs }), ...(note !== '' && { note }) };
+}

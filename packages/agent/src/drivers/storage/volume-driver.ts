@@ -1,0 +1,285 @@
+/** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
+
+import { volumeProblem } from '@n3x/core/host/volume-gate';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { SnapshotAction } from '@n3x/core/ports/snapshots';
+import type { VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
+import type { NodeId } from '@n3x/core/raft/types';
+import { type Exec, exec } from '../../base/exec.ts';
+import { DriverFailure, failedOutcome } from '../../base/failure.ts';
+import type { MemberView } from '../../base/mark.ts';
+import { Slots } from '../../base/slots.ts';
+import { announceSize } from '../guests/guest-disks.ts';
+import type { Guests } from '../guests/running-guests.ts';
+import type { VolumeSource } from './copy/copy-link.ts';
+import { logReceived } from './copy/range-receiver.ts';
+import type { MirrorDriver } from './mirrors/mirror-driver.ts';
+import type { Pool } from './pools/pool.ts';
+import type { PoolMarks } from './pools/pool-marks.ts';
+import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
+import { SnapshotStore } from './snapshots/snapshot-store.ts';
+import { copyVolume } from './volumes/volume-copy.ts';
+import { type FoundVolumes, VolumeStore } from './volumes/volume-store.ts';
+
+/** Time in ms between two checks of the pools. */
+const LOOK_MS = 5_000;
+/** Maximum number of concurrent copies of volumes to this host, and of snapshots. Others wait. */
+const MAX_COPIES = 2;
+
+/** Options of the driver. */
+export interface VolumeDriverOptions {
+  readonly pools: readonly Pool[];
+  /** Name of this host, for messages. */
+  readonly hostName: string;
+  readonly journal: JournalPort;
+  readonly own: (path: string) => Promise<void>;
+  readonly onDone: (token: number, outcome: VolumeOutcome) => void;
+  /** Called with the complete content of the pools when it changed. */
+  readonly onObserved: (found: FoundVolumes) => void;
+  /** Recognises the pools. */
+  readonly marks?: PoolMarks;
+  /** Tells this host's volumes from volumes that others left. */
+  readonly member?: MemberView;
+  /** The host to copy a volume from. */
+  readonly source: (hostId: NodeId) => VolumeSource;
+  /** The guests that are told when a volume has grown. */
+  readonly guests?: () => Guests;
+  /** Has the devices of mirrored volumes. */
+  readonly mirrors?: Pick<MirrorDriver, 'device'>;
+  readonly exec?: Exec;
+}
+
+/** The volume driver. */
+export class VolumeDriver implements VolumePort {
+  readonly store: VolumeStore;
+  readonly snapshots: SnapshotStore;
+  readonly #options: VolumeDriverOptions;
+  readonly #unreadable = new Set<string>();
+  readonly #working = new Set<Promise<void>>();
+  #timer: NodeJS.Timeout | null = null;
+  #reported = '';
+  #looking: Promise<void> | null = null;
+  #again = false;
+  #closed = false;
+  readonly #slots = new Slots(MAX_COPIES);
+  /** Separate, so that a stopped VM never waits for replicas. */
+  readonly #fetchSlots = new Slots(MAX_COPIES);
+  readonly #copies = new Set<Promise<void>>();
+  #copying = new AbortController();
+
+  constructor(options: VolumeDriverOptions) {
+    this.#options = options;
+    const { pools, own, marks, member } = options;
+    this.store = new VolumeStore({
+      ...{ pools, exec: options.exec ?? exec, own },
+      ...(marks === undefined ? {} : { marks }),
+      ...(member === undefined ? {} : { member }),
+    });
+    this.snapshots = new SnapshotStore(this.store, member);
+  }
+
+  /**
+   * Call this before the host joins a cluster that it was not in. Volumes without a named creator do not belong to that
+   * cluster.
+   */
+  async beginAnew(): Promise<void> {
+    await this.#options.marks?.allNamed();
+  }
+
+  /** Starts to watch. The first report follows. */
+  start(): void {
+    void this.#sweep();
+    void this.observe();
+    this.#timer = setInterval(() => void this.observe(), LOOK_MS);
+  }
+
+  /** Reports the pools even if nothing has changed, because there is a new receiver. */
+  observeAgain(): void {
+    this.#reported = '';
+    void this.observe();
+  }
+
+  perform(token: number, action: VolumeAction): void {
+    const work = this.#perform(token, action);
+    // These may copy or wait for minutes, which must not delay the end of n3xd. The next daemon repeats them.
+    if (action.type === 'restore' || action.type === 'grow') return;
+    this.#working.add(work);
+    void work.finally(() => this.#working.delete(work));
+  }
+
+  /**
+   * Prepares the volumes of a VM whose runner is about to start: checks each one again, stamps it with the VM's epoch,
+   * and links it at `linkOf` its name. If it rejects, which it does with a `DriverFailure`, nothing must start.
+   */
+  async attach(vm: DriverVm, linkOf: (image: string) => string): Promise<void> {
+    for (const { name, pool, mirror } of vm.volumes ?? []) {
+      if (mirror === undefined) continue;
+      const device = await this.#options.mirrors?.device(pool, mirror, vm.epoch);
+      if (device === undefined) throw new DriverFailure('PoolMissing', 'this host keeps no mirrors', false);
+      await this.store.link(linkOf(`${name}.img`), device);
+    }
+    const volumes = (vm.volumes ?? []).filter(({ mirror }) => mirror === undefined);
+    for (const volume of volumes) {
+      const found = await this.store.find(volume);
+      const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
+      if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
+      if (found === undefined) continue;
+      await this.store.openForRunner(found);
+      await this.store.link(linkOf(`${volume.name}.img`), found.image);
+    }
+    for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
+    if (volumes.length > 0) void this.observe();
+  }
+
+  /** Checks the pools, and resolves once their current content is reported. */
+  observe(): Promise<void> {
+    if (this.#looking !== null) {
+      // A running check may have missed the latest changes, so another one must follow.
+      this.#again = true;
+      return this.#looking;
+    }
+    this.#looking = this.#lookWhileNeeded();
+    return this.#looking;
+  }
+
+  /** Performs the snapshot driver's `fetch`. See {@link fetchSnapshot}. */
+  fetch(action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal): Promise<void> {
+    const { source, journal, member, pools } = this.#options;
+    const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
+    const options = { action, signal, journal, pools, isForMove, images: this.snapshots };
+    return this.#fetchSlots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
+  }
+
+  /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
+  async abortCopies(): Promise<void> {
+    this.#copying.abort();
+    this.#copying = new AbortController();
+    await Promise.all(this.#copies);
+  }
+
+  /** Stops reporting and aborts running copies. Resolves once no work is left. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    if (this.#timer !== null) clearInterval(this.#timer);
+    await this.abortCopies();
+    await Promise.all(this.#working);
+  }
+
+  async #perform(token: number, action: VolumeAction): Promise<void> {
+    const { volume } = action;
+    let outcome: VolumeOutcome = { ok: true };
+    try {
+      await this.#act(action);
+    } catch (error) {
+      outcome = failedOutcome(error);
+      if (!(error instanceof DriverFailure)) {
+        const fields = { volume: volume.uid, action: action.type, error: String(error) };
+        this.#options.journal.log('error', 'volume.actionFailed', fields);
+      }
+    }
+    // Report the results first, so that whoever learns of the completion finds current facts.
+    await this.observe();
+    if (!this.#closed) this.#options.onDone(token, outcome);
+  }
+
+  async #act(action: VolumeAction): Promise<void> {
+    switch (action.type) {
+      case 'create':
+        return await this.store.create(action.volume);
+      case 'restore':
+        return await this.#restore(action);
+      case 'grow':
+        return await this.#grow(action);
+      case 'remove':
+        return await this.store.remove(action.volume);
+      case 'copy':
+        return await this.#copy(action);
+      case 'accept':
+        return await this.store.accept(action.volume, action.move);
+      case 'discard':
+        return await this.store.discard(action.volume);
+    }
+  }
+
+  async #restore({ volume, from }: Extract<VolumeAction, { type: 'restore' }>): Promise<void> {
+    await this.store.restore(volume, async () => {
+      const part = await this.snapshots.part(from);
+      if (part === undefined) {
+        throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
+      }
+      if (part.pool === volume.pool) return part.directory;
+      const message = `the snapshot ${from.snapshot} is in the pool ${part.pool}, and can be restored only there`;
+      throw new DriverFailure('Unsupported', message, false);
+    });
+  }
+
+  async #grow({ volume, vm }: Extract<VolumeAction, { type: 'grow' }>): Promise<void> {
+    const { image, bytes } = await this.store.grow(volume);
+    if (vm === undefined) return;
+    try {
+      await this.#options.guests?.().hold(vm, async (guest) => guest && (await announceSize(guest, image, bytes)));
+    } catch (error) {
+      // The guest sees the size at its next start.
+      this.#options.journal.log('warn', 'volume.growthNotAnnounced', { volume: volume.uid, vm, error: String(error) });
+    }
+  }
+
+  async #copy({ volume, move, sourceId, base }: Extract<VolumeAction, { type: 'copy' }>): Promise<void> {
+    const { signal } = this.#copying;
+    const { store } = this;
+    const copy = this.#slots.run(async () => {
+      const [source, began] = [this.#options.source(sourceId), performance.now()];
+      const received = await copyVolume({
+        ...{ store, volume, move, signal, source, base: await baseIn(this.snapshots, base) },
+        onDurable: () => void this.observe(),
+      });
+      if (received) logReceived(this.#options.journal, { volume: volume.uid, from: source.name }, received, began);
+    });
+    const settled = copy.then(
+      () => undefined,
+      () => undefined,
+    );
+    this.#copies.add(settled);
+    try {
+      await copy;
+    } finally {
+      this.#copies.delete(settled);
+    }
+  }
+
+  async #sweep(): Promise<void> {
+    try {
+      await this.store.sweep();
+    } catch (error) {
+      this.#options.journal.log('error', 'volume.sweepFailed', { error: String(error) });
+    }
+  }
+
+  async #lookWhileNeeded(): Promise<void> {
+    do {
+      this.#again = false;
+      try {
+        const found = await this.store.list((uid, error) => this.#isUnreadable(uid, error));
+        this.#report(found);
+      } catch (error) {
+        this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) });
+      }
+    } while (this.#again);
+    this.#looking = null;
+  }
+
+  /** Logs each unreadable volume only once, because the checks repeat. */
+  #isUnreadable(uid: string, error: unknown): void {
+    if (this.#unreadable.has(uid)) return;
+    this.#unreadable.add(uid);
+    this.#options.journal.log('error', 'volume.unreadable', { volume: uid, error: String(error) });
+  }
+
+  #report(found: FoundVolumes): void {
+    const text = JSON.stringify(found);
+    if (this.#closed || text === this.#reported) return;
+    this.#reported = text;
+    this.#options.onObserved(found);
+  }
+}

@@ -1,0 +1,43 @@
+/** `stamp.json`, next to the image of a volume: which volume it is, and its last writer. */
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { errorCode } from '../../../base/files.ts';
+
+/** Name of the file in a volume's directory. */
+export const STAMP_FILE = 'stamp.json';
+
+const stampSchema = z.strictObject({
+  format: z.literal(1),
+  uid: volumeUidSchema,
+  name: z.string(),
+  sizeMib: z.int().min(1),
+  fsType: fileSystemSchema,
+  /** Epoch of the last VM that started with it. 0 before the first start. */
+  epoch: z.int().min(0),
+  /** Raft index of the move that brought it here. Absent when it was created here. */
+  move: z.int().min(1).optional(),
+});
+/** The record next to an image. */
+export type Stamp = z.infer<typeof stampSchema>;
+
+/** Reads a stamp. Undefined when it does not exist. Throws when it cannot be read or parsed. */
+export async function readStamp(directory: string): Promise<Stamp | undefined> {
+  let text: string;
+  try {
+    text = await readFile(join(directory, STAMP_FILE), 'utf8');
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
+    throw error;
+  }
+  return stampSchema.parse(JSON.parse(text));
+}
+
+/** Writes a stamp. Durable when it resolves. */
+export async function writeStamp(directory: string, stamp: Stamp): Promise<void> {
+  await writeFileAtomically(join(directory, STAMP_FILE), `${JSON.stringify(stamp)}\n`, 0o644);
+}

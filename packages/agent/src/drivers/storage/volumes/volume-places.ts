@@ -1,0 +1,89 @@
+/**
+ * Tells which host created which directory of a pool. A uid is unique within a cluster, but every cluster counts from
+ * 1, and a disk may come from another machine or be shared. If others left a directory under the same uid, it stays,
+ * and this host's directory gets a longer name next to it.
+ */
+import { randomBytes } from 'node:crypto';
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
+import { exists, isMissing } from '../../../base/files.ts';
+import { type MemberView, readMark, writeMark } from '../../../base/mark.ts';
+
+/** What a directory is: a volume, an unfinished copy, an unfinished new volume, or a volume that is being removed. */
+export type PlaceKind = 'volume' | 'copy' | 'new' | 'removed';
+
+const ENTRY = /^(\.?)(v\d{1,16}-\d{1,4})(?:@[0-9a-f]{8})?(?:\.(copy|new|removed))?$/;
+
+/** A directory of a volume, by its name. */
+export interface Place {
+  readonly uid: string;
+  readonly kind: PlaceKind;
+  /** Absolute path. */
+  readonly path: string;
+}
+
+function placeOf(pool: string, name: string): Place | undefined {
+  const [, dot, uid, rest] = ENTRY.exec(name) ?? [];
+  if (uid === undefined || (dot === '.') !== (rest !== undefined)) return undefined;
+  const kind = rest === 'copy' || rest === 'new' || rest === 'removed' ? rest : 'volume';
+  return { uid, kind, path: join(pool, name) };
+}
+
+/** Sorted names in a directory. Empty when it does not exist. */
+export async function namesIn(path: string): Promise<string[]> {
+  try {
+    return (await readdir(path)).sort();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}
+
+/** Finds the directories of volumes in a pool. */
+export class VolumePlaces {
+  readonly #member: MemberView | undefined;
+
+  /** Without `member`, everything in a pool belongs to this host. */
+  constructor(member: MemberView | undefined) {
+    this.#member = member;
+  }
+
+  /** All directories, whoever created them. */
+  async all(pool: string): Promise<Place[]> {
+    return (await namesIn(pool)).flatMap((name) => placeOf(pool, name) ?? []);
+  }
+
+  /** Whether this host created a directory. */
+  async isOwn(path: string): Promise<boolean> {
+    if (this.#member === undefined) return true;
+    const member = this.#member();
+    const own = member && ownMarks(member.state, member.hostId);
+    const mark = await readMark(path);
+    return own !== undefined && mark !== undefined && isOwnMark(own, mark);
+  }
+
+  /** This host's directory of a volume. Undefined when it does not exist. */
+  async own(pool: string, uid: string, kind: PlaceKind): Promise<string | undefined> {
+    for (const place of await this.all(pool)) {
+      if (place.uid === uid && place.kind === kind && (await this.isOwn(place.path))) return place.path;
+    }
+    return undefined;
+  }
+
+  /** This host's directory of a volume, or a free path for a new one. */
+  async ownOrFree(pool: string, uid: string, kind: PlaceKind): Promise<string> {
+    const own = await this.own(pool, uid, kind);
+    if (own !== undefined) return own;
+    const nameOf = (base: string): string => join(pool, kind === 'volume' ? base : `.${base}.${kind}`);
+    const plain = nameOf(uid);
+    return (await exists(plain)) ? nameOf(`${uid}@${randomBytes(4).toString('hex')}`) : plain;
+  }
+
+  /** Marks a directory as created by this host. */
+  async sign(path: string): Promise<void> {
+    const member = this.#member?.();
+    const own = member && ownMarks(member.state, member.hostId);
+    if (own !== undefined) await writeMark(path, own.mark);
+  }
+}

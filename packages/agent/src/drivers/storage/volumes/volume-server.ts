@@ -1,0 +1,186 @@
+/** The source's side of copies: decides who may read the data of volumes and snapshots, and sends it. */
+import type { Duplex } from 'node:stream';
+import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volume-serving';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { PartRef } from '@n3x/core/ports/snapshots';
+import type { NodeId } from '@n3x/core/raft/types';
+import type { Pace } from '../../../base/pace.ts';
+import { sendChunks } from '../copy/chunk-sender.ts';
+import { CopyChannel, IDLE_MS } from '../copy/copy-channel.ts';
+import { CHUNK_BYTES, chunksOf, decodeCopyFrame, encodeCopyFrame } from '../copy/copy-frames.ts';
+import { decode, KIND, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
+import { type Sending, sendRanges } from '../copy/range-sender.ts';
+import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
+import type { FoundVolume, VolumeStore } from './volume-store.ts';
+
+/** Maximum number of volumes that this host sends at a time, and of snapshots. So replicas never crowd out a move. */
+const MAX_READERS = 4;
+/** Time in ms between two checks whether the reader may continue. */
+const ALLOWED_MS = 2_000;
+
+/** Everything that serving needs. */
+export interface VolumeServerOptions {
+  readonly store: Pick<VolumeStore, 'find'>;
+  /** Whether a host may read a volume now. */
+  readonly mayServe: (readerId: NodeId, request: VolumeRequest) => ServedVolume;
+  readonly snapshots: Pick<SnapshotImages, 'part'>;
+  /** Why a host may not read a snapshot now. Undefined when it may. */
+  readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
+  /** Speed limit for data that leaves this host. */
+  readonly pace: Pace;
+  readonly journal: JournalPort;
+  /** Idle time limit in ms for a reader. */
+  readonly idleMs?: number;
+  /** Time in ms between two checks whether a reader may continue. */
+  readonly allowedMs?: number;
+}
+
+/** Tells the reader why, and ends the stream. */
+class Refusal extends Error {
+  readonly retriable: boolean;
+
+  constructor(message: string, retriable: boolean) {
+    super(message);
+    this.retriable = retriable;
+  }
+}
+
+/** Serves the volumes and snapshots of this host. */
+export class VolumeServer {
+  readonly #options: VolumeServerOptions;
+  /** All open channels, even if they are being refused. */
+  readonly #channels = new Set<CopyChannel>();
+  readonly #readers = { volumes: 0, snapshots: 0 };
+  #closed = false;
+
+  constructor(options: VolumeServerOptions) {
+    this.#options = options;
+  }
+
+  /** Number of open streams. */
+  get readers(): number {
+    return this.#channels.size;
+  }
+
+  /** Serves one stream of a member until it ends. Never rejects. */
+  async serve(duplex: Duplex, readerId: NodeId): Promise<void> {
+    const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES, this.#options.idleMs ?? IDLE_MS);
+    if (this.#closed) {
+      channel.destroy();
+      return;
+    }
+    this.#channels.add(channel);
+    try {
+      const first = await channel.next();
+      if (first === undefined) throw new Refusal('the request names no volume', false);
+      const opening = first[0] === KIND.open ? decode('open', first) : undefined;
+      await this.#counted(opening !== undefined && 'snapshot' in opening.image ? 'snapshots' : 'volumes', () =>
+        opening === undefined ? this.#byChunks(channel, readerId, first) : this.#byRanges(channel, readerId, opening),
+      );
+      await channel.close();
+    } catch (error) {
+      await this.#refuse(channel, readerId, error);
+    } finally {
+      this.#channels.delete(channel);
+    }
+  }
+
+  /** Ends all copies and accepts no more. */
+  close(): void {
+    this.#closed = true;
+    for (const channel of this.#channels) channel.destroy(new Error('this host no longer serves volumes'));
+  }
+
+  async #counted(what: 'volumes' | 'snapshots', send: () => Promise<void>): Promise<void> {
+    if (this.#readers[what] >= MAX_READERS) throw new Refusal(`it already sends ${MAX_READERS} other ${what}`, true);
+    this.#readers[what] += 1;
+    try {
+      await send();
+    } finally {
+      this.#readers[what] -= 1;
+    }
+  }
+
+  async #byChunks(channel: CopyChannel, readerId: NodeId, first: Buffer): Promise<void> {
+    const frame = decodeCopyFrame(first);
+    if (frame.kind !== 'request') throw new Refusal('the request names no volume', false);
+    const { request } = frame;
+    const found = await this.#allowed(readerId, request);
+    const { stamp, usedBytes, bytes: imageBytes } = found;
+    if (imageBytes === 0) throw new Refusal(`the image of volume ${request.uid} is empty`, true);
+    if (request.have > chunksOf(imageBytes)) {
+      throw new Refusal(`volume ${request.uid} has fewer than ${request.have} chunks`, true);
+    }
+    const { name, sizeMib, fsType, epoch } = stamp;
+    const header = { name, sizeMib, fsType, epoch, imageBytes, usedBytes, chunkBytes: CHUNK_BYTES } as const;
+    const sending = this.#sending(channel, found, () => this.#allowed(readerId, request, epoch));
+    await sendChunks(sending, header, request.have);
+  }
+
+  async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key }: Opening): Promise<void> {
+    let sending: Sending;
+    if ('snapshot' in image) {
+      const look = () => this.#allowedPart(readerId, image);
+      sending = this.#sending(channel, await look(), look);
+    } else {
+      const found = await this.#allowed(readerId, image);
+      const { name, sizeMib, fsType, epoch } = found.stamp;
+      // A VM that starts here meanwhile may write between two reads. Then the sent data is inconsistent.
+      const look = () => this.#allowed(readerId, image, epoch);
+      sending = { ...this.#sending(channel, found, look), stamp: { name, sizeMib, fsType, epoch } };
+    }
+    await sendRanges(sending, Buffer.from(key, 'hex'), base && (await this.#options.snapshots.part(base)));
+  }
+
+  /** `look` rejects when the reader may not go on. */
+  #sending(channel: CopyChannel, image: PooledImage, look: () => Promise<unknown>): Sending {
+    const { pace, allowedMs = ALLOWED_MS } = this.#options;
+    let lookedAt = performance.now();
+    const check = async (isLast: boolean): Promise<void> => {
+      if (!isLast && performance.now() - lookedAt < allowedMs) return;
+      await look();
+      lookedAt = performance.now();
+    };
+    return { channel, image, pace, check };
+  }
+
+  /** One volume of a snapshot, if it may be read now. */
+  async #allowedPart(readerId: NodeId, ref: PartRef): Promise<PooledImage> {
+    const why = this.#options.maySendSnapshot(readerId, ref.snapshot);
+    if (why !== undefined) throw new Refusal(why, true);
+    const part = await this.#options.snapshots.part(ref);
+    if (part === undefined) throw new Refusal(`snapshot ${ref.snapshot} is not on its disk`, true);
+    return part;
+  }
+
+  /** The volume, if it may be read now. With `epoch`, it must not have changed. */
+  async #allowed(readerId: NodeId, request: VolumeRequest, epoch?: number): Promise<FoundVolume> {
+    const { uid, move } = request;
+    const before = this.#options.mayServe(readerId, { uid, move });
+    if (!before.ok) throw new Refusal(before.message, true);
+    const found = await this.#options.store.find(before.volume);
+    if (found === undefined) throw new Refusal(`volume ${uid} is not on its disk`, true);
+    if (epoch !== undefined && found.epoch !== epoch)
+      throw new Refusal(`volume ${uid} has changed since the copy began`, true);
+    // Reading the disk took time, so the earlier permission may be outdated.
+    const now = this.#options.mayServe(readerId, { uid, move });
+    if (!now.ok) throw new Refusal(now.message, true);
+    return found;
+  }
+
+  async #refuse(channel: CopyChannel, readerId: NodeId, error: unknown): Promise<void> {
+    const isOurs = error instanceof Refusal;
+    const text = error instanceof Error ? error.message : String(error);
+    this.#options.journal.log('warn', 'volume.servingEnded', { reader: readerId, message: text });
+    const message = (isOurs ? text : `it failed there: ${text}`).replace(/\s*\n\s*/g, ' | ').slice(0, 900);
+    try {
+      await channel.send(
+        encodeCopyFrame({ kind: 'refusal', refusal: { message, retriable: !isOurs || error.retriable } }),
+      );
+      await channel.close();
+    } catch {
+      // The reader has left, so there is nobody to tell.
+      channel.destroy();
+    }
+  }
+}

@@ -1,0 +1,451 @@
+/**
+ * The volumes in the pools of a host:
+ *
+ *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
+ *     <pool>/<uid>/stamp.json   which volume it is, and its last writer
+ *     <pool>/.<uid>.new/        a volume being created
+ *     <pool>/.<uid>.copy/       a copy from another host (copy-store.ts)
+ *     <pool>/.<uid>.removed/    a volume being removed
+ *
+ * Each directory has a mark of its creator (../mark.ts). If another cluster or host already uses the uid, the name
+ * continues with
+ * `@` and some digits (volume-places.ts).
+ *
+ * A volume is created under another name. It is renamed when its image, stamp and names are durable, so after a crash
+ * it either
+ * exists completely or not at all. A runner reaches the image through a link in the VM's state directory.
+ */
+import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
+import type { Mark } from '@n3x/core/ports/mark';
+import type { ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
+import { syncDirectory } from '../../../base/atomic-file.ts';
+import { closeToOthers } from '../../../base/close-file.ts';
+import type { Exec } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, isMissing } from '../../../base/files.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { type MemberView, readMark } from '../../../base/mark.ts';
+import { COPY_FILE, CopyImage, observedCopy, readCopy } from '../copy/copy-store.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { makeFileSystem } from '../pools/file-system.ts';
+import type { Pool } from '../pools/pool.ts';
+import { IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import type { PoolMarks } from '../pools/pool-marks.ts';
+import { poolDriver } from './pool-types.ts';
+import { readStamp, type Stamp, writeStamp } from './stamp.ts';
+import { type PlaceKind, VolumePlaces } from './volume-places.ts';
+
+const VOLUME_DIRECTORY = /^v\d{1,16}-\d{1,4}$/;
+const MIB = 1_048_576;
+
+/** Options of a store. */
+export interface VolumeStoreOptions {
+  readonly pools: readonly Pool[];
+  readonly exec: Exec;
+  /** Gives a file or directory to the user that the runners run as. */
+  readonly own: (path: string) => Promise<void>;
+  /** Recognises the pools. Without it, any directory is accepted. */
+  readonly marks?: PoolMarks;
+  /** Tells what this host created from what others left. Without it, everything belongs to this host. */
+  readonly member?: MemberView;
+}
+
+/** A volume on the disk. */
+export interface FoundVolume extends ObservedVolume {
+  readonly image: string;
+  readonly directory: string;
+  readonly stamp: Stamp;
+  readonly driver: PoolDriver;
+  /** Size of the image. */
+  readonly bytes: number;
+  readonly sizeMib: number;
+}
+
+/** A volume that another cluster or host left. */
+export interface LeftVolume {
+  /** Its pool and the name of its directory there. */
+  readonly what: string;
+  readonly pool: string;
+  readonly path: string;
+  /** Its name in its VM, if recorded. */
+  readonly name?: string;
+  readonly usedBytes: number;
+  readonly mark: Mark | undefined;
+}
+
+/** The content of a host's pools. */
+export interface FoundVolumes {
+  readonly volumes: readonly ObservedVolume[];
+  readonly copies: readonly ObservedCopy[];
+}
+
+/** The volumes of a host. */
+export class VolumeStore {
+  readonly #options: VolumeStoreOptions;
+  readonly #places: VolumePlaces;
+  readonly #drivers = new Map<string, PoolDriver>();
+  readonly #queue = new KeyedQueue();
+  /** Pools in which every volume of this host names its creator. */
+  readonly #named = new Set<string>();
+
+  constructor(options: VolumeStoreOptions) {
+    this.#options = options;
+    this.#places = new VolumePlaces(options.member);
+  }
+
+  get pools(): readonly Pool[] {
+    return this.#options.pools;
+  }
+
+  /** Directory of a pool. Throws `PoolMissing` when this host does not have the pool. */
+  pool(name: string): string {
+    return this.#configured(name).path;
+  }
+
+  /** The driver of a pool. Throws `PoolMissing` when this host does not have the pool. */
+  driver(name: string): PoolDriver {
+    const driver = this.#drivers.get(name) ?? poolDriver(this.#configured(name), this.#options.exec);
+    this.#drivers.set(name, driver);
+    return driver;
+  }
+
+  #configured(name: string): Pool {
+    const pool = this.#options.pools.find((one) => one.name === name);
+    if (pool !== undefined) return pool;
+    const names = this.#options.pools.map((one) => one.name).join(', ');
+    throw new DriverFailure('PoolMissing', `the configuration of this host has no pool ${name}, only ${names}`, true);
+  }
+
+  /** Path of this host's directory for a volume. It may not exist yet. */
+  async directory({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, kind: PlaceKind = 'volume'): Promise<string> {
+    if (!VOLUME_DIRECTORY.test(uid)) throw new DriverFailure('HostError', `${uid} is not a volume uid`, false);
+    return await this.#places.ownOrFree(this.pool(pool), uid, kind);
+  }
+
+  /** Directory of a pool for new content. Rejects with `PoolMissing` when its disk is not mounted. */
+  async poolToFill(name: string): Promise<string> {
+    const path = this.pool(name);
+    await this.#options.marks?.check({ name, path });
+    await mkdir(path, { recursive: true });
+    return path;
+  }
+
+  /** A volume of this host. Undefined when it does not exist or is incomplete. */
+  async find(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<FoundVolume | undefined> {
+    return await this.#read(volume, await this.directory(volume));
+  }
+
+  async #read(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
+    const stamp = await readStamp(directory);
+    if (stamp === undefined || stamp.uid !== volume.uid) return undefined;
+    const { uid, pool } = volume;
+    const driver = this.driver(pool);
+    const size = await driver.size(directory);
+    if (size === undefined) return undefined;
+    const sizes = { ...size, sizeMib: Math.floor(size.bytes / MIB) };
+    return { uid, pool, epoch: stamp.epoch, ...sizes, image: join(directory, IMAGE_FILE), stamp, directory, driver };
+  }
+
+  /** Everything in the pools. Unreadable volumes go to `onError` and are left out. */
+  async list(onError: (uid: string, error: unknown) => void): Promise<FoundVolumes> {
+    const volumes: ObservedVolume[] = [];
+    const copies: ObservedCopy[] = [];
+    for (const pool of this.#options.pools) {
+      await this.#nameOld(pool);
+      for (const { uid, kind, path } of await this.#places.all(pool.path)) {
+        if (kind !== 'volume' && kind !== 'copy') continue;
+        try {
+          const mark = await readMark(path);
+          const by = mark === undefined ? {} : { mark };
+          if (kind === 'volume') {
+            const found = await this.#read({ uid, pool: pool.name }, path);
+            if (found === undefined) continue;
+            const { epoch, usedBytes, sizeMib } = found;
+            volumes.push({ uid, pool: pool.name, epoch, usedBytes, sizeMib, ...by });
+          } else {
+            const copy = await readCopy(path);
+            if (copy?.uid === uid) copies.push({ ...observedCopy(pool.name, copy), ...by });
+          }
+        } catch (error) {
+          onError(uid, error);
+        }
+      }
+    }
+    return { volumes, copies };
+  }
+
+  /** Everything that others left in the pools, complete or not. */
+  async left(): Promise<LeftVolume[]> {
+    const found: LeftVolume[] = [];
+    for (const { name: pool, path: poolPath } of this.#options.pools) {
+      for (const { uid, path } of await this.#places.all(poolPath)) {
+        if (await this.#places.isOwn(path)) continue;
+        const volume = await this.#read({ uid, pool }, path).catch(() => undefined);
+        const name = volume === undefined ? {} : { name: volume.stamp.name };
+        const mark = await readMark(path).catch(() => undefined);
+        found.push({ what: `${pool}/${basename(path)}`, pool, path, ...name, usedBytes: volume?.usedBytes ?? 0, mark });
+      }
+    }
+    return found;
+  }
+
+  /** Names this host as the creator of its volumes from the time before they had one. */
+  async #nameOld(pool: Pool): Promise<void> {
+    const { marks, member } = this.#options;
+    if (marks === undefined || member?.() === undefined || this.#named.has(pool.name)) return;
+    const hasOld = await marks.hasOld(pool);
+    if (hasOld === undefined) return;
+    if (hasOld) {
+      for (const { path } of await this.#places.all(pool.path)) {
+        if ((await readMark(path)) === undefined) await this.#places.sign(path);
+      }
+      await marks.named(pool.name);
+    }
+    this.#named.add(pool.name);
+  }
+
+  /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
+  create(volume: HostVolume): Promise<void> {
+    return this.#make(volume, async (driver, directory) => {
+      await driver.create(directory, volume.sizeMib * MIB);
+      const image = await driver.open(directory);
+      await makeFileSystem(this.#options.exec, image, volume.fsType, volume.name);
+      await syncFile(image);
+      return volume.sizeMib;
+    });
+  }
+
+  /** The same, with the data of a snapshot in the same pool. `from` finds the directory of that image, or rejects. */
+  restore(volume: HostVolume, from: () => Promise<string>): Promise<void> {
+    return this.#make(volume, async (driver, to) => {
+      await driver.clone({ from: await from(), to });
+      // A driver may round the size up.
+      return Math.min(volume.sizeMib, Math.ceil(((await driver.size(to))?.bytes ?? MIB) / MIB));
+    });
+  }
+
+  /**
+   * The same for several volumes, whose data `write` puts into empty images. None of them exists until it has
+   * resolved. A volume that exists already has no path.
+   */
+  async fill(
+    volumes: readonly HostVolume[],
+    write: (images: readonly (string | undefined)[]) => Promise<void>,
+  ): Promise<void> {
+    const [volume, ...others] = volumes;
+    if (volume === undefined) return await write([]);
+    const rest = (image: string | undefined) => this.fill(others, (images) => write([image, ...images]));
+    if ((await this.find(volume)) !== undefined) return await rest(undefined);
+    await this.#make(volume, async (driver, directory) => {
+      await driver.create(directory, volume.sizeMib * MIB);
+      await rest(await driver.open(directory));
+      return volume.sizeMib;
+    });
+  }
+
+  /** `fill` creates the image, and returns its size in MiB. */
+  #make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
+    return this.#queue.run(volume.uid, async () => {
+      if ((await this.find(volume)) !== undefined) return;
+      const directory = await this.directory(volume);
+      if (await exists(directory)) {
+        const message = `${directory} exists without the stamp of volume ${volume.uid}, so n3x does not touch it: move it away`;
+        throw new DriverFailure('VolumeUnstamped', message, true);
+      }
+      const pool = await this.poolToFill(volume.pool);
+      await this.#removeRests(volume, ['new']);
+      const temporary = await this.directory(volume, 'new');
+      await mkdir(temporary, { mode: 0o775 });
+      try {
+        await this.#places.sign(temporary);
+        const sizeMib = await fill(this.driver(volume.pool), temporary);
+        const { uid, name, fsType } = volume;
+        await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
+      } catch (error) {
+        // It would take room in a pool that may be full.
+        await this.erase(volume.pool, temporary);
+        throw error;
+      }
+      for (const path of [join(temporary, IMAGE_FILE), temporary]) await this.#options.own(path);
+      await rename(temporary, directory);
+      await syncDirectory(pool);
+    });
+  }
+
+  /** Enlarges a volume to its `sizeMib`. Rejects with `VolumeMissing` when it is not here. */
+  grow({ uid, pool, sizeMib }: HostVolume): Promise<FoundVolume> {
+    return this.#queue.run(uid, async () => {
+      const found = await this.find({ uid, pool });
+      if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${uid} is gone`, true);
+      await found.driver.grow(found.directory, sizeMib * MIB);
+      if (found.stamp.sizeMib < sizeMib) await writeStamp(found.directory, { ...found.stamp, sizeMib });
+      return (await this.find({ uid, pool })) ?? found;
+    });
+  }
+
+  /** Makes an image ready for a runner. A device has a new owner after each boot, so this precedes every start. */
+  async openForRunner({ driver, directory }: FoundVolume): Promise<void> {
+    const path = await driver.open(directory);
+    // The runners' user can write to the directory. So follow only links that the driver has just checked.
+    if (driver instanceof DirectoryPool) return;
+    const device = await realpath(path);
+    if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
+  }
+
+  /** Deletes a directory of a pool with its image, whole or not. */
+  async erase(pool: string, directory: string): Promise<void> {
+    if (await exists(directory)) await this.driver(pool).remove(directory);
+    await rm(directory, { recursive: true, force: true });
+  }
+
+  /** Removes a volume, and everything left of creating or copying it. */
+  remove(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+    return this.#queue.run(volume.uid, async () => {
+      await this.#throwAway(volume, 'volume');
+      await this.#throwAway(volume, 'copy');
+      await this.#removeRests(volume, ['new']);
+    });
+  }
+
+  /** Free bytes in the pool of a volume. */
+  async freeBytes(volume: Pick<HostVolume, 'pool'>): Promise<number> {
+    await this.poolToFill(volume.pool);
+    return (await this.driver(volume.pool).room()).freeBytes;
+  }
+
+  /**
+   * Opens the copy of a volume for the move that began at `move`, and removes a copy for another move. Undefined when
+   * the copy was already accepted: then the volume is here, and may have changed since.
+   */
+  openCopy(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<CopyImage | undefined> {
+    return this.#queue.run(volume.uid, async () => {
+      if ((await this.find(volume))?.stamp.move === move) return undefined;
+      const pool = await this.poolToFill(volume.pool);
+      const directory = await this.directory(volume, 'copy');
+      const sign = (path: string) => this.#places.sign(path);
+      return await CopyImage.open({ pool, directory, driver: this.driver(volume.pool), uid: volume.uid, move, sign });
+    });
+  }
+
+  /**
+   * Turns the complete copy of this move into the volume, and removes an older volume. Each step is durable before the
+   * next one, so that a repetition after a crash continues from there. Rejects with `VolumeMissing` when there is no
+   * such copy.
+   */
+  accept(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<void> {
+    return this.#queue.run(volume.uid, async () => {
+      const pool = this.pool(volume.pool);
+      const directory = await this.directory(volume);
+      const copied = await this.directory(volume, 'copy');
+      // Never do this twice: the VM may have written to the volume since.
+      if ((await this.find(volume))?.stamp.move !== move) {
+        const copy = await readCopy(copied);
+        if (copy === undefined || copy.uid !== volume.uid || copy.move !== move || !copy.isWhole) {
+          const message = `this host has no complete copy of volume ${volume.uid} for the move that began at ${move}: it must be copied again`;
+          throw new DriverFailure('VolumeMissing', message, true);
+        }
+        const { uid, name, sizeMib, fsType, epoch } = copy;
+        await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
+        for (const path of [join(copied, IMAGE_FILE), copied]) await this.#options.own(path);
+        if (await exists(directory)) {
+          await this.#removeRests(volume, ['removed']);
+          await rename(directory, await this.directory(volume, 'removed'));
+          await syncDirectory(pool);
+        }
+        await rename(copied, directory);
+        await syncDirectory(pool);
+      }
+      await rm(join(directory, COPY_FILE), { force: true });
+      await this.#removeRests(volume, ['removed', 'copy']);
+    });
+  }
+
+  /** Removes only the copy of a volume. */
+  discard(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+    return this.#queue.run(volume.uid, () => this.#throwAway(volume, 'copy'));
+  }
+
+  /** Removes anything that a crash has left half created or half removed. Closes images that every user could read. */
+  async sweep(): Promise<void> {
+    for (const { name: pool, path: poolPath } of this.#options.pools) {
+      for (const { uid, kind, path } of await this.#places.all(poolPath)) {
+        if (kind !== 'removed' && kind !== 'new') {
+          await closeToOthers(join(path, IMAGE_FILE));
+          continue;
+        }
+        // Wait for its turn: a volume that is being created right now is not a leftover.
+        await this.#queue.run(uid, async () => {
+          await this.#removeRests({ uid, pool }, ['removed', 'new']);
+          // It is empty if the crash came before its mark.
+          await rmdir(path).catch(() => undefined);
+        });
+      }
+    }
+  }
+
+  /**
+   * Moves a directory out of the way durably, then removes it. So after a crash, nobody mistakes half of it for the
+   * whole.
+   */
+  async #throwAway(volume: Pick<HostVolume, 'uid' | 'pool'>, kind: PlaceKind): Promise<void> {
+    await this.#removeRests(volume, ['removed']);
+    const pool = this.pool(volume.pool);
+    const directory = await this.#places.own(pool, volume.uid, kind);
+    if (directory === undefined) return;
+    try {
+      await rename(directory, await this.directory(volume, 'removed'));
+      await syncDirectory(pool);
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+    await this.#removeRests(volume, ['removed']);
+  }
+
+  async #removeRests({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, rests: readonly PlaceKind[]): Promise<void> {
+    for (const rest of rests) {
+      const path = await this.#places.own(this.pool(pool), uid, rest);
+      if (path !== undefined) await this.erase(pool, path);
+    }
+  }
+
+  /** Writes the epoch of a VM that is about to start next to the image. Durable when it resolves. */
+  stamp(volume: AttachedVolume, epoch: number): Promise<void> {
+    return this.#queue.run(volume.uid, async () => {
+      const found = await this.find(volume);
+      if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
+      if (found.epoch < epoch) await writeStamp(found.directory, { ...found.stamp, epoch });
+    });
+  }
+
+  /** Lets a runner find the image at `link`. Refuses to replace anything that is not a link made by n3x. */
+  async link(link: string, image: string): Promise<void> {
+    const now = await currentLink(link);
+    if (now === image) return;
+    if (now === 'other') {
+      const message = `${link} is an image that n3x did not create, so n3x does not touch it: move it away, or adopt its VM`;
+      throw new DriverFailure('VolumeUnstamped', message, true);
+    }
+    const temporary = `${link}.new`;
+    await rm(temporary, { force: true });
+    await symlink(image, temporary);
+    await rename(temporary, link);
+  }
+}
+
+/** Target of a link. `other` when the path is not a link, undefined when it does not exist. */
+async function currentLink(path: string): Promise<string | undefined> {
+  try {
+    return (await lstat(path)).isSymbolicLink() ? await readlink(path) : 'other';
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Makes a file durable that another program wrote. */
+async function syncFile(path: string): Promise<void> {
+  await using file = await open(path, 'r+');
+  await file.sync();
+}

@@ -1,0 +1,117 @@
+/**
+ * Reads many small files of the kernel outside of the event loop. A shell waits for lists of paths and runs grep on them.
+ * Reading each file from Node would take too much of the loop, and so would a new child process for each list. A thread
+ * would take too much memory.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { N3xError } from '@n3x/core/base/errors';
+import { execPiped } from '../../base/exec.ts';
+
+/**
+ * It reads a pattern and a list, a line each. After each list it prints the exit code of grep. dd joins the many small writes
+ * of grep, because each would wake n3xd. The script ends with its input, so it never outlives n3xd.
+ */
+const SCRIPT = `set -f; while read -r wanted && read -r files; do
+{ LC_ALL=C grep -asHE -e "$wanted" -- /dev/null $files; echo "=$?"; } | dd obs=1024k 2>/dev/null || echo "=$?"; done`;
+/** Characters that are parsed in one turn of the event loop. */
+const SLICE_LENGTH = 16_384;
+/** Characters at the end of an answer that hold the exit code. */
+const TAIL_LENGTH = 8;
+/** Time limit in ms for one list. */
+const READ_MS = 10_000;
+
+/** The matching lines of each file, by path. Files that are missing or closed to n3xd are left out. */
+export type Lines = ReadonlyMap<string, string>;
+
+/** Whether a path can be in a list. */
+export function isListable(path: string): boolean {
+  return !/[\s:]/.test(path);
+}
+
+/** One reading shell. It starts with the first list. */
+export class KernelFiles {
+  #shell: ReturnType<typeof execPiped> | undefined;
+
+  /**
+   * Reads the lines that match `pattern`, an extended regular expression. Call it only after the last call has ended.
+   * Rejects with `N3X_DRIVER`.
+   */
+  async read(pattern: string, paths: readonly string[]): Promise<Lines> {
+    const text = await this.#ask(`${pattern}\n${paths.join(' ')}\n`);
+    const lines = new Map<string, string>();
+    for (let at = 0; at < text.length; ) {
+      await nextTurn();
+      at = parseSlice(text, at, lines);
+    }
+    return lines;
+  }
+
+  /** The output of grep. */
+  #ask(request: string): Promise<string> {
+    const shell = this.#shell ?? this.#start();
+    return new Promise((resolve, reject) => {
+      let text = '';
+      let tail = '\n';
+      const finish = (problem?: string): void => {
+        clearTimeout(timer);
+        shell.stdout.off('data', take);
+        shell.off('close', ended);
+        if (problem === undefined) resolve(text.slice(0, text.lastIndexOf('=')));
+        else {
+          this.close();
+          reject(new N3xError('N3X_DRIVER', `cannot read the counters of the kernel: ${problem}`));
+        }
+      };
+      const take = (chunk: string): void => {
+        text += chunk;
+        tail = (tail + chunk.slice(-TAIL_LENGTH)).slice(-TAIL_LENGTH);
+        const code = /\n=(\d+)\n$/.exec(tail)?.[1];
+        if (code !== undefined) finish(problemOf(Number(code)));
+      };
+      const ended = (): void => finish('the reading process has ended');
+      const timer = setTimeout(finish, READ_MS, `no answer within ${READ_MS / 1000} s`);
+      shell.stdout.on('data', take);
+      shell.once('close', ended);
+      shell.stdin.write(request);
+    });
+  }
+
+  /** Ends the shell. The next list starts another. */
+  close(): void {
+    this.#shell?.kill();
+    this.#shell = undefined;
+  }
+
+  #start(): ReturnType<typeof execPiped> {
+    const shell = execPiped(['/bin/sh', '-c', SCRIPT, 'n3x-usage']);
+    const forget = (): void => {
+      if (this.#shell === shell) this.#shell = undefined;
+    };
+    // `close` follows each of these, and reports the failure.
+    shell.on('error', forget).on('exit', forget);
+    shell.stdin.on('error', forget);
+    shell.stdout.setEncoding('latin1');
+    shell.stderr.resume();
+    this.#shell = shell;
+    return shell;
+  }
+}
+
+/** Adds some lines of the form `path:text`. Returns where the next line begins. */
+function parseSlice(text: string, from: number, lines: Map<string, string>): number {
+  let at = from;
+  while (at < text.length && at < from + SLICE_LENGTH) {
+    const colon = text.indexOf(':', at);
+    const end = text.indexOf('\n', at);
+    const path = text.slice(at, colon);
+    lines.set(path, `${lines.get(path) ?? ''}\n${text.slice(colon + 1, end)}`);
+    at = end + 1;
+  }
+  return at;
+}
+
+/** grep exits with 2 when a file is missing. That is normal, because a VM may end at any time. */
+function problemOf(code: number): string | undefined {
+  if (code <= 2) return undefined;
+  return code === 127 ? 'grep or dd is not in the PATH of n3xd' : `grep ended with code ${code}`;
+}

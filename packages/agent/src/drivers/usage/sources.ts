@@ -1,0 +1,73 @@
+/** Finds the files with the counters of VMs. The reading shell does the looking, for all VMs together. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { readRunner } from '../microvm/runner.ts';
+import type { Sources, VmProcess } from './counters.ts';
+import { isListable, type KernelFiles, type Lines } from './kernel-files.ts';
+
+/** VMs per turn of the event loop. */
+export const SLICE = 50;
+
+/** The files in which a runner lists its taps and its macvtaps. None if the shell cannot take their paths. */
+function linkFiles({ runner }: VmProcess): string[] {
+  if (runner === undefined || !isListable(runner)) return [];
+  return [`${runner}/share/microvm/tap-interfaces`, `${runner}/share/microvm/macvtap-interfaces`];
+}
+
+/** A line of these files begins with the name of a link. */
+function listedLinks(vm: VmProcess, lines: Lines): Sources['links'] {
+  const links: { name: string; isTap: boolean }[] = [];
+  linkFiles(vm).forEach((file, at) => {
+    for (const name of lines.get(file)?.match(/^\S+/gm) ?? []) links.push({ name, isTap: at === 0 });
+  });
+  return links;
+}
+
+async function readLinks(runner: string): Promise<Sources['links']> {
+  const { interfaces, macs } = await readRunner(runner);
+  // A runner lists its macvtaps last, and only their MACs.
+  return interfaces.map((name, at) => ({ name, isTap: at < interfaces.length - macs.length }));
+}
+
+/** The places where the control group of a VM's own unit may be. Without a unit, a VM is in the group of n3xd. */
+function groupsOf(root: string, { name, pid }: VmProcess, lines: Lines): string[] {
+  const group = /^0::(.*)$/m.exec(lines.get(`${root}/proc/${pid}/cgroup`) ?? '')?.[1] ?? '';
+  if (!group.endsWith(`/microvm@${name}.service`) || !isListable(group)) return [];
+  return [`${root}/sys/fs/cgroup${group}`, `${root}/sys/fs/cgroup/unified${group}`];
+}
+
+/**
+ * Chooses the files for each process. `root` is the folder with `proc` and `sys`, without the last slash. Rejects like
+ * {@link KernelFiles.read}.
+ */
+export async function findSources(root: string, vms: readonly VmProcess[], files: KernelFiles): Promise<Sources[]> {
+  const paths: string[] = [];
+  for (const vm of vms) paths.push(`${root}/proc/${vm.pid}/cgroup`, ...linkFiles(vm));
+  // Starting the shell takes a whole turn.
+  await nextTurn();
+  const lines = await files.read('.', paths);
+  await nextTurn();
+  const places = vms.map((vm) => groupsOf(root, vm, lines));
+  const stats: string[] = [];
+  for (const group of places.flat()) stats.push(`${group}/cpu.stat`, `${group}/memory.stat`);
+  const existing = stats.length === 0 ? lines : await files.read('^(usage_usec|anon) ', stats);
+  const all: Sources[] = [];
+  for (const vm of vms) {
+    if (all.length % SLICE === 0) await nextTurn();
+    const { name, uid, pid, runner } = vm;
+    const process = `${root}/proc/${pid}`;
+    const group = places[all.length]?.find((place) => existing.has(`${place}/cpu.stat`));
+    const hasMemory = group !== undefined && existing.has(`${group}/memory.stat`);
+    all.push({
+      name,
+      uid,
+      pid,
+      runner,
+      cpu: group === undefined ? `${process}/stat` : `${group}/cpu.stat`,
+      memory: hasMemory ? `${group}/memory.stat` : `${process}/status`,
+      // Not the group's `io.stat`. It is off by default, and lists the same bytes for each layer of LVM, LUKS or RAID.
+      disk: `${process}/io`,
+      links: runner === undefined || isListable(runner) ? listedLinks(vm, lines) : await readLinks(runner),
+    });
+  }
+  return all;
+}

@@ -1,0 +1,188 @@
+/**
+ * Builds the runner of a VM that n3x describes. It writes the VM's flake, and fills in a template where it can. Only a
+ * VM without a template is evaluated.
+ */
+import { rm } from 'node:fs/promises';
+import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
+import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
+import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
+import type { Built } from '@n3x/core/model/built';
+import type { NixSystem } from '@n3x/core/model/names';
+import type { Evaluated } from '@n3x/core/model/revision';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { DriverFailure } from '../../../base/failure.ts';
+import { Slots } from '../../../base/slots.ts';
+import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
+import { storedSource } from '../../../nix/flake-lock.ts';
+import { type ExactSources, exactSources, type SourcesContext } from '../../../nix/guest-sources.ts';
+import type { BuildTarget, Nix } from '../../../nix/nix-build.ts';
+import { readBuilt } from '../../microvm/built-file.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { readNotes, releaseOf } from '../../microvm/runner.ts';
+import { mayReadOwnValues, Templates, type TemplatesContext, templateKey } from './templates.ts';
+
+/** Directory of the flake that n3x writes, in the VM's state directory. */
+export const DEFINITION = 'definition';
+/** The same for the flake of its template, if this VM was the one that built it. */
+const TEMPLATE = 'template';
+/** The expression that fills in the template. */
+const FILLED = 'runner.nix';
+/** Templates that are filled in at a time. Each takes a moment and little memory, so they do not wait for builds. */
+const FILLS = 4;
+
+/** Everything that building an inline VM needs. */
+export interface InlineContext extends SourcesContext, TemplatesContext {
+  readonly layout: Layout;
+  readonly nix: Nix;
+  readonly system: NixSystem;
+  /** Evaluations hold a slot while they run. */
+  readonly buildSlot: <T>(work: () => Promise<T>, signal: AbortSignal) => Promise<T>;
+}
+
+/** Builds the inline VMs of one host. */
+export class InlineBuilder {
+  readonly #context: InlineContext;
+  readonly #templates: Templates;
+  readonly #fills = new Slots(FILLS);
+
+  constructor(context: InlineContext) {
+    this.#context = context;
+    this.#templates = new Templates(context);
+  }
+
+  /** Rejects with a `DriverFailure` or a system error. */
+  async make(vm: DriverVm, signal: AbortSignal): Promise<{ built: Built; resources: Evaluated }> {
+    const { layout, nix, buildSlot } = this.#context;
+    const resolve: Nix['resolve'] = (...args) => buildSlot(() => nix.resolve(...args), signal);
+    const exact = await exactSources({ ...this.#context, nix: { resolve } }, vm, signal);
+    const input = await this.#input(vm, exact);
+    const flake = writeFlake(input);
+    if (flake.unsupported.length > 0) throw new DriverFailure('Unsupported', flake.unsupported.join('; '), false);
+    // The `microvm` command reads this flake, also when n3x does not evaluate it.
+    const target = await this.#write(vm.name, DEFINITION, flake);
+    await layout.writeFile(vm.name, 'flake', `${target.ref}\n`);
+
+    const filled = await this.#fromTemplate(vm, input, exact, signal);
+    const output = `${target.ref}#nixosConfigurations."${vm.name}".config.microvm.declaredRunner`;
+    const runner =
+      filled?.runner ?? (await buildSlot(() => nix.buildWritten([output], target, 'result', signal), signal));
+    const notes = await readNotes(runner);
+    const stateVersion = notes?.stateVersion ?? input.stateVersion ?? (await releaseOf(runner));
+    const built = {
+      runner,
+      pins: exact.pins,
+      ...(stateVersion === undefined ? {} : { stateVersion }),
+      ...(filled === undefined ? {} : { template: filled.key }),
+    };
+    // n3x wrote these numbers itself, and only a module could have changed them.
+    if (inlineOf(vm).modules.length === 0)
+      return { built, resources: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib } };
+    if (notes === undefined) return { built, resources: await buildSlot(() => nix.resources(target, signal), signal) };
+    return { built, resources: { vcpu: notes.vcpu, memoryMib: notes.mem, disks: notes.disks } };
+  }
+
+  /** The VM with exact references, and with the state version that it has had so far. */
+  async #input(vm: DriverVm, { nixpkgs, microvm, modules: urls }: ExactSources): Promise<FlakeInput> {
+    const { layout, system } = this.#context;
+    const source = inlineOf(vm);
+    const modules = source.modules.map((one) =>
+      one.kind === 'flake' ? { ...one, ref: urls.get(one.ref) ?? one.ref } : one,
+    );
+    // The log has no state version before all hosts know that field.
+    const stateVersion =
+      vm.stateVersion ??
+      (await readBuilt(layout, vm.name))?.built.stateVersion ??
+      (await releaseOf(layout.path(vm.name, 'current')));
+    const spec = { ...vm.spec, source: { ...source, modules, nixpkgs, microvm } };
+    return { ...vm, spec, system, nixpkgs, microvm, stateVersion };
+  }
+
+  /** The runner, and the key of the template that it was made from. Undefined if the VM can have no template. */
+  async #fromTemplate(
+    vm: DriverVm,
+    input: FlakeInput,
+    exact: ExactSources,
+    signal: AbortSignal,
+  ): Promise<{ runner: string; key: string } | undefined> {
+    const flake = writeTemplate(input);
+    const sources = [...exact.modules.values()].map((stored) =>
+      stored.startsWith('path:') ? storedSource({ stored }) : undefined,
+    );
+    // A source outside of the store may change under the same reference.
+    if (flake === undefined || exact.pins.some(({ stored, locked }) => (stored ?? locked) === undefined))
+      return undefined;
+    for (const source of sources) if (source === undefined || (await mayReadOwnValues(source))) return undefined;
+    // The inputs of a module's flake may not be locked, and a rebuild must resolve those again.
+    const salt = sources.length === 0 || vm.rebuilds === 0 ? '' : `${vm.uid} ${vm.rebuilds}`;
+
+    const fill = async (key: string, template: Template) => {
+      const runner = await this.#fill(vm.name, template, input, signal);
+      return runner === undefined ? undefined : { runner, key };
+    };
+    // A first build names no state version. Its template serves the later ones as long as the result is the same.
+    const first = templateKey(writeTemplate({ ...input, stateVersion: undefined }) ?? flake, salt);
+    const key = templateKey(flake, salt);
+    const earlier = first === key ? undefined : await this.#templates.find(first, signal);
+    if (typeof earlier === 'object' && earlier.notes.stateVersion === input.stateVersion)
+      return await fill(first, earlier);
+    const template = await this.#templates
+      .provide(key, () => this.#buildTemplate(vm.name, flake, signal), signal)
+      .catch((error: unknown) => {
+        // A module may agree with the true values and conflict with a placeholder. Else the VM's own error says more.
+        const mayBeModule = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
+        if (!mayBeModule || inlineOf(vm).modules.length === 0) throw error;
+        return 'its modules do not work with a made-up VM';
+      });
+    if (typeof template === 'object') return await fill(key, template);
+    await this.#note(vm.name, `this VM is evaluated on its own: ${template}`);
+    return undefined;
+  }
+
+  async #buildTemplate(name: string, flake: WrittenFlake, signal: AbortSignal): Promise<string> {
+    const { nix, buildSlot } = this.#context;
+    const target = await this.#write(name, TEMPLATE, flake);
+    return await buildSlot(
+      () => nix.buildWritten([`${target.ref}#${TEMPLATE_OUTPUT}`], target, TEMPLATE, signal),
+      signal,
+    );
+  }
+
+  async #fill(name: string, template: Template, input: FlakeInput, signal: AbortSignal): Promise<string | undefined> {
+    const { layout, nix } = this.#context;
+    const text = fillTemplate(template, input);
+    if (text === undefined) {
+      await this.#note(name, `this VM is evaluated on its own: n3x does not know the form of ${template.path}`);
+      return undefined;
+    }
+    await this.#note(name, `the runner is made from the template ${template.path}, which needs no further evaluation`);
+    await layout.writeFile(name, FILLED, text);
+    const path = layout.path(name, FILLED);
+    const target = { ref: path, attribute: name, directory: layout.directory(name) };
+    try {
+      return await this.#fills.run(
+        () => nix.buildWritten(['--impure', '--file', path], target, 'result', signal),
+        signal,
+      );
+    } catch (error) {
+      if (!(error instanceof DriverFailure)) throw error;
+      // The expression is n3x's own, so the fault is the host's. The garbage collector may just have taken the template.
+      this.#templates.forget(template);
+      throw new DriverFailure(error.reason, error.message, true);
+    }
+  }
+
+  async #write(name: string, directory: string, { files }: WrittenFlake): Promise<BuildTarget> {
+    const { layout } = this.#context;
+    const path = layout.path(name, directory);
+    await rm(path, { recursive: true, force: true });
+    for (const [file, text] of Object.entries(files)) await layout.writeFile(name, `${directory}/${file}`, text);
+    const ref = `path:${path.split('/').map(encodeURIComponent).join('/')}`;
+    return { ref, attribute: name, directory: layout.directory(name) };
+  }
+
+  async #note(name: string, line: string): Promise<void> {
+    const log = await BuildLog.append(this.#context.layout.path(name, BUILD_LOG));
+    log.write(`n3x: ${line}\n`);
+    await log.end();
+  }
+}

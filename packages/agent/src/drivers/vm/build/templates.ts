@@ -1,0 +1,134 @@
+/**
+ * The templates of runners that this host can use (`@n3x/core/guest/template`). A template is known by the hash of its
+ * flake. Each runner refers to its template, so a template lives as long as a VM uses it, and travels with its runners.
+ */
+import { createHash } from 'node:crypto';
+import { opendir, readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { SYSTEM_LINK, TEMPLATE_LINK, type Template } from '@n3x/core/guest/fill-template';
+import type { WrittenFlake } from '@n3x/core/guest/flake-writer';
+import { readsOwnValues } from '@n3x/core/guest/template';
+import type { Built } from '@n3x/core/model/built';
+import { exists } from '../../../base/files.ts';
+import { Slots } from '../../../base/slots.ts';
+import { readNotes } from '../../microvm/runner.ts';
+
+/** Most templates that are remembered. */
+const REMEMBERED = 1024;
+/** Most runners of other hosts that are asked for, before a template is built instead. */
+const ASKED = 2;
+/** Most entries of a module's source that are searched. A larger source counts as one that reads the values. */
+const SEARCHED = 5000;
+
+/** A template, or the reason why the modules allow none. */
+export type Verdict = Template | string;
+
+/** What finding templates needs. */
+export interface TemplatesContext {
+  /** The log says which VMs were made from which template. */
+  readonly clusterVms: () => Iterable<{
+    readonly name: string;
+    readonly status: { readonly built?: Built | undefined };
+  }>;
+  /** Fetches a store path of a VM from another host. Returns whether one had it. */
+  readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
+}
+
+/** The key of a template. `salt` tells equal flakes apart. */
+export function templateKey({ files }: WrittenFlake, salt: string): string {
+  return createHash('sha256')
+    .update(JSON.stringify([files, salt]))
+    .digest('hex')
+    .slice(0, 32);
+}
+
+/** The templates of one host. */
+export class Templates {
+  readonly #context: TemplatesContext;
+  readonly #known = new Map<string, Verdict>();
+  /** VMs that want the same template take turns, so only the first one builds or copies it. */
+  readonly #turns = new Map<string, { readonly slots: Slots; users: number }>();
+
+  constructor(context: TemplatesContext) {
+    this.#context = context;
+  }
+
+  /** The template, if this host or another one has it. */
+  find(key: string, signal: AbortSignal): Promise<Verdict | undefined> {
+    return this.#inTurn(key, () => this.#find(key, signal), signal);
+  }
+
+  /** The template. If no host has it, `build` must return the store path of its flake's output. */
+  provide(key: string, build: () => Promise<string>, signal: AbortSignal): Promise<Verdict> {
+    const work = async () => (await this.#find(key, signal)) ?? this.#remember(key, await readTemplate(await build()));
+    return this.#inTurn(key, work, signal);
+  }
+
+  /** Forgets a template that could not be used. */
+  forget(template: Template): void {
+    for (const [key, known] of this.#known) if (known === template) this.#known.delete(key);
+  }
+
+  async #find(key: string, signal: AbortSignal): Promise<Verdict | undefined> {
+    const known = this.#known.get(key);
+    if (typeof known === 'string' || (known !== undefined && (await exists(known.path)))) return known;
+    const made: { name: string; runner: string }[] = [];
+    for (const { name, status } of this.#context.clusterVms()) {
+      if (status.built?.template === key) made.push({ name, runner: status.built.runner });
+    }
+    const from = async (runner: string) =>
+      this.#remember(key, await readTemplate(await readlink(join(runner, TEMPLATE_LINK))));
+    for (const { runner } of made) if (await exists(join(runner, TEMPLATE_LINK))) return await from(runner);
+    for (const { name, runner } of made.slice(0, ASKED)) {
+      if (await this.#context.fetchPath(name, runner, signal)) return await from(runner);
+    }
+    return undefined;
+  }
+
+  #remember(key: string, verdict: Verdict): Verdict {
+    if (this.#known.size >= REMEMBERED) this.#known.clear();
+    this.#known.set(key, verdict);
+    return verdict;
+  }
+
+  async #inTurn<T>(key: string, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const turn = this.#turns.get(key) ?? { slots: new Slots(1), users: 0 };
+    this.#turns.set(key, turn);
+    turn.users += 1;
+    try {
+      return await turn.slots.run(work, signal);
+    } finally {
+      turn.users -= 1;
+      if (turn.users === 0) this.#turns.delete(key);
+    }
+  }
+}
+
+/** Reads the output of a template's flake. */
+export async function readTemplate(path: string): Promise<Verdict> {
+  if ((await stat(path)).isFile()) return await readFile(path, 'utf8');
+  const notes = await readNotes(path);
+  if (notes === undefined) return 'a module replaces the runner';
+  const files: Record<string, string> = {};
+  for (const directory of ['bin', 'share/microvm']) {
+    for (const name of await readdir(join(path, directory))) {
+      const file = `${directory}/${name}`;
+      if (file === SYSTEM_LINK) continue;
+      if (!/^[\w.-]+$/.test(name) || !(await stat(join(path, file))).isFile())
+        return `a module adds ${file} to the runner`;
+      files[file] = await readFile(join(path, file), 'utf8');
+    }
+  }
+  return { path, files, notes, system: await readlink(join(path, SYSTEM_LINK)) };
+}
+
+/** Whether a Nix file in the source of a module's flake may read values of its VM. */
+export async function mayReadOwnValues(source: string): Promise<boolean> {
+  let count = 0;
+  for await (const entry of await opendir(source, { recursive: true })) {
+    if (++count > SEARCHED) return true;
+    if (!entry.isFile() || !entry.name.endsWith('.nix')) continue;
+    if (readsOwnValues(await readFile(join(entry.parentPath, entry.name), 'utf8'))) return true;
+  }
+  return false;
+}

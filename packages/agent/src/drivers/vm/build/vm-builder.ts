@@ -1,0 +1,124 @@
+/**
+ * Provides the runner of a VM. Once a VM has been built, other hosts run the same build, even if its flake has changed
+ * since. They take the runner from their store, else from another host, else from a binary cache. Only then do they
+ * build it from the same sources.
+ */
+import type { Built, Pin } from '@n3x/core/model/built';
+import { isLocalFlake } from '@n3x/core/model/names';
+import type { Evaluated } from '@n3x/core/model/revision';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists } from '../../../base/files.ts';
+import { Slots } from '../../../base/slots.ts';
+import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
+import { storedSource } from '../../../nix/flake-lock.ts';
+import { isForOtherSystem } from '../../microvm/runner.ts';
+import { InlineBuilder, type InlineContext } from './inline-builder.ts';
+
+/** Everything that building needs. */
+export interface BuilderContext extends InlineContext {
+  readonly journal: Pick<JournalPort, 'log'>;
+}
+
+/** A new or existing runner. A new one has a root in the VM's directory for builds, which the caller removes. */
+export interface MadeRunner {
+  readonly built: Built;
+  readonly resources?: Evaluated;
+}
+
+/** Builds the runners of one host. */
+export class VmBuilder {
+  readonly #context: BuilderContext;
+  readonly #inline: InlineBuilder;
+  /** Runners are copied one at a time, because most of them share their system. They do not wait for builds. */
+  readonly #copies = new Slots(1);
+  /** A binary cache may be slow or out of reach, so downloads have their own queue. */
+  readonly #downloads = new Slots(1);
+
+  constructor(context: BuilderContext) {
+    this.#context = context;
+    this.#inline = new InlineBuilder(context);
+  }
+
+  /** The runner of a VM. Rejects with a `DriverFailure` or a system error. */
+  async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
+    const { made } = vm;
+    const isHere = made !== undefined && (await this.#obtain(vm.name, made.runner, signal));
+    if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
+      return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
+    }
+    await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
+    if (made === undefined) return await this.#build(vm, undefined, signal);
+    const again = await this.#again(vm, made, signal);
+    if (again.built.runner !== made.runner) {
+      const fields = { vm: vm.name, before: made.runner, now: again.built.runner };
+      this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
+    }
+    return again;
+  }
+
+  /** Whether a runner is in the store, or could be brought there without an evaluation. */
+  async #obtain(name: string, runner: string, signal: AbortSignal): Promise<boolean> {
+    const { fetchPath, layout, nix } = this.#context;
+    const directory = layout.directory(name);
+    // Nix unpacks in place, so a copy that was cut off leaves a part of the files.
+    const isHere = async () =>
+      (await exists(`${runner}/bin/microvm-run`)) && !(await nix.isInvalid(runner, directory, signal));
+    return (
+      (await isHere()) ||
+      (await this.#copies.run(async () => (await isHere()) || (await fetchPath(name, runner, signal)), signal)) ||
+      (await this.#downloads.run(() => nix.substitute(runner, directory, signal), signal))
+    );
+  }
+
+  /** Repeats an earlier build from the same sources. */
+  async #again(vm: DriverVm, made: Built, signal: AbortSignal): Promise<MadeRunner> {
+    const { source } = vm.spec;
+    if (source.kind === 'inline') return await this.#build(vm, undefined, signal);
+    const pin = made.pins.find(({ ref }) => ref === source.ref);
+    const usable = pin === undefined ? undefined : await this.#usable(vm.name, pin, signal);
+    if (usable === undefined) throw lostSource(vm.name, source.ref);
+    try {
+      return await this.#build(vm, usable, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error instanceof DriverFailure && isLocalFlake(source.ref) ? lostSource(vm.name, source.ref) : error;
+    }
+  }
+
+  /** The pin in a form that this host can use. Its source is copied from another host, so that it needs no uplink. */
+  async #usable(name: string, pin: Pin, signal: AbortSignal): Promise<Pin | undefined> {
+    const source = storedSource(pin);
+    if (source !== undefined && ((await exists(source)) || (await this.#context.fetchPath(name, source, signal)))) {
+      return pin;
+    }
+    const { ref, locked } = pin;
+    return locked === undefined ? undefined : { ref, locked };
+  }
+
+  async #build(vm: DriverVm, pin: Pin | undefined, signal: AbortSignal): Promise<MadeRunner> {
+    const { layout, nix, buildSlot } = this.#context;
+    const { source } = vm.spec;
+    if (source.kind === 'inline') return await this.#inline.make(vm, signal);
+    const { ref, attribute } = source;
+    await layout.writeFile(vm.name, 'flake', `${ref}\n`);
+    const directory = layout.directory(vm.name);
+    const target = { ref, attribute, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
+    const { storePath, resources, pin: found } = await buildSlot(() => nix.build(target, signal), signal);
+    const path = found === undefined ? undefined : storedSource(found);
+    // Other hosts may ask for it.
+    if (path !== undefined) await layout.setLink(vm.name, 'source', path);
+    return { built: { runner: storePath, pins: found === undefined ? [] : [found] }, resources };
+  }
+}
+
+/** A build without its resources. */
+export function asBuilt({ evaluated: _, ...built }: NonNullable<DriverVm['made']>): Built {
+  return built;
+}
+
+function lostSource(name: string, ref: string): DriverFailure {
+  const message = `${name} runs an earlier version of ${ref} that no reachable host has: bring back the host that it ran on, or build the current version with \`n3xctl vm update ${name} --rebuild\``;
+  return new DriverFailure('SourceUnreachable', message, true);
+}

@@ -1,0 +1,91 @@
+/**
+ * The console of a VM on its way to n3xd. A process next to the VM forwards each byte as it arrives, so that a login
+ * prompt appears before its line ends. It also keeps a log of limited size, whether or not n3xd runs.
+ */
+import { closeSync, constants, fstatSync, open } from 'node:fs';
+import { readlink, realpath, rename } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import { join } from 'node:path';
+import type { Writable } from 'node:stream';
+import { promisify } from 'node:util';
+import { isMissing } from '../../../base/files.ts';
+import { inlineScript, scriptText } from '../../../base/inline-script.ts';
+import { fileSize, readRange } from '../../../base/log-file.ts';
+import { readRunner } from '../../microvm/runner.ts';
+
+/** Log of a VM's console, in its state directory. The previous file has the suffix `.1`. */
+export const CONSOLE_LOG = 'console.log';
+/** The pipe that is the VM's standard input. */
+export const CONSOLE_INPUT = 'console.in';
+/** These hypervisors read their standard input only if it is a terminal. */
+const NEED_TERMINAL: ReadonlySet<string> = new Set(['cloud-hypervisor', 'kvmtool']);
+/** The pipe that is the VM's standard output. */
+const CONSOLE_OUTPUT = 'console.out';
+/** Bytes at the end of a run's console that are searched for a readiness pattern. */
+const CONSOLE_TEXT_BYTES = 262_144;
+
+const CONSOLE = inlineScript(new URL('console.sh', import.meta.url));
+const KEEP = scriptText(new URL('console-keep.sh', import.meta.url));
+
+/** The command that starts a VM's program and keeps its console. */
+export function withConsole(directory: string, program: string): [string, ...string[]] {
+  return [...CONSOLE, join(directory, CONSOLE_OUTPUT), KEEP, program];
+}
+
+/** Moves the previous run's log aside. Call it before each start, so that old output is not taken for new. */
+export async function beginConsole(directory: string): Promise<void> {
+  const path = join(directory, CONSOLE_LOG);
+  try {
+    if ((await fileSize(path)) > 0) await rename(path, `${path}.1`);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
+}
+
+/** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */
+export function isConsoleKept(directory: string, pid: number): Promise<boolean> {
+  return hasOpen(pid, 1, directory, CONSOLE_OUTPUT);
+}
+
+/** Whether a process reads the console's input. */
+export function takesInput(directory: string, pid: number): Promise<boolean> {
+  return hasOpen(pid, 0, directory, CONSOLE_INPUT);
+}
+
+/**
+ * The console's input, or null if the VM cannot get any. The VM's user owns the directory, and must not make root write
+ * elsewhere. So this rejects for a symbolic link.
+ */
+export async function openInput(directory: string): Promise<Writable | null> {
+  const { hypervisor = '' } = await readRunner(join(directory, 'booted'));
+  if (NEED_TERMINAL.has(hypervisor)) return null;
+  // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
+  const flags = constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW;
+  try {
+    const fd = await promisify(open)(join(directory, CONSOLE_INPUT), flags);
+    // A socket waits while the pipe is full. A file stream would fail.
+    if (fstatSync(fd).isFIFO()) return new Socket({ fd, readable: false });
+    closeSync(fd);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
+  return null;
+}
+
+async function hasOpen(pid: number, fd: number, directory: string, file: string): Promise<boolean> {
+  try {
+    return (await readlink(`/proc/${pid}/fd/${fd}`)) === join(await realpath(directory), file);
+  } catch {
+    // The process has ended, or may not be inspected. Then the answer is unknown.
+    return false;
+  }
+}
+
+/** The end of a kept console, starting at `begin` if that is within reach. */
+export async function consoleEnd(directory: string, begin: number): Promise<string> {
+  const path = join(directory, CONSOLE_LOG);
+  const size = await fileSize(path);
+  // If the log was truncated since then, read it from its start.
+  const from = Math.max(size < begin ? 0 : begin, size - CONSOLE_TEXT_BYTES);
+  return Buffer.from(await readRange(path, from, CONSOLE_TEXT_BYTES)).toString('utf8');
+}

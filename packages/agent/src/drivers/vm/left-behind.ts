@@ -1,0 +1,91 @@
+/**
+ * MicroVMs and volumes that another cluster or host left on this host's disks. n3x shows them and deletes them only by
+ * name.
+ */
+import { readdir, readlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { markText } from '@n3x/core/host/marks';
+import { DriverFailure } from '../../base/failure.ts';
+import { findForeignProcesses } from '../microvm/foreign-process.ts';
+import type { Layout } from '../microvm/layout.ts';
+import type { SnapshotStore } from '../storage/snapshots/snapshot-store.ts';
+import type { LeftVolume, VolumeStore } from '../storage/volumes/volume-store.ts';
+import type { Orphan } from './orphans.ts';
+
+/** A volume left by another cluster or host, and the microVM that still uses it. */
+export interface LeftBehind extends LeftVolume {
+  /** Who left it, in words. */
+  readonly leftBy: string;
+  /** The microVM of this host that uses its image. */
+  readonly usedBy?: string;
+}
+
+/** Volumes and snapshots that other clusters or hosts left. */
+export async function findLeftVolumes(
+  layout: Layout,
+  store: VolumeStore,
+  snapshots?: SnapshotStore,
+): Promise<LeftBehind[]> {
+  const volumes = [...(await store.left()), ...((await snapshots?.left()) ?? [])];
+  if (volumes.length === 0) return [];
+  const images = await linkedImages(layout);
+  return volumes.map((volume) => {
+    const usedBy = images.find(({ target }) => target.startsWith(`${volume.path}/`))?.vm;
+    return { ...volume, leftBy: markText(volume.mark), ...(usedBy === undefined ? {} : { usedBy }) };
+  });
+}
+
+/** Targets of the images that are links, by microVM. */
+async function linkedImages(layout: Layout): Promise<{ readonly vm: string; readonly target: string }[]> {
+  const found: { vm: string; target: string }[] = [];
+  for (const vm of await layout.names()) {
+    for (const entry of await readdir(layout.directory(vm), { withFileTypes: true })) {
+      if (entry.isSymbolicLink() && entry.name.endsWith('.img')) {
+        found.push({ vm, target: await readlink(join(layout.directory(vm), entry.name)) });
+      }
+    }
+  }
+  return found;
+}
+
+/**
+ * Deletes one thing that others left, with its data: a microVM by its name, or a volume by its pool and directory, such
+ * as `default/v5-0`. Rejects with a `DriverFailure` when it does not exist or is in use.
+ */
+export async function cleanLeft(
+  layout: Layout,
+  store: VolumeStore,
+  what: string,
+  snapshots?: SnapshotStore,
+): Promise<Orphan> {
+  const snapshot = (await snapshots?.left())?.find((one) => one.what === what);
+  if (snapshot !== undefined) {
+    await snapshots?.erase(snapshot.pool, snapshot.path);
+    return { kind: 'image', what, why: `was left by ${markText(snapshot.mark)}`, ours: true };
+  }
+  if (what.includes('/')) {
+    const volume = (await findLeftVolumes(layout, store)).find((one) => one.what === what);
+    if (volume === undefined) throw unknown(what);
+    if (volume.usedBy !== undefined) {
+      const message = `the microVM ${volume.usedBy} uses it: delete that microVM first, by its name, or adopt it with its volumes`;
+      throw new DriverFailure('Collision', message, false);
+    }
+    await store.erase(volume.pool, volume.path);
+    return { kind: 'image', what, why: `was left by ${volume.leftBy}`, ours: true };
+  }
+  if (!(await layout.names()).includes(what)) throw unknown(what);
+  const claim = await layout.claim(what);
+  if (claim.kind !== 'foreign' || claim.left === undefined) throw unknown(what);
+  const [running] = await findForeignProcesses(layout.directory(what));
+  if (running !== undefined) {
+    const message = `it is running as process ${running.pid}: stop it first, or adopt it and delete the VM`;
+    throw new DriverFailure('StillRunning', message, false);
+  }
+  await layout.remove(what);
+  return { kind: 'directory', what, why: `was left by ${markText(claim.left.mark)}`, ours: true };
+}
+
+function unknown(what: string): DriverFailure {
+  const message = `no other cluster or host left ${what} here: \`n3xctl host orphans\` lists what was left`;
+  return new DriverFailure('NotFound', message, false);
+}

@@ -1,0 +1,494 @@
+/** The microVM driver of a host. It performs the loop's actions, one per VM at a time, and reports what it finds. */
+import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { NixSystem } from '@n3x/core/model/names';
+import type { Power } from '@n3x/core/model/vm';
+import {
+  CANCELLED,
+  type DriverAction,
+  type DriverOutcome,
+  type DriverPort,
+  type DriverVm,
+  type KeptSources,
+  type ObservedVm,
+} from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { exec } from '../../base/exec.ts';
+import { DriverFailure, failedOutcome } from '../../base/failure.ts';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
+import { type TailOptions, tailFile } from '../../base/log-file.ts';
+import type { MemberView } from '../../base/mark.ts';
+import { findOwner } from '../../base/owner.ts';
+import { Slots } from '../../base/slots.ts';
+import { BUILD_LOG } from '../../nix/build-log.ts';
+import { BuildRoom } from '../../nix/build-room.ts';
+import { Nix } from '../../nix/nix-build.ts';
+import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
+import { SourceKeeper } from '../../nix/source-keeper.ts';
+import { fetchPath, type StorePeer, serveStore } from '../../nix/store-exchange.ts';
+import type { FenceDirectory } from '../fence/fence-directory.ts';
+import { RUNTIME_UNITS } from '../fence/fence-directory.ts';
+import { thawGuest } from '../guests/guest-agent.ts';
+import { resumeGuest } from '../guests/guest-pause.ts';
+import { RunningGuests } from '../guests/running-guests.ts';
+import { closeVmFiles, Layout } from '../microvm/layout.ts';
+import type { Marker } from '../microvm/marker.ts';
+import { readRunner } from '../microvm/runner.ts';
+import type { SecretDisks } from '../microvm/secrets-link.ts';
+import type { PoolMarks } from '../storage/pools/pool-marks.ts';
+import type { VolumeDriver } from '../storage/volume-driver.ts';
+import { UsageMeter } from '../usage/usage-meter.ts';
+import { Adoption, type FoundVm, whyNot } from './adoption.ts';
+import { VmBuilder } from './build/vm-builder.ts';
+import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
+import { Observer } from './observer.ts';
+import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
+import { openGuestPort } from './ports/guest-port.ts';
+import { DirectSupervisor } from './supervise/direct-supervisor.ts';
+import type { Supervisor, SupervisorKind } from './supervise/supervisor.ts';
+import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './supervise/systemd-supervisor.ts';
+import { VmActions } from './vm-actions.ts';
+
+/** Shutdown time in seconds for a guest with an unknown spec when its host goes down. */
+const STOP_SECONDS = 60;
+/** Time limit in ms for its unit: a little longer than microvm.nix gives its units. */
+const UNIT_STOP_MS = 180_000;
+
+/** How the driver builds. Can change at runtime. */
+export interface BuildSettings {
+  readonly nix: NixOptions;
+  /** Maximum number of concurrent builds. */
+  readonly maxBuilds: number;
+  /** Flake references for the flakes that n3x writes. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+}
+
+/** How the driver is set up. */
+export interface MicrovmDriverOptions extends BuildSettings {
+  /** Directory of the microVMs, absolute. Usually microvm.nix's `/var/lib/microvms`. */
+  readonly stateDir: string;
+  /**
+   * Directory of their garbage collection roots: `/nix/var/nix/gcroots/microvm` or another one below
+   * `/nix/var/nix/gcroots`.
+   */
+  readonly gcrootsDir: string;
+  readonly supervisor: 'auto' | SupervisorKind;
+  /**
+   * Where VMs are registered with the dead-man's switch. Each membership has its own directory, so read this at each
+   * use.
+   */
+  readonly fence: FenceDirectory;
+  readonly system: NixSystem;
+  /** Whether KVM works. Runners find the answer in `N3X_KVM`. */
+  readonly kvm: boolean;
+  readonly journal: JournalPort;
+  /** Hosts that may have a store path of a VM, the likeliest first. */
+  readonly storePeers: (vm: string) => readonly StorePeer[];
+  /** Tells this host's VMs from VMs that others left. */
+  readonly member?: MemberView;
+  /** Wall time of the boot, the same for every n3xd of this boot; see `boot-wall.ts`. */
+  readonly bootedAtMs?: number;
+  /** Recognises the disk of `stateDir`. */
+  readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
+  /** Prepares volumes for a start. */
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'store' | 'snapshots'>;
+  readonly secrets?: SecretDisks;
+  /** Called when an action is done. */
+  readonly onDone: (token: number, outcome: DriverOutcome) => void;
+  /** Called with the complete list of VMs on the host whenever it changes. */
+  readonly onObserved: (vms: readonly ObservedVm[]) => void;
+}
+
+const BUILD_CANCELLED: DriverOutcome = {
+  ...{ ok: false, reason: CANCELLED, retriable: true },
+  message: 'the build was cancelled because it is no longer needed',
+};
+
+/** A driver at work. */
+export class MicrovmDriver implements DriverPort {
+  readonly #options: MicrovmDriverOptions;
+  readonly #layout: Layout;
+  #actions: VmActions;
+  #settings: BuildSettings;
+  readonly #observer: Observer;
+  readonly sources: SourceKeeper;
+  readonly #queue = new KeyedQueue();
+  readonly #room = new BuildRoom(() => this.observeAgain());
+  /** The VM of each action, by the signal that its builds pass on. */
+  readonly #vmOf = new WeakMap<AbortSignal, string>();
+  readonly #abort = new AbortController();
+  readonly #closing = new Promise<void>((resolve) => {
+    this.#abort.signal.addEventListener('abort', () => resolve(), { once: true });
+  });
+  /** Abort controllers of running builds, by token. */
+  readonly #builds = new Map<number, AbortController>();
+  readonly #buildersGone: Promise<void>;
+  readonly #direct: DirectSupervisor;
+  readonly #systemd: SystemdSupervisor;
+  #watched: readonly DriverVm[] = [];
+  readonly choice: SupervisorChoice;
+  readonly guests: RunningGuests;
+  /** Measures the host, and the VMs that n3x manages on it. */
+  readonly usage = new UsageMeter(() => this.#observer.processes);
+
+  private constructor(options: MicrovmDriverOptions, layout: Layout, choice: SupervisorChoice) {
+    this.#options = options;
+    this.#layout = layout;
+    const { stateDir, gcrootsDir, journal, storePeers } = options;
+    this.sources = new SourceKeeper({
+      ...{ stateDir, gcrootsDir, journal, storePeers, settings: () => this.#settings, signal: this.#abort.signal },
+      checkStateDirectory: async () => await options.marks?.checkStateDirectory(stateDir),
+    });
+    this.choice = choice;
+    this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
+    const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
+      options.journal.log('warn', event, fields);
+    this.#direct = new DirectSupervisor({
+      layout,
+      get fence() {
+        return options.fence;
+      },
+      environment: { N3X_KVM: options.kvm ? 'yes' : 'no' },
+      onExit: () => this.#observer.refresh(),
+      log,
+    });
+    this.#systemd = new SystemdSupervisor({
+      layout,
+      get fence() {
+        return options.fence;
+      },
+      log,
+    });
+    this.#settings = options;
+    this.#buildersGone = endStrayBuilds(options.stateDir).then(
+      (directories) => {
+        if (directories.length > 0) options.journal.log('info', 'microvm.leftBuildsEnded', { directories });
+      },
+      (error: unknown) => log('microvm.leftBuildsNotEnded', { error: describeError(error) }),
+    );
+    this.#actions = this.#makeActions(options);
+    this.#observer = new Observer({
+      layout,
+      supervisorOf: (marker) => this.#supervisorOf(marker),
+      exec,
+      onObserved: (vms) => options.onObserved(vms.map((vm) => this.#room.explained(vm))),
+      onError: (error) => log('microvm.observeFailed', { error: String(error) }),
+    });
+  }
+
+  /** Chooses a supervisor and reports the VMs on the host. Rejects when the configured supervisor cannot work. */
+  static async create(options: MicrovmDriverOptions): Promise<MicrovmDriver> {
+    const choice = await resolveSupervisor(options.supervisor, options.stateDir);
+    const layout = new Layout({
+      stateDir: options.stateDir,
+      gcrootsDir: options.gcrootsDir,
+      owner: await findOwner(),
+      ...(options.member === undefined ? {} : { member: options.member }),
+      ...(options.bootedAtMs === undefined ? {} : { bootedAtMs: options.bootedAtMs }),
+    });
+    options.journal.log('info', 'microvm.supervisor', { kind: choice.kind, reason: choice.reason });
+    return new MicrovmDriver(options, layout, choice);
+  }
+
+  #makeActions(settings: BuildSettings): VmActions {
+    const slots = new Slots(settings.maxBuilds);
+    const options = this.#options;
+    return new VmActions({
+      get fence() {
+        return options.fence;
+      },
+      layout: this.#layout,
+      volumes: this.#options.volumes,
+      secrets: options.secrets,
+      checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
+      builder: new VmBuilder({
+        layout: this.#layout,
+        nix: new Nix(settings.nix),
+        sources: this.sources.store,
+        system: this.#options.system,
+        nixpkgs: settings.nixpkgs,
+        microvm: settings.microvm,
+        journal: this.#options.journal,
+        fetchPath: (name, path, signal) => this.#fetchPath(name, path, signal),
+        buildSlot: (work, signal) =>
+          slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
+        clusterVms: () => options.member?.()?.state.vms() ?? [],
+      }),
+      supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
+      supervisorOf: (marker) => this.#supervisorOf(marker),
+      wanted: (uid) => this.#watched.find((vm) => vm.uid === uid),
+      system: this.#options.system,
+      nixpkgs: settings.nixpkgs,
+      microvm: settings.microvm,
+      buildersGone: this.#buildersGone,
+    });
+  }
+
+  /** Fetches a store path that a VM needs from another host that has it. */
+  async #fetchPath(name: string, path: string, signal: AbortSignal): Promise<boolean> {
+    const options = { nix: this.#settings.nix, directory: this.#layout.directory(name) };
+    const from = await fetchPath(path, this.#options.storePeers(name), options, signal);
+    if (from !== undefined) this.#options.journal.log('info', 'microvm.pathFetched', { vm: name, path, from });
+    return from !== undefined;
+  }
+
+  /** Sends another host a store path that belongs to a VM. */
+  async serveStore(duplex: Duplex, mayServe: (path: string, vm?: string) => boolean): Promise<void> {
+    await serveStore(duplex, { nix: this.#settings.nix, directory: this.#options.stateDir, mayServe });
+  }
+
+  /** Applies to builds that begin from now on. */
+  reconfigure(settings: BuildSettings): void {
+    this.#settings = settings;
+    this.#actions = this.#makeActions(settings);
+  }
+
+  /** All microVMs of the host, managed by n3x or not. */
+  async findVms(): Promise<FoundVm[]> {
+    return await this.#adoption().find();
+  }
+
+  /**
+   * The needs of a microVM that n3x does not manage, according to its flake. Rejects with a `DriverFailure` when it
+   * cannot be adopted.
+   */
+  async adoptable(name: string): Promise<{ flake: string; pid: number | null; vcpu: number; memoryMib: number }> {
+    const found = await this.#adoption().look(name);
+    if (found.kind !== 'foreign' || found.flake === null) {
+      throw new DriverFailure(
+        'NotAdoptable',
+        `the microVM ${name} on this host cannot be adopted: ${whyNot(found)}`,
+        false,
+      );
+    }
+    const target = { ref: found.flake, attribute: name, directory: this.#layout.directory(name) };
+    const resources = await new Nix(this.#settings.nix).resources(target, this.#abort.signal);
+    return { flake: found.flake, pid: found.pid, ...resources };
+  }
+
+  /** Starts to manage an existing microVM as `vm`. */
+  async adopt(vm: DriverVm): Promise<void> {
+    await this.#queue.run(vm.name, () => this.#adoption().adopt(vm));
+    await this.#observer.observe();
+  }
+
+  /** Stops managing a VM, which keeps running. */
+  async release(name: string, uid: string): Promise<void> {
+    await this.#queue.run(name, () => this.#adoption().release(name, uid));
+    await this.#observer.observe();
+  }
+
+  /** Remains of deleted microVMs on this host. `interfaces` were assigned to VMs here by the cluster. */
+  async findOrphans(interfaces: ReadonlySet<string>): Promise<Orphan[]> {
+    return await findOrphans(this.#orphanContext(), this.#queue.keys(), interfaces);
+  }
+
+  /** Volumes that others left on this host. */
+  async findLeft(): Promise<LeftBehind[]> {
+    const { store, snapshots } = this.#options.volumes;
+    return await findLeftVolumes(this.#layout, store, snapshots);
+  }
+
+  /** Deletes something that others left, by name, with its data. */
+  async cleanLeft(what: string): Promise<Orphan> {
+    const { store, snapshots } = this.#options.volumes;
+    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, store, what, snapshots));
+    this.#options.journal.log('info', 'microvm.leftCleaned', { ...cleaned });
+    await this.#observer.observe();
+    return cleaned;
+  }
+
+  /** Removes the named things if they still have no owner. Returns what was removed, and why anything was not. */
+  async cleanOrphans(
+    interfaces: ReadonlySet<string>,
+    wanted: (orphan: Orphan) => boolean,
+  ): Promise<{ cleaned: Orphan[]; failed: { orphan: Orphan; message: string }[] }> {
+    const context = this.#orphanContext();
+    const cleaned: Orphan[] = [];
+    const failed: { orphan: Orphan; message: string }[] = [];
+    for (const orphan of (await this.findOrphans(interfaces)).filter(wanted)) {
+      try {
+        await clean(context, orphan);
+        cleaned.push(orphan);
+        this.#options.journal.log('info', 'microvm.orphanCleaned', { ...orphan });
+      } catch (error) {
+        failed.push({ orphan, message: describeError(error) });
+      }
+    }
+    return { cleaned, failed };
+  }
+
+  #orphanContext(): OrphanContext {
+    const { stateDir, gcrootsDir } = this.#options;
+    const systemd = this.choice.kind === 'systemd';
+    const interfacesDir = '/sys/class/net';
+    return { layout: this.#layout, stateDir, gcrootsDir, exec, systemd, runtimeUnits: RUNTIME_UNITS, interfacesDir };
+  }
+
+  #adoption(): Adoption {
+    return new Adoption({
+      layout: this.#layout,
+      supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
+      supervisorOf: (marker) => this.#supervisorOf(marker),
+      inputHash: (vm) => this.#actions.inputHash(vm),
+    });
+  }
+
+  /** Reports all VMs on the host even if nothing has changed, because there is a new receiver. */
+  observeAgain(): void {
+    this.#observer.forget();
+    this.#observer.refresh();
+  }
+
+  /** Starts to watch. The first report follows. */
+  start(): void {
+    void this.#closeFiles();
+    void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
+    this.#observer.start();
+  }
+
+  /** Closes the files of VMs from a time when every user of the host could read them. */
+  async #closeFiles(): Promise<void> {
+    try {
+      for (const name of await this.#layout.names()) {
+        if ((await this.#layout.claim(name)).kind === 'managed') await closeVmFiles(this.#layout, name);
+      }
+    } catch (error) {
+      this.#options.journal.log('warn', 'microvm.filesNotClosed', { error: describeError(error) });
+    }
+  }
+
+  perform(token: number, action: DriverAction): void {
+    // The next daemon will do it.
+    if (this.#abort.signal.aborted && (action.type === 'build' || action.type === 'start')) return;
+    const name = 'vm' in action ? action.vm.name : action.name;
+    const cancelled = new AbortController();
+    if (action.type === 'build') this.#builds.set(token, cancelled);
+    void this.#queue.run(name, async () => {
+      let outcome: DriverOutcome = { ok: true };
+      try {
+        const signal = AbortSignal.any([this.#abort.signal, cancelled.signal]);
+        this.#vmOf.set(signal, name);
+        const act = async (): Promise<void> => {
+          if (action.type !== 'build' || action.sourcesOnly !== true) await this.#actions.perform(action, signal);
+          else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal) };
+        };
+        const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
+        const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());
+        const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
+        // A shutdown or a snapshot may take minutes. The next daemon goes on from there.
+        await (action.type === 'stop' || isHeld ? Promise.race([work, this.#closing]) : work);
+      } catch (error) {
+        outcome = cancelled.signal.aborted ? BUILD_CANCELLED : failedOutcome(error);
+        if (!(error instanceof DriverFailure) && !cancelled.signal.aborted && !this.#abort.signal.aborted) {
+          this.#options.journal.log('error', 'microvm.actionFailed', {
+            vm: name,
+            action: action.type,
+            error: String(error),
+          });
+        }
+      }
+      this.#builds.delete(token);
+      // Report the results first, so that whoever learns of the completion finds current facts.
+      await this.#observer.observe();
+      if (!this.#abort.signal.aborted) this.#options.onDone(token, outcome);
+    });
+  }
+
+  cancel(token: number): void {
+    this.#builds.get(token)?.abort();
+  }
+
+  keepSources(sources: KeptSources): void {
+    this.sources.keep(sources);
+  }
+
+  watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void {
+    this.#watched = vms.map(({ vm }) => vm);
+    this.#observer.watch(this.#watched);
+  }
+
+  /** A VM's log, from the disk or the journal. Rejects with `NotManaged` for a VM that n3x does not have here. */
+  async readLog(
+    name: string,
+    options: TailOptions & { readonly which: 'console' | 'build' },
+  ): Promise<AsyncIterable<Uint8Array>> {
+    const marker = await this.#marker(name);
+    if (options.which === 'build') return tailFile(this.#layout.path(name, BUILD_LOG), options);
+    return this.#supervisorOf(marker).readConsole(name, options);
+  }
+
+  /** A VM's console: new output, and an input to type into. Ends with the signal. */
+  async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
+    const marker = await this.#marker(name);
+    const { input, output } = await this.#supervisorOf(marker).openConsole(name, signal);
+    signal.addEventListener('abort', () => input?.destroy(), { once: true });
+    return { input, output: output.pipe(new PassThrough()) };
+  }
+
+  /**
+   * A connection to a TCP port of a VM's guest, and the start time of its process. Rejects with `N3X_UNREACHABLE` when
+   * the VM is not running or cannot be reached.
+   */
+  async openPort(
+    vm: Pick<DriverVm, 'name' | 'spec' | 'allocation'>,
+    port: number,
+  ): Promise<{ stream: Duplex; startedAtMs: number }> {
+    const { name } = vm;
+    const marker = await this.#marker(name);
+    const running = await this.#supervisorOf(marker).inspect(name, marker);
+    const booted = await this.#layout.readLink(name, 'booted');
+    if (running === undefined || booted === undefined) {
+      throw new N3xError('N3X_UNREACHABLE', `VM ${name} is not running`, { details: { name } });
+    }
+    const { pid, startedAtMs } = running;
+    const context = { vm, directory: this.#layout.directory(name), pid, runner: await readRunner(booted) };
+    return { stream: await openGuestPort(context, port), startedAtMs };
+  }
+
+  /**
+   * Shuts the VMs down because the host goes down: ends builds, starts nothing more, and resolves once no VM runs.
+   * systemd stops its units itself, at the same time.
+   */
+  async shutDownGuests(): Promise<void> {
+    this.#abort.abort();
+    const end = async (name: string): Promise<void> => {
+      const timeoutSeconds = this.#watched.find((vm) => vm.name === name)?.spec.stopTimeoutSeconds ?? STOP_SECONDS;
+      const marker = await this.#marker(name);
+      const supervisor = this.#supervisorOf(marker);
+      if (supervisor === this.#direct) await supervisor.stop(name, timeoutSeconds * 1000);
+      const deadline = performance.now() + UNIT_STOP_MS;
+      while ((await supervisor.inspect(name, marker)) !== undefined && performance.now() < deadline) await sleep(500);
+    };
+    const running = (await this.findVms()).filter(({ kind, pid }) => kind === 'managed' && pid !== null);
+    this.#options.journal.log('info', 'microvm.hostGoesDown', { vms: running.map(({ name }) => name) });
+    for (const ended of await Promise.allSettled(running.map(({ name }) => end(name)))) {
+      if (ended.status === 'fulfilled') continue;
+      this.#options.journal.log('warn', 'microvm.notShutDown', { message: describeError(ended.reason) });
+    }
+  }
+
+  /** Stops watching and ends running builds. VMs keep running. Resolves once no work is left but guests that shut down. */
+  async close(): Promise<void> {
+    this.#abort.abort();
+    this.#observer.stop();
+    this.usage.close();
+    await this.#buildersGone;
+    await Promise.all([this.#queue.idle(), this.sources.idle()]);
+    await this.#direct.close();
+  }
+
+  async #marker(name: string): Promise<Marker> {
+    const claim = await this.#layout.claim(name);
+    if (claim.kind === 'managed') return claim.marker;
+    throw new DriverFailure('NotManaged', `n3x manages no microVM ${name} on this host`, false);
+  }
+
+  /** A running VM is stopped by the supervisor that started it, even if the configuration has changed. */
+  #supervisorOf(marker: Marker): Supervisor {
+    const kind = marker.run?.supervisor ?? this.choice.kind;
+    return kind === 'systemd' ? this.#systemd : this.#direct;
+  }
+}

@@ -1,0 +1,76 @@
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ObservedVm } from '@n3x/core/ports/driver';
+import t, { type Test } from 'tap';
+import { exec } from '../../base/exec.ts';
+import { FenceDirectory } from '../fence/fence-directory.ts';
+import { Layout } from '../microvm/layout.ts';
+import { Observer } from './observer.ts';
+import { DirectSupervisor } from './supervise/direct-supervisor.ts';
+import { eventually } from './test-host.ts';
+import { QEMU_ON_FULL_DISK } from './test-qemu.ts';
+
+/** A VM named `vm` that a supervisor has started, and an observer for it. */
+async function started(t: Test, scripts: Readonly<Record<string, (directory: string) => string>>) {
+  const directory = await mkdtemp(join(tmpdir(), 'n3x-observer-'));
+  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const stateDir = join(directory, 'vms');
+  const layout = new Layout({ stateDir, gcrootsDir: join(directory, 'roots'), owner: undefined });
+  const runner = join(directory, 'runner');
+  await mkdir(join(runner, 'bin'), { recursive: true });
+  for (const [name, text] of Object.entries(scripts)) {
+    await writeFile(join(runner, 'bin', name), `#!/bin/sh\n${text(directory)}\n`);
+    await chmod(join(runner, 'bin', name), 0o755);
+  }
+  await layout.create('vm', { format: 1, uid: 'u', epoch: 1, builtGeneration: 1, restarts: 0, volumes: [], run: null });
+  const fence = await FenceDirectory.open(join(directory, 'run'), stateDir);
+  const supervisor = new DirectSupervisor({
+    ...{ layout, fence, environment: {} },
+    ...{ onExit: () => undefined, log: () => undefined },
+  });
+  let seen: ObservedVm | undefined;
+  const observer = new Observer({
+    ...{ layout, supervisorOf: () => supervisor, exec },
+    onObserved: ([vm]) => {
+      seen = vm;
+    },
+    onError: (error) => t.fail(String(error)),
+  });
+  t.teardown(() => observer.stop());
+  await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
+  const look = async (): Promise<ObservedVm | undefined> => {
+    await observer.observe();
+    return seen;
+  };
+  return { directory, layout, supervisor, look };
+}
+
+t.test('a VM counts as running until n3xd has recorded how it ended', async (t) => {
+  const { directory, layout, supervisor, look } = await started(t, {
+    'microvm-run': () => 'exec sleep 1000',
+    // What undoes the VM's network takes a while, and comes before the record.
+    'tap-down': (directory) => `while [ ! -e '${join(directory, 'go')}' ]; do sleep 0.02; done`,
+  });
+  const pid = (await look())?.process?.pid ?? 0;
+  process.kill(pid, 'SIGKILL');
+  await eventually(async () => (await supervisor.inspect('vm', await layout.managed('vm', 'u'))) === undefined);
+  t.match(await look(), { process: { pid }, lastExit: undefined });
+  await writeFile(join(directory, 'go'), '');
+  await eventually(async () => (await look())?.process === undefined);
+  t.match(await look(), { lastExit: { code: null, signal: 'SIGKILL' } });
+});
+
+t.test('a guest that is paused on a full disk is unhealthy until there is room', async (t) => {
+  const { layout, look } = await started(t, {
+    'microvm-run': () =>
+      `exec '${process.execPath}' -e "$(cat <<'END'\n${QEMU_ON_FULL_DISK}\nEND\n)" -- -qmp unix:vm.sock,server`,
+  });
+  const { pid } = (await look())?.process ?? { pid: 0 };
+  t.teardown(() => process.kill(pid, 'SIGKILL'));
+  await eventually(async () => (await look())?.unhealthy === true);
+  t.match(await look(), { said: /^the guest is paused, because the disk with its volumes is full: make room/ });
+  await writeFile(layout.path('vm', 'room'), '');
+  await eventually(async () => (await look())?.unhealthy !== true);
+  t.match(await look(), { process: { pid } });
+});

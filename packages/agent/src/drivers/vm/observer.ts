@@ -1,0 +1,363 @@
+/** Finds the VMs on the host by inspecting it, and reports changes. */
+
+import { readdir } from 'node:fs/promises';
+import type { EvaluatedTap } from '@n3x/core/model/revision';
+import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { Exec } from '../../base/exec.ts';
+import { exists } from '../../base/files.ts';
+import { readProcess, ticksMs } from '../../base/process-identity.ts';
+import { readBuilt } from '../microvm/built-file.ts';
+import type { Layout, Left } from '../microvm/layout.ts';
+import type { Marker, Run } from '../microvm/marker.ts';
+import { readForwards } from '../microvm/runner.ts';
+import { readTaps } from '../microvm/taps-file.ts';
+import type { VmProcess } from '../usage/counters.ts';
+import { listensOn } from './ports/host-sockets.ts';
+import { guestAccepted } from './ports/qemu-forward.ts';
+import type { ProbeContext } from './probes/probe.ts';
+import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
+import { STALLED, StalledGuests } from './probes/stalled-guests.ts';
+import { readKilled } from './supervise/killed-file.ts';
+import { hasLostLease } from './supervise/run-end.ts';
+import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
+
+/** Time in ms between two full checks, and between two checks of the known processes. */
+const FULL_LOOK_MS = 3000;
+const QUICK_LOOK_MS = 250;
+/** Log sizes and paused guests are checked once per this many full checks. */
+const TEND_EVERY = 5;
+
+/** Bytes read of a command's output. */
+const COMMAND_OUTPUT_BYTES = 4096;
+
+/** What an observer needs. */
+export interface ObserverOptions {
+  readonly layout: Layout;
+  readonly supervisorOf: (marker: Marker) => Supervisor;
+  /** Runs a program with the rights of the VMs' runners. */
+  readonly exec: Exec;
+  readonly onObserved: (vms: readonly ObservedVm[]) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+interface Probed {
+  readonly runId: string;
+  readonly vm: DriverVm;
+  readonly loop: ProbeLoop;
+}
+
+/** The evaluated part of a configuration, without absent fields. */
+function evaluatedOf(
+  { vcpu, memoryMib, disks }: NonNullable<Marker['evaluated']>,
+  taps: EvaluatedTap[] | undefined,
+): NonNullable<ObservedVm['evaluated']> {
+  return { vcpu, memoryMib, ...(disks === undefined ? {} : { disks }), ...(taps === undefined ? {} : { taps }) };
+}
+
+/** Watches the VMs of a host. */
+export class Observer {
+  readonly #options: ObserverOptions;
+  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #probes = new Map<string, Probed>();
+  readonly #stalled = new StalledGuests(() => this.refresh());
+  /** Pids at the last check, by VM. */
+  #running = new Map<string, number>();
+  #watched = new Map<string, DriverVm>();
+  #reported = '';
+  #looks = 0;
+  #looking: Promise<void> | null = null;
+  #again = false;
+  #stopped = false;
+  /** The processes of managed VMs at the last check. */
+  processes: readonly VmProcess[] = [];
+
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+  }
+
+  /** Starts periodic checks. */
+  start(): void {
+    this.refresh();
+    this.#timers.push(setInterval(() => this.refresh(), FULL_LOOK_MS));
+    this.#timers.push(setInterval(() => void this.#quickLook(), QUICK_LOOK_MS));
+  }
+
+  /** Stops reporting. */
+  stop(): void {
+    this.#stopped = true;
+    for (const timer of this.#timers) clearInterval(timer);
+    for (const probed of this.#probes.values()) probed.loop.stop();
+    this.#probes.clear();
+  }
+
+  /** Sets which VMs to probe, and how. Replaces the previous list. */
+  watch(vms: readonly DriverVm[]): void {
+    this.#watched = new Map(vms.map((vm) => [vm.name, vm]));
+    this.refresh();
+  }
+
+  /** Forces a report after the next check, even without a change. */
+  forget(): void {
+    this.#reported = '';
+  }
+
+  /** Schedules a check soon. */
+  refresh(): void {
+    void this.observe();
+  }
+
+  /** Checks the host, and resolves once its current state is reported. */
+  observe(): Promise<void> {
+    if (this.#looking !== null) {
+      // A running check may have missed the latest changes, so another one must follow.
+      this.#again = true;
+      return this.#looking;
+    }
+    this.#looking = this.#lookWhileNeeded();
+    return this.#looking;
+  }
+
+  async #lookWhileNeeded(): Promise<void> {
+    do {
+      this.#again = false;
+      try {
+        if (!this.#stopped) await this.#look();
+      } catch (error) {
+        this.#options.onError(error);
+      }
+    } while (this.#again);
+    this.#looking = null;
+  }
+
+  async #look(): Promise<void> {
+    const { layout } = this.#options;
+    const found: ObservedVm[] = [];
+    const running = new Map<string, number>();
+    this.#looks += 1;
+    for (const name of await layout.names()) {
+      const vm = await this.#lookAt(name);
+      if (vm === undefined) continue;
+      if (vm.process !== undefined) running.set(name, vm.process.pid);
+      found.push(vm);
+    }
+    for (const [name, probed] of this.#probes) {
+      if (running.has(name)) continue;
+      probed.loop.stop();
+      this.#probes.delete(name);
+    }
+    this.#running = running;
+    this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
+      managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
+    );
+    this.#stalled.keep(new Set(running.values()));
+    this.#report(found);
+  }
+
+  async #lookAt(name: string): Promise<ObservedVm | undefined> {
+    const { layout, supervisorOf } = this.#options;
+    let claim = await layout.claim(name);
+    let process: RunningProcess | undefined;
+    if (claim.kind === 'managed') {
+      const supervisor = supervisorOf(claim.marker);
+      process = await supervisor.inspect(name, claim.marker);
+      if (this.#looks % TEND_EVERY === 0) {
+        if (process !== undefined) void this.#stalled.ask(process.pid);
+        await supervisor.tend(name);
+      }
+      // The check itself may have found that a run has ended.
+      claim = await layout.claim(name);
+      if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
+    }
+    if (claim.kind === 'free') return undefined;
+    const [linked, bootedRunner] = [await layout.readLink(name, 'current'), await layout.readLink(name, 'booted')];
+    // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
+    const currentRunner = linked !== undefined && (await exists(linked)) ? linked : undefined;
+    const links = {
+      ...(currentRunner === undefined ? {} : { currentRunner }),
+      ...(bootedRunner === undefined ? {} : { bootedRunner }),
+    };
+    // Foreign VMs are neither tended nor probed. Their owner decides about them.
+    if (claim.kind === 'foreign') {
+      const { left } = claim;
+      return { name, ...(left === undefined ? {} : { managed: managedOf(left, layout) }), ...links, ready: false };
+    }
+    process ??= endingOf(claim.marker);
+    if (claim.mark === undefined) await layout.sign(layout.directory(name));
+    const condition = process === undefined ? UNASKED : this.#condition(name, claim.marker, process.pid);
+    const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
+    const { evaluated, lastExit } = marker;
+    const noted = await readBuilt(layout, name);
+    const taps = await readTaps(layout, name);
+    const killed = await readKilled(layout, name);
+    return {
+      name,
+      managed: managedOf({ marker, mark: claim.mark }, layout),
+      ...links,
+      ...(process === undefined
+        ? {}
+        : { process: { pid: process.pid, startedAtMs: startOf(marker.run ?? process, layout) } }),
+      ready: condition.ready,
+      ...(condition.unhealthy ? { unhealthy: true } : {}),
+      ...(condition.said === undefined ? {} : { said: condition.said }),
+      ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, taps) }),
+      ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
+      ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
+      ...(killed === undefined ? {} : { killed }),
+      ...(lastExit === undefined ? {} : { lastExit: { ...exitOf(lastExit), atMs: layout.sinceBoot(lastExit.atMs) } }),
+    };
+  }
+
+  /** The VM's registration with the dead-man's switch may have been removed along with its directory. */
+  async #keepFenced(name: string, marker: Marker): Promise<void> {
+    const vm = this.#watched.get(name);
+    if (vm === undefined || vm.uid !== marker.uid) return;
+    try {
+      await this.#options.supervisorOf(marker).keepFenced(name, marker, {
+        fenced: vm.fenced,
+        notified: vm.spec.readiness.type === 'notify',
+      });
+    } catch (error) {
+      this.#options.onError(error);
+    }
+  }
+
+  /** Records the volume images of a VM that has booted. From now on they hold data. */
+  async #noteVolumes(name: string, marker: Marker): Promise<Marker> {
+    const entries = await readdir(this.#options.layout.directory(name), { withFileTypes: true });
+    // Links lead to volumes that n3x created and manages itself.
+    const images = entries.filter((one) => one.isFile() && one.name.endsWith('.img')).map((one) => one.name);
+    images.sort();
+    if (images.join('/') === marker.volumes.join('/')) return marker;
+    return await this.#options.layout.updateMarker(name, (before) => ({ ...before, volumes: images }));
+  }
+
+  /** The condition of the guest in this run. Starts to probe it if necessary. */
+  #condition(name: string, marker: Marker, pid: number): Condition {
+    const condition = this.#probed(name, marker, pid);
+    return this.#stalled.has(pid) ? { ...condition, unhealthy: true, said: STALLED } : condition;
+  }
+
+  #probed(name: string, marker: Marker, pid: number): Condition {
+    const { run } = marker;
+    if (run === null) return UNASKED;
+    const probed = this.#probes.get(name);
+    const known = probed?.runId === run.id ? probed.loop.condition : noted(run);
+    const vm = this.#watched.get(name);
+    if (vm === undefined || vm.uid !== marker.uid) return known;
+    if (probed?.runId === run.id && asks(probed.vm) === asks(vm)) return known;
+    probed?.loop.stop();
+    const loop = new ProbeLoop({
+      vm,
+      context: this.#context(name, pid),
+      from: known,
+      startedAtMs: startOf(run, this.#options.layout),
+      onChange: (condition) => void this.#changed(name, run.id, condition),
+      onError: this.#options.onError,
+    });
+    this.#probes.set(name, { runId: run.id, vm, loop });
+    return known;
+  }
+
+  #context(name: string, pid: number): ProbeContext {
+    const { layout, exec } = this.#options;
+    return {
+      consoleText: () => this.#consoleText(name),
+      notified: async () => {
+        const claim = await layout.claim(name);
+        if (claim.kind !== 'managed') return { ok: false, said: 'notify: the VM no longer exists' };
+        return await this.#options.supervisorOf(claim.marker).notified(name);
+      },
+      forwards: async () => {
+        const booted = await layout.readLink(name, 'booted');
+        return booted === undefined ? [] : await readForwards(booted);
+      },
+      listens: (port) => listensOn(pid, port),
+      accepted: (hostPort, clientPort) => guestAccepted(pid, hostPort, clientPort),
+      run: (argv, env, timeoutMs) => {
+        const user = layout.owner;
+        const options = { cwd: layout.directory(name), env, timeoutMs, keepBytes: COMMAND_OUTPUT_BYTES };
+        return exec(argv, { ...options, ...(user === undefined ? {} : { user }) });
+      },
+    };
+  }
+
+  /** Stores the condition, so that a restarted daemon continues from it. */
+  async #changed(name: string, runId: string, { ready, unhealthy, said }: Condition): Promise<void> {
+    if (this.#probes.get(name)?.runId !== runId) return;
+    try {
+      await this.#options.layout.updateMarker(name, (marker) => {
+        if (marker.run?.id !== runId) return marker;
+        const { unhealthySaid: before, ...run } = marker.run;
+        const unhealthySaid = unhealthy ? (before ?? said ?? '') : undefined;
+        const noted = { ...run, readySeen: ready, ...(unhealthySaid === undefined ? {} : { unhealthySaid }) };
+        return { ...marker, run: noted };
+      });
+    } catch (error) {
+      this.#options.onError(error);
+    }
+    await this.observe();
+  }
+
+  async #consoleText(name: string): Promise<string> {
+    const claim = await this.#options.layout.claim(name);
+    if (claim.kind !== 'managed') return '';
+    return await this.#options.supervisorOf(claim.marker).consoleText(name, claim.marker);
+  }
+
+  /** Notices quickly when a process has ended, even one that is not a child of this daemon. */
+  async #quickLook(): Promise<void> {
+    try {
+      for (const pid of this.#running.values()) {
+        if ((await readProcess(pid)) === undefined) return this.refresh();
+      }
+    } catch (error) {
+      this.#options.onError(error);
+    }
+  }
+
+  #report(vms: readonly ObservedVm[]): void {
+    const text = JSON.stringify(vms);
+    if (this.#stopped || text === this.#reported) return;
+    this.#reported = text;
+    this.#options.onObserved(vms);
+  }
+}
+
+/** The stored condition of a run's guest. */
+function noted({ readySeen, unhealthySaid }: Run): Condition {
+  if (unhealthySaid === undefined) return { ready: readySeen, unhealthy: false };
+  return { ready: readySeen, unhealthy: true, said: unhealthySaid };
+}
+
+/** Everything that affects a loop's probes, as text. */
+function asks({ spec, allocation }: DriverVm): string {
+  return JSON.stringify([spec.readiness, spec.health, spec.readyTimeoutSeconds, allocation]);
+}
+
+/**
+ * The process of a run whose end is not recorded yet. It counts as running until then: without its exit a VM would start again
+ * whatever its restart policy says.
+ */
+function endingOf({ run }: Marker): RunningProcess | undefined {
+  return run?.pid == null ? undefined : { pid: run.pid, startedAtMs: run.startedAtMs };
+}
+
+/** Start time of a process on the boot clock. Prefers the kernel's value, since a marker may have wall time. */
+function startOf(run: Pick<Run, 'startedAtMs'> & Partial<Pick<Run, 'startTicks'>>, layout: Layout): number {
+  const { startTicks, startedAtMs } = run;
+  return startTicks == null ? layout.sinceBoot(startedAtMs) : ticksMs(startTicks);
+}
+
+function managedOf({ marker, mark }: Left, layout: Layout): NonNullable<ObservedVm['managed']> {
+  const { uid, epoch, builtGeneration, restarts, startedGeneration, again } = marker;
+  return {
+    ...{ uid, epoch, builtGeneration, restarts },
+    ...(mark === undefined ? {} : { mark }),
+    ...(startedGeneration === undefined ? {} : { startedGeneration }),
+    ...(again === undefined ? {} : { again: again.map((time) => layout.sinceBoot(time)) }),
+  };
+}
+
+function exitOf({ code, signal, atMs, unhealthy }: NonNullable<Marker['lastExit']>): LastExit {
+  return { code, signal, atMs, ...(unhealthy === undefined ? {} : { unhealthy }) };
+}

@@ -1,0 +1,229 @@
+/**
+ * Remains of deleted microVMs on a host. n3x finds them by searching and removes them only on request. Things that n3x
+ * provably created are marked as such; the rest may belong to someone else.
+ */
+
+import { readdir, readFile, readlink, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Exec, signalProcess } from '../../base/exec.ts';
+import { exists, hasCode, isMissing } from '../../base/files.ts';
+import { findStrayProcesses } from '../microvm/foreign-process.ts';
+import type { Layout } from '../microvm/layout.ts';
+import { readRunner } from '../microvm/runner.ts';
+import { restoreUnit } from './supervise/unit-drop-in.ts';
+
+/** Kinds of remains. */
+export type OrphanKind = 'process' | 'unit' | 'unitSettings' | 'interface' | 'root' | 'directory' | 'image';
+
+/** A thing without an owner. */
+export interface Orphan {
+  readonly kind: OrphanKind;
+  /** Its name: a path, a unit, an interface or a process id. */
+  readonly what: string;
+  /** Why it has no owner, in words. */
+  readonly why: string;
+  /** Whether n3x made it. */
+  readonly ours: boolean;
+}
+
+/** Options of a search. */
+export interface OrphanContext {
+  readonly layout: Layout;
+  readonly stateDir: string;
+  readonly gcrootsDir: string;
+  readonly exec: Exec;
+  /** Whether to search systemd's units. */
+  readonly systemd: boolean;
+  /** Directory of unit changes that last until the next boot. */
+  readonly runtimeUnits: string;
+  /** Directory in which the kernel lists network interfaces. */
+  readonly interfacesDir: string;
+}
+
+const CALL_TIMEOUT_MS = 30_000;
+/** Names that the cluster gives to VM interfaces. */
+const OUR_INTERFACE = /^n3x[0-9a-z]+x\d+$/;
+/** Temporary directories that n3x makes while it creates or removes a VM. */
+const OUR_DIRECTORY = /^\.(.+)\.(?:new|removed)$/;
+const ROOT = /^(?:booted-|old-|\.source-)?(.+)$/;
+
+/**
+ * Finds everything without an owner. Skips `busy`, the VMs with an action in progress, and `interfaces`, the ones that
+ * the cluster has assigned to VMs of this host.
+ */
+export async function findOrphans(
+  context: OrphanContext,
+  busy: ReadonlySet<string>,
+  interfaces: ReadonlySet<string>,
+): Promise<Orphan[]> {
+  const parts = [
+    await strayProcesses(context),
+    context.systemd ? await strayUnits(context) : [],
+    context.systemd ? await strayUnitSettings(context) : [],
+    await strayInterfaces(context, interfaces),
+    await strayRoots(context),
+    await strayDirectories(context, busy),
+  ];
+  return parts.flat();
+}
+
+/** Removes one of them. Rejects with the system's error, or with the message of the tool that it uses. */
+export async function clean(context: OrphanContext, orphan: Orphan): Promise<void> {
+  const run = async (argv: readonly [string, ...string[]]) => {
+    const { code, stderr, spawnError } = await context.exec(argv, { timeoutMs: CALL_TIMEOUT_MS });
+    if (code !== 0) throw new Error(`${argv.join(' ')}: ${spawnError ?? (stderr.trim() || `exit code ${code}`)}`);
+  };
+  switch (orphan.kind) {
+    case 'process':
+      // If the process has ended since it was found, there is nothing to do.
+      signalProcess(Number(orphan.what), 'SIGKILL');
+      return;
+    case 'unit':
+      await run(['systemctl', 'stop', orphan.what]);
+      await context.exec(['systemctl', 'reset-failed', orphan.what], { timeoutMs: CALL_TIMEOUT_MS });
+      return;
+    case 'unitSettings':
+      await restoreUnit(context.runtimeUnits, orphan.what);
+      await run(['systemctl', 'daemon-reload']);
+      return;
+    case 'interface':
+      await run(['ip', 'link', 'delete', orphan.what]);
+      return;
+    case 'root':
+    case 'directory':
+    case 'image':
+      await rm(orphan.what, { recursive: true, force: true });
+      return;
+  }
+}
+
+/** Processes that n3x started for a VM whose directory no longer exists. */
+async function strayProcesses({ stateDir }: OrphanContext): Promise<Orphan[]> {
+  const found = await findStrayProcesses(stateDir);
+  return found.map(({ pid, directory }) => ({
+    ...{ kind: 'process', what: String(pid), ours: true },
+    why: `n3x started it in ${directory}, which no longer exists`,
+  }));
+}
+
+async function strayUnits({ layout, exec }: OrphanContext): Promise<Orphan[]> {
+  const listed = await exec(
+    ['systemctl', 'list-units', '--all', '--plain', '--no-legend', '--no-pager', 'microvm@*.service'],
+    { timeoutMs: CALL_TIMEOUT_MS },
+  );
+  const orphans: Orphan[] = [];
+  for (const line of listed.stdout.split('\n')) {
+    const [unit = '', , active] = line.trim().split(/\s+/);
+    const name = /^microvm@(.+)\.service$/.exec(unit)?.[1];
+    if (name === undefined || active === 'inactive' || (await hasDirectory(layout, name))) continue;
+    orphans.push({ kind: 'unit', what: unit, why: `is ${active}, but there is no microVM ${name}`, ours: false });
+  }
+  return orphans;
+}
+
+async function strayUnitSettings({ layout, runtimeUnits }: OrphanContext): Promise<Orphan[]> {
+  const orphans: Orphan[] = [];
+  for (const entry of await entriesOf(runtimeUnits)) {
+    const name = /^microvm@(.+)\.service\.d$/.exec(entry)?.[1];
+    if (name === undefined || !(await exists(join(runtimeUnits, entry, '50-n3x.conf')))) continue;
+    const claim = (await hasDirectory(layout, name)) ? await layout.claim(name) : { kind: 'free' as const };
+    if (claim.kind === 'managed' || (claim.kind === 'foreign' && claim.left !== undefined)) continue;
+    const why = `changes the unit of ${name}, which n3x does not manage`;
+    orphans.push({ kind: 'unitSettings', what: `microvm@${name}.service`, why, ours: true });
+  }
+  return orphans;
+}
+
+/** Interfaces with a name from n3x that belong to no runner of this host. */
+async function strayInterfaces(
+  { layout, interfacesDir }: OrphanContext,
+  given: ReadonlySet<string>,
+): Promise<Orphan[]> {
+  const names = (await entriesOf(interfacesDir)).filter((name) => OUR_INTERFACE.test(name));
+  if (names.length === 0) return [];
+  const owned = new Set(given);
+  for (const name of await layout.names()) {
+    for (const link of ['current', 'booted', 'old'] as const) {
+      const runner = await layout.readLink(name, link);
+      if (runner !== undefined) for (const id of (await readRunner(runner)).interfaces) owned.add(id);
+    }
+  }
+  const free: string[] = [];
+  for (const name of names) if (!owned.has(name) && !(await hasCarrier(interfacesDir, name))) free.push(name);
+  return free.map((what) => ({
+    kind: 'interface',
+    what,
+    why: 'no microVM on this host has an interface with this name',
+    ours: true,
+  }));
+}
+
+/** Whether a process has the interface open, as a hypervisor has its tap. */
+async function hasCarrier(interfacesDir: string, name: string): Promise<boolean> {
+  try {
+    return (await readFile(join(interfacesDir, name, 'carrier'), 'utf8')).trim() === '1';
+  } catch (error) {
+    // The kernel answers EINVAL while the interface is down.
+    if (isMissing(error) || hasCode(error, 'EINVAL')) return false;
+    throw error;
+  }
+}
+
+/** Dangling links that once protected runners from the garbage collector. */
+async function strayRoots({ gcrootsDir, stateDir }: OrphanContext): Promise<Orphan[]> {
+  const orphans: Orphan[] = [];
+  for (const entry of await entriesOf(gcrootsDir)) {
+    const path = join(gcrootsDir, entry);
+    const target = await readlink(path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'EINVAL' || isMissing(error)) return undefined;
+      throw error;
+    });
+    const name = ROOT.exec(entry)?.[1] ?? entry;
+    // A link that points elsewhere does not belong to this state directory.
+    if (target === undefined || !target.startsWith(`${stateDir}/`) || (await exists(target))) continue;
+    // n3x and microvm.nix's own command make the same links, so the origin is unknown.
+    orphans.push({ kind: 'root', what: path, why: `points to a link of ${name} that no longer exists`, ours: false });
+  }
+  return orphans;
+}
+
+async function strayDirectories({ layout, stateDir }: OrphanContext, busy: ReadonlySet<string>): Promise<Orphan[]> {
+  const orphans: Orphan[] = [];
+  for (const entry of await entriesOf(stateDir)) {
+    const path = join(stateDir, entry);
+    const half = OUR_DIRECTORY.exec(entry)?.[1];
+    if (half !== undefined) {
+      if (!busy.has(half)) {
+        orphans.push({
+          kind: 'directory',
+          what: path,
+          why: `n3x was interrupted while it created or removed ${half}`,
+          ours: await layout.isOwn(half, path),
+        });
+      }
+      continue;
+    }
+    if (!(await layout.names()).includes(entry) || busy.has(entry)) continue;
+    const claim = await layout.claim(entry);
+    if (claim.kind !== 'foreign' || claim.left !== undefined) continue;
+    if ((await exists(join(path, 'current'))) || (await exists(join(path, 'toplevel')))) continue;
+    for (const image of (await entriesOf(path)).filter((file) => file.endsWith('.img'))) {
+      const why = `${entry} has no runner and is not managed by n3x, so nothing uses its image`;
+      orphans.push({ kind: 'image', what: join(path, image), why, ours: false });
+    }
+  }
+  return orphans;
+}
+
+async function hasDirectory(layout: Layout, name: string): Promise<boolean> {
+  return (await layout.names()).includes(name);
+}
+
+async function entriesOf(directory: string): Promise<string[]> {
+  try {
+    return (await readdir(directory)).sort();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * Connects a host to a port of its guest. Tries these ways in order: a vsock (for ssh only), a forwarded port, the guest's
+ * address, QEMU's user network.
+ */
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { Duplex } from 'node:stream';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { execPiped } from '../../../base/exec.ts';
+import { exists } from '../../../base/files.ts';
+import type { RunnerFacts } from '../../microvm/runner.ts';
+import { reachable } from '../probes/probe.ts';
+import { connectThroughQemu, qemuWays } from './qemu-forward.ts';
+
+/** The port on which sshd listens, on AF_VSOCK too (systemd-ssh-generator(8)). */
+const SSH_PORT = 22;
+/** Time limit in ms for each way. */
+const WAY_MS = 3_000;
+/** Exists if the kernel can connect to guests. Without it, a vsock would lead to the hypervisor of this host. */
+const VHOST_VSOCK = '/sys/class/misc/vhost-vsock';
+/** Hypervisors that offer the vsocks of their guest as a Unix socket, and its name (microvm.nix lib/runners). */
+const VSOCK_SOCKET: Readonly<Record<string, string>> = {
+  'cloud-hypervisor': 'notify.vsock',
+  firecracker: 'notify.vsock',
+};
+
+/** Facts about a VM that runs on this host. */
+export interface GuestPortContext {
+  readonly vm: Pick<DriverVm, 'name' | 'spec' | 'allocation'>;
+  /** Its state directory, which is also the working directory of its hypervisor. */
+  readonly directory: string;
+  readonly pid: number;
+  readonly runner: RunnerFacts;
+  /** Where the kernel shows its vsock device. */
+  readonly vhostVsock?: string;
+}
+
+/** Opens a connection to a TCP port of the guest. Rejects with `N3X_UNREACHABLE`, which says why each way failed. */
+export async function openGuestPort(context: GuestPortContext, port: number): Promise<Duplex> {
+  const failures: string[] = [];
+  for (const [way, open] of waysTo(context, port)) {
+    try {
+      return await open();
+    } catch (error) {
+      failures.push(`${way}: ${describeError(error)}`);
+    }
+  }
+  const { name } = context.vm;
+  const { vsockCid, hypervisor } = context.runner;
+  const lacksVsock = vsockCid === undefined && hypervisor !== 'stratovirt';
+  const why = failures.join('; ') || 'its host knows no address of the guest';
+  throw new N3xError('N3X_UNREACHABLE', `port ${port} of VM ${name} cannot be reached: ${why}`, {
+    details: { name, port, ways: failures, ...(lacksVsock ? { lacksVsock } : {}) },
+  });
+}
+
+type Way = readonly [name: string, open: () => Promise<Duplex>];
+
+function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
+  const { vm, directory, pid, runner } = context;
+  const { hypervisor = '', vsockCid } = runner;
+  const muxer = VSOCK_SOCKET[hypervisor];
+  if (port === SSH_PORT && vsockCid !== undefined) {
+    yield muxer === undefined
+      ? ['vsock', () => throughKernel(vsockCid, port, context.vhostVsock ?? VHOST_VSOCK)]
+      : ['vsock', () => throughMuxer(join(directory, muxer), port)];
+  }
+  const { source } = vm.spec;
+  if (source.kind === 'inline') {
+    const at = source.forwards.findIndex(({ protocol, guestPort }) => protocol === 'tcp' && guestPort === port);
+    const forwarded = vm.allocation.hostPorts[at];
+    if (forwarded !== undefined) yield ['forwarded port', () => dial({ host: '127.0.0.1', port: forwarded })];
+  }
+  for (const host of reachable(vm)) yield [host, () => dial({ host, port })];
+  if (hypervisor === 'qemu' || hypervisor === '') {
+    yield [
+      'user network',
+      async () => {
+        const ways = await qemuWays(pid);
+        if (typeof ways === 'string') throw new Error(ways);
+        return await connectThroughQemu(ways, port);
+      },
+    ];
+  }
+}
+
+/** Connects a socket within the time limit. */
+function dial(target: { readonly host: string; readonly port: number } | { readonly path: string }): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(target);
+    const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${WAY_MS / 1000} s`)), WAY_MS);
+    const failed = (error: NodeJS.ErrnoException) => {
+      clearTimeout(timer);
+      reject(error);
+    };
+    socket.once('error', failed);
+    socket.once('connect', () => {
+      clearTimeout(timer);
+      socket.removeListener('error', failed);
+      // After this, an error simply ends the stream.
+      socket.on('error', () => socket.destroy());
+      resolve(socket);
+    });
+  });
+}
+
+/**
+ * cloud-hypervisor and firecracker offer the guest's vsocks as a Unix socket. The client writes `CONNECT` and the port. The answer is
+ * `OK` and the port of the host's end; if no process listens in the guest, the socket closes (firecracker's docs/vsock.md).
+ */
+async function throughMuxer(path: string, port: number): Promise<Duplex> {
+  const socket = await dial({ path });
+  socket.write(`CONNECT ${port}\n`);
+  const line = await firstLine(socket);
+  if (/^OK \d+$/.test(line)) return socket;
+  socket.destroy();
+  throw new Error(line === '' ? 'nobody listens in the guest' : `the hypervisor answered "${line}"`);
+}
+
+/** Reads up to the first newline and not a byte further. If the stream ends first, returns the unfinished line. */
+function firstLine(stream: Socket): Promise<string> {
+  return new Promise((resolve) => {
+    let text = '';
+    const timer = setTimeout(() => stream.destroy(), WAY_MS);
+    const finish = () => {
+      clearTimeout(timer);
+      stream.removeListener('readable', read);
+      stream.removeListener('close', finish);
+      stream.removeListener('end', finish);
+      stream.removeListener('error', finish);
+      resolve(text);
+    };
+    const read = () => {
+      for (let byte: Buffer | null = stream.read(1); byte !== null; byte = stream.read(1)) {
+        if (byte[0] === 0x0a) return finish();
+        text += byte.toString('latin1');
+      }
+    };
+    stream.on('readable', read);
+    stream.once('close', finish);
+    stream.once('end', finish);
+    stream.once('error', finish);
+  });
+}
+
+/** The other hypervisors use the kernel's vsocks. Node does not support them, so socat makes the connection. */
+async function throughKernel(cid: number, port: number, device: string): Promise<Duplex> {
+  if (!(await exists(device))) throw new Error('this host has no vhost-vsock device');
+  const child = execPiped(['socat', '-d', '-d', 'STDIO', `VSOCK-CONNECT:${cid}:${port}`]);
+  const stream = Duplex.from({ readable: child.stdout, writable: child.stdin });
+  // An error simply ends the stream.
+  stream.on('error', () => stream.destroy());
+  stream.once('close', () => child.kill());
+  return await new Promise((resolve, reject) => {
+    let said = '';
+    const fail = (why: string) => {
+      clearTimeout(timer);
+      stream.destroy();
+      reject(new Error(why));
+    };
+    const timer = setTimeout(() => fail(`no answer within ${WAY_MS / 1000} s`), WAY_MS);
+    child.once('error', (error: NodeJS.ErrnoException) =>
+      fail(error.code === 'ENOENT' ? 'socat is not in the PATH of n3xd' : describeError(error)),
+    );
+    // Not `exit`: that may come before the last words on standard error.
+    child.once('close', () => fail(/ E (.*)/.exec(said)?.[1] ?? 'socat ended'));
+    child.stderr.on('data', (chunk: Buffer) => {
+      if (said.length < 4096) said += chunk.toString();
+      // socat prints this last, right before it carries bytes.
+      if (!said.includes('starting data transfer loop')) return;
+      clearTimeout(timer);
+      resolve(stream);
+    });
+  });
+}

@@ -1,0 +1,140 @@
+/** Probes the guest of one process until it is ready, and afterwards checks its health. */
+import { healthOf, healthProbe } from '@n3x/core/model/care';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { bootMs } from '../../../base/boot-clock.ts';
+import { pause } from '../../../base/waiting.ts';
+import { type Answer, ask, type ProbeContext } from './probe.ts';
+
+/** Pauses between two attempts, in ms. They are short at first, to notice a fast boot quickly. */
+const FIRST_PAUSE_MS = 50;
+const LONGEST_PAUSE_MS = 1000;
+const PAUSE_GROWTH = 1.2;
+/** Minimum time in ms between reports in which only the text differs. Each is a line in the cluster's log. */
+const SAID_EVERY_MS = 10_000;
+
+/** The condition of a process's guest. */
+export interface Condition {
+  /** Whether it has been seen ready. */
+  readonly ready: boolean;
+  readonly unhealthy: boolean;
+  /** The last error of the deciding probe. Absent when nothing is wrong, or when it has been silent for long. */
+  readonly said?: string;
+}
+
+/** The condition of a guest before its first probe. */
+export const UNASKED: Condition = { ready: false, unhealthy: false };
+
+/** Options of a loop. */
+export interface ProbeLoopOptions {
+  readonly vm: DriverVm;
+  readonly context: ProbeContext;
+  /** Condition known from an earlier daemon. */
+  readonly from: Condition;
+  /** Start of the process on the boot clock, in ms. */
+  readonly startedAtMs: number;
+  /** Called at each change. */
+  readonly onChange: (condition: Condition) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+/** A running loop. */
+export class ProbeLoop {
+  readonly #options: ProbeLoopOptions;
+  readonly #abort = new AbortController();
+  #condition: Condition;
+  #saidAtMs: number;
+
+  constructor(options: ProbeLoopOptions) {
+    this.#options = options;
+    this.#condition = options.from;
+    // Errors during the boot are expected, so do not report them at first.
+    this.#saidAtMs = performance.now();
+    void this.#run();
+  }
+
+  /** The current condition of the guest. */
+  get condition(): Condition {
+    return this.#condition;
+  }
+
+  /** Ends the loop, which then reports nothing more. */
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { vm } = this.#options;
+    const wasReady = this.#condition.ready;
+    if (!wasReady) await this.#untilReady();
+    const probe = healthProbe(vm.spec);
+    if (probe === undefined || this.#abort.signal.aborted) return;
+    // If the readiness probe asked the same, it has just been answered. So the health probe can wait.
+    const answered = !wasReady && JSON.stringify(probe) === JSON.stringify(vm.spec.readiness);
+    await this.#whileItRuns(answered);
+  }
+
+  async #untilReady(): Promise<void> {
+    const { signal } = this.#abort;
+    const { readiness } = this.#options.vm.spec;
+    for (let wait = FIRST_PAUSE_MS; !signal.aborted; wait = Math.min(LONGEST_PAUSE_MS, wait * PAUSE_GROWTH)) {
+      const answer = await this.#ask(readiness);
+      if (signal.aborted) return;
+      if (answer.ok) {
+        this.#become({ ready: true, unhealthy: false });
+        return;
+      }
+      this.#said(answer.said);
+      await pause(wait, signal);
+    }
+  }
+
+  async #whileItRuns(answered: boolean): Promise<void> {
+    const { vm, startedAtMs } = this.#options;
+    const { signal } = this.#abort;
+    const health = healthOf(vm.spec);
+    const probe = healthProbe(vm.spec);
+    if (probe === undefined) return;
+    /** Whether it was ever healthy. Until then, failures count only after its startup time. */
+    let wasWell = answered;
+    let failures = 0;
+    let successes = 0;
+    if (answered) await pause(health.intervalSeconds * 1000, signal);
+    while (!signal.aborted) {
+      const answer = await this.#ask(probe);
+      if (signal.aborted) return;
+      if (answer.ok) {
+        wasWell = true;
+        failures = 0;
+        successes += 1;
+        if (this.#condition.unhealthy && successes >= health.successes) this.#become({ ready: true, unhealthy: false });
+      } else {
+        successes = 0;
+        if (wasWell || bootMs() - startedAtMs >= vm.spec.readyTimeoutSeconds * 1000) failures += 1;
+        if (this.#condition.unhealthy) this.#said(answer.said);
+        else if (failures >= health.failures) this.#become({ ready: true, unhealthy: true, said: answer.said });
+      }
+      await pause(health.intervalSeconds * 1000, signal);
+    }
+  }
+
+  async #ask(probe: DriverVm['spec']['readiness']): Promise<Answer> {
+    const { vm, context, onError } = this.#options;
+    try {
+      return await ask(probe, vm, context, healthOf(vm.spec).timeoutSeconds * 1000);
+    } catch (error) {
+      onError(error);
+      return { ok: false, said: 'the probe failed, see the log of n3xd' };
+    }
+  }
+
+  #said(said: string): void {
+    if (said === this.#condition.said || performance.now() - this.#saidAtMs < SAID_EVERY_MS) return;
+    this.#become({ ...this.#condition, said });
+  }
+
+  #become(condition: Condition): void {
+    this.#condition = condition;
+    this.#saidAtMs = performance.now();
+    this.#options.onChange(condition);
+  }
+}

@@ -1,0 +1,40 @@
+/** `killed.json`, in a VM's state directory: its last stop had to kill it. Earlier versions of n3xd ignore the file. */
+import { rm } from 'node:fs/promises';
+import { type Killed, killedSchema } from '@n3x/core/model/killed';
+import { isFull } from '../../../base/files.ts';
+import type { Layout } from '../../microvm/layout.ts';
+
+const FILE = 'killed.json';
+
+/** How the last stop killed the VM. Undefined if it did not. */
+export async function readKilled(layout: Layout, name: string): Promise<Killed | undefined> {
+  const text = await layout.readFile(name, FILE);
+  if (text === undefined) return undefined;
+  try {
+    return killedSchema.parse(JSON.parse(text));
+  } catch {
+    // A crash of the host may leave it empty.
+    return undefined;
+  }
+}
+
+/** Call this when the stop of a running process begins. */
+export async function forgetKilled(layout: Layout, name: string): Promise<void> {
+  await rm(layout.path(name, FILE), { force: true });
+}
+
+/** Call this before the signal, so that whoever sees the VM stopped also sees how. A limit of 0 asks for the kill. */
+export async function noteKilled(
+  layout: Layout,
+  name: string,
+  { pid, asked, limitMs }: { readonly pid: number; readonly asked: boolean; readonly limitMs: number },
+): Promise<void> {
+  if (limitMs === 0) return;
+  const killed: Killed = { cause: asked ? 'timeout' : 'unasked', seconds: Math.ceil(limitMs / 1000), pid };
+  try {
+    await layout.writeFile(name, FILE, `${JSON.stringify(killed)}\n`);
+  } catch (error) {
+    // A full disk must not keep a VM from stopping. The journal still has the kill.
+    if (!isFull(error)) throw error;
+  }
+}

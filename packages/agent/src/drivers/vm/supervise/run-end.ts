@@ -1,0 +1,69 @@
+/**
+ * Records the end of a VM's run in its state directory. If the dead-man's switch killed the VM, the marker gets no exit, since no
+ * restart policy may count it. A file then says why the VM ended, until its next start.
+ */
+import { rm } from 'node:fs/promises';
+import { exists, isFull } from '../../../base/files.ts';
+import { ticksMs } from '../../../base/process-identity.ts';
+import type { FenceDirectory } from '../../fence/fence-directory.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import type { Run } from '../../microvm/marker.ts';
+
+/** Name of that file, in the VM's state directory. */
+const LEASE_LOST_FILE = 'lease-lost';
+
+/** Steps, in ms, of the times at which processes start. */
+const CLOCK_STEP_MS = 10;
+
+/** How a process ended, as far as anybody saw it. */
+export interface Exit {
+  readonly code: number | null;
+  readonly signal: string | null;
+}
+
+/** Whether the dead-man's switch ended the last process of a VM. */
+export async function hasLostLease(layout: Layout, name: string): Promise<boolean> {
+  return await exists(layout.path(name, LEASE_LOST_FILE));
+}
+
+/** Forgets that it did. */
+export async function forgetLostLease(layout: Layout, name: string): Promise<void> {
+  await rm(layout.path(name, LEASE_LOST_FILE), { force: true });
+}
+
+/** The run of a VM is over. `exit` is missing if n3xd stopped it, or its host lost power. May be repeated. */
+export async function noteEnd(
+  { layout, fence }: { readonly layout: Layout; readonly fence: FenceDirectory },
+  name: string,
+  run: Run,
+  exit: Exit | undefined,
+): Promise<void> {
+  const isFenced = exit !== undefined && (await wasFenced(layout, fence, run));
+  if (isFenced) await noteLostLease(layout, name);
+  else await forgetLostLease(layout, name);
+  await layout.noteMarker(name, (marker) => {
+    if (marker.run?.id !== run.id) return marker;
+    const isOwn = exit !== undefined && !isFenced && !marker.run.stopping;
+    return { ...marker, run: null, ...(isOwn ? { lastExit: { ...exit, atMs: layout.markerMs() } } : {}) };
+  });
+}
+
+async function wasFenced(
+  layout: Layout,
+  fence: FenceDirectory,
+  { pid, startTicks, startedAtMs }: Run,
+): Promise<boolean> {
+  if (pid === null) return false;
+  // If the process ended before n3xd read its start time, it is only known to have started after this.
+  const sinceMs = layout.sinceBoot(startedAtMs) - CLOCK_STEP_MS;
+  return await fence.hasEnded(pid, (ticks) => (startTicks === null ? ticksMs(ticks) >= sinceMs : ticks === startTicks));
+}
+
+async function noteLostLease(layout: Layout, name: string): Promise<void> {
+  try {
+    await layout.writeFile(name, LEASE_LOST_FILE, '');
+  } catch (error) {
+    // A full disk must not keep the end from being recorded; only the reason is lost.
+    if (!isFull(error)) throw error;
+  }
+}

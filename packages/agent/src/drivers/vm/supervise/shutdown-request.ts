@@ -1,0 +1,73 @@
+/**
+ * Asks a guest to shut down, through its runner's own script. This handles three traps of real runners and guests. Some
+ * scripts wait for their standard input to end (microvm.nix before its pull request 578), so it stays open. Some wait
+ * for the process in `MAINPID`, which only systemd would set. A guest that is still booting misses its power button, so
+ * the request is repeated.
+ */
+import { join } from 'node:path';
+import { childEnvironment, type Exec } from '../../../base/exec.ts';
+import { exists } from '../../../base/files.ts';
+import { pause } from '../../../base/waiting.ts';
+
+/**
+ * Time in ms between two requests, at first and at most. The gap is large enough that no guest takes a repeat for a
+ * forced shutdown.
+ */
+const FIRST_REPEAT_MS = 3000;
+const LONGEST_REPEAT_MS = 15_000;
+const REPEAT_GROWTH = 1.5;
+
+/**
+ * Runs the runner's shutdown script repeatedly until `timeoutMs` have passed. Returns a function that stops this.
+ * Undefined when the runner has no script, because its hypervisor has no graceful shutdown. Only the end of the process
+ * shows that the guest complied.
+ */
+export async function requestShutdown(
+  exec: Exec,
+  directory: string,
+  runner: string,
+  pid: number,
+  timeoutMs: number,
+): Promise<AbortController | undefined> {
+  const script = join(runner, 'bin/microvm-shutdown');
+  if (!(await exists(script))) return undefined;
+  const abort = new AbortController();
+  void repeat(exec, script, { directory, pid, timeoutMs, signal: abort.signal });
+  return abort;
+}
+
+/** Why a guest was killed, for the log: it was `asked` to shut down but did not, or could not be asked. */
+export function whyHard(asked: boolean): { readonly message: string } {
+  return {
+    message: asked
+      ? 'it did not shut down in time'
+      : 'it was not asked to shut down: its shutdown time is 0, or its runner has no bin/microvm-shutdown, as with kvmtool, stratovirt and alioth',
+  };
+}
+
+async function repeat(
+  exec: Exec,
+  script: string,
+  options: {
+    readonly directory: string;
+    readonly pid: number;
+    readonly timeoutMs: number;
+    readonly signal: AbortSignal;
+  },
+): Promise<void> {
+  const { directory, pid, timeoutMs, signal } = options;
+  const deadline = performance.now() + timeoutMs;
+  for (let every = FIRST_REPEAT_MS; !signal.aborted; every = Math.min(LONGEST_REPEAT_MS, every * REPEAT_GROWTH)) {
+    const next = performance.now() + every;
+    // A script that still waits is ended before the next one. Some hypervisors listen to only one client.
+    await exec([script], {
+      cwd: directory,
+      env: childEnvironment({ MAINPID: String(pid) }),
+      timeoutMs: every,
+      stdin: 'open',
+      signal,
+    });
+    if (next >= deadline) return;
+    await pause(Math.max(0, next - performance.now()), signal);
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Starts and stops runners, either from n3xd itself (`direct`) or through the units of microvm.nix's host module
+ * (`systemd`).
+ */
+import type { Readable, Writable } from 'node:stream';
+import type { TailOptions } from '../../../base/log-file.ts';
+import type { Marker, Run, StartCause } from '../../microvm/marker.ts';
+import type { Answer } from '../probes/probe.ts';
+
+/** What of a VM's spec and lease decides how its process is watched. */
+export type UnitRules = Pick<StartCause, 'fenced' | 'notified'>;
+
+/** The two kinds of supervisors. */
+export type SupervisorKind = 'direct' | 'systemd';
+
+/** A VM's process, verified to be the started one. */
+export interface RunningProcess {
+  readonly pid: number;
+  /** As in its marker. For display, and to tell it from another process. */
+  readonly startedAtMs: number;
+}
+
+/** Starts, stops and finds the processes of VMs. Methods reject with a `DriverFailure` or a system error. */
+export interface Supervisor {
+  readonly kind: SupervisorKind;
+  /**
+   * Starts the `current` runner. Resolves once its process runs. If `cause.fenced`, the dead-man's switch is told about
+   * the VM before the process exists.
+   */
+  start(name: string, runner: string, cause: StartCause): Promise<void>;
+  /**
+   * Asks the guest to shut down, and kills it after `timeoutMs`, or immediately with 0. `limitMs` tells the limit that
+   * applies by now, so that a user can shorten it for a guest that hangs. Resolves once nothing of it runs.
+   */
+  stop(name: string, timeoutMs: number, limitMs?: () => number): Promise<void>;
+  /** The process of a VM, found by inspecting the host. */
+  inspect(name: string, marker: Marker): Promise<RunningProcess | undefined>;
+  /** Whether the guest's systemd has reported that it is ready, and not that it is stopping. */
+  notified(name: string): Promise<Answer>;
+  /** The process of a microVM that n3x does not manage. Rejects when the process is ambiguous. */
+  findForeign(name: string): Promise<RunningProcess | undefined>;
+  /** Takes over the process of a VM that n3x starts to manage. Undefined when none runs. */
+  takeOver(name: string, fenced: boolean): Promise<Run | undefined>;
+  /** Releases the process of a VM that n3x no longer manages. The process keeps running. */
+  letGo(name: string, run: Run | null): Promise<void>;
+  /**
+   * Restores the registration of a running VM with the dead-man's switch, in case the host has lost it. Call it
+   * repeatedly.
+   */
+  keepFenced(name: string, marker: Marker, rules: UnitRules): Promise<void>;
+  /** Removes the host's settings for a VM that is being removed. */
+  forget(name: string): Promise<void>;
+  /** The console output since the current start. Only the end of it when it is long. */
+  consoleText(name: string, marker: Marker): Promise<string>;
+  /** The console's log. */
+  readConsole(name: string, options: TailOptions): AsyncIterable<Uint8Array>;
+  /** The console itself. `input` is null when the console is read-only. */
+  openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }>;
+  /** Limits the size of the console's log. */
+  tend(name: string): Promise<void>;
+}

@@ -1,0 +1,490 @@
+/**
+ * Supervises runners through the units of microvm.nix's host module: `microvm@<name>.service` and its helpers. Units
+ * are started and stopped but never enabled, because only n3xd starts its VMs.
+ */
+
+import { join } from 'node:path';
+import { PassThrough, Readable, type Writable } from 'node:stream';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { type Exec, exec, type RunResult } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists } from '../../../base/files.ts';
+import { type TailOptions, tailLogs } from '../../../base/log-file.ts';
+import { readBootId, readProcess } from '../../../base/process-identity.ts';
+import { pause } from '../../../base/waiting.ts';
+import type { FenceDirectory } from '../../fence/fence-directory.ts';
+import { RUNTIME_UNITS } from '../../fence/fence-directory.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
+import {
+  beginConsole,
+  CONSOLE_LOG,
+  consoleEnd,
+  isConsoleKept,
+  openInput,
+  takesInput,
+  withConsole,
+} from '../console/console.ts';
+import { type Answer, no } from '../probes/probe.ts';
+import { forgetKilled, noteKilled } from './killed-file.ts';
+import { NotifyingRunners } from './notifying-runners.ts';
+import { type Exit, noteEnd } from './run-end.ts';
+import { requestShutdown, whyHard } from './shutdown-request.ts';
+import type { RunningProcess, Supervisor, SupervisorKind, UnitRules } from './supervisor.ts';
+import { changeUnit, restoreUnit } from './unit-drop-in.ts';
+import { exitOf, isOver, type UnitState } from './unit-state.ts';
+
+const CALL_TIMEOUT_MS = 30_000;
+/** Helper units that prepare something on the host for a VM. While one is active, its script does not run again. */
+const HELPERS = [
+  'microvm-tap-interfaces',
+  'microvm-macvtap-interfaces',
+  'microvm-pci-devices',
+  'microvm-virtiofsd',
+] as const;
+/** Time limits in ms: for a unit with its helpers until its process runs, and for a killed unit to end. */
+const START_MS = 60_000;
+const GONE_MS = 30_000;
+const POLL_MS = 100;
+const CONSOLE_LINES = 2000;
+/** Maximum number of bytes buffered for a slow reader of the journal. */
+const FOLLOW_BUFFER_BYTES = 8 * 1_048_576;
+/** One day. A signal ends the following of a journal earlier. */
+const FOLLOW_MS = 86_400_000;
+
+/** The chosen supervisor, and why. */
+export interface SupervisorChoice {
+  readonly kind: SupervisorKind;
+  readonly reason: string;
+}
+
+/**
+ * Chooses the supervisor. `auto` chooses systemd when it is the init and microvm.nix's host module serves this state
+ * directory. Throws `N3X_CONFIG` when the configuration demands `systemd` and it cannot work.
+ */
+export async function resolveSupervisor(
+  wanted: 'auto' | SupervisorKind,
+  stateDir: string,
+  environment: { readonly exec?: Exec; readonly booted?: () => Promise<boolean> } = {},
+): Promise<SupervisorChoice> {
+  if (wanted === 'direct') return { kind: 'direct', reason: 'configured' };
+  const missing = await whyNoSystemd(stateDir, environment.exec ?? exec, environment.booted ?? isSystemdInit);
+  if (missing === undefined) return { kind: 'systemd', reason: "microvm.nix's host module serves the state directory" };
+  if (wanted === 'auto') return { kind: 'direct', reason: missing };
+  throw new N3xError(ERROR_CODES.config, `microvm.supervisor is systemd, but ${missing}`);
+}
+
+async function isSystemdInit(): Promise<boolean> {
+  // sd_booted(3)
+  return await exists('/run/systemd/system');
+}
+
+async function whyNoSystemd(stateDir: string, run: Exec, booted: () => Promise<boolean>): Promise<string | undefined> {
+  if (!(await booted())) return 'systemd is not the init of this host';
+  const unit = await run(['systemctl', 'cat', '--no-pager', 'microvm@.service'], { timeoutMs: CALL_TIMEOUT_MS });
+  if (unit.code !== 0) return "there is no microvm@.service: this host does not use microvm.nix's host module";
+  if (!unit.stdout.includes(`${stateDir}/%i`)) return `microvm@.service does not serve the state directory ${stateDir}`;
+  return undefined;
+}
+
+/** Options of a systemd supervisor. */
+export interface SystemdSupervisorOptions {
+  readonly layout: Layout;
+  /** The dead-man's switch of the current membership. */
+  readonly fence: FenceDirectory;
+  readonly log: (event: string, fields: Readonly<Record<string, unknown>>) => void;
+  readonly exec?: Exec;
+  /** Directory of unit changes that last until the next boot. Default: systemd's own. */
+  readonly runtimeUnits?: string;
+}
+
+/** The systemd supervisor. */
+export class SystemdSupervisor implements Supervisor {
+  readonly kind = 'systemd';
+  readonly #layout: Layout;
+  readonly #options: SystemdSupervisorOptions;
+  readonly #log: SystemdSupervisorOptions['log'];
+  readonly #exec: Exec;
+  readonly #runtimeUnits: string;
+  readonly #starting = new Set<string>();
+  /** Whether runners notify systemd, by store path. */
+  readonly #notifying = new NotifyingRunners();
+
+  constructor(options: SystemdSupervisorOptions) {
+    this.#layout = options.layout;
+    this.#options = options;
+    this.#log = options.log;
+    this.#exec = options.exec ?? exec;
+    this.#runtimeUnits = options.runtimeUnits ?? RUNTIME_UNITS;
+  }
+
+  get #fence(): FenceDirectory {
+    return this.#options.fence;
+  }
+
+  async start(name: string, runner: string, cause: StartCause): Promise<void> {
+    this.#starting.add(name);
+    try {
+      // Before any of its processes can run.
+      if (cause.fenced) await this.#fence.listUnit(unitOf(name));
+      else await this.#fence.unlistUnit(unitOf(name));
+      const run: Run = {
+        id: '',
+        supervisor: 'systemd',
+        pid: null,
+        startTicks: null,
+        bootId: await readBootId(),
+        startedAtMs: this.#layout.markerMs(),
+        restarts: cause.restarts,
+        runner,
+        consoleOffset: 0,
+        stopping: false,
+        readySeen: false,
+      };
+      await beginConsole(this.#layout.directory(name));
+      await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
+      await this.#forbidRestarts(name, cause);
+      const { conditionAt } = await this.#show(name);
+      // A unit that failed too often refuses to start.
+      await this.#systemctl(['reset-failed', unitOf(name)]);
+      const started = await this.#systemctl(['start', '--no-block', unitOf(name)]);
+      const why = started.code === 0 ? await this.#waitStarted(name, conditionAt) : started.stderr.trim();
+      if (why !== undefined) {
+        await this.#systemctl(['stop', '--no-block', unitOf(name)]);
+        // It stays registered with the dead-man's switch, because some of its processes may still be ending.
+        await this.#over(name, undefined);
+        throw new DriverFailure('StartFailed', `${unitOf(name)} does not start: ${why}`, true);
+      }
+    } finally {
+      this.#starting.delete(name);
+    }
+  }
+
+  async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs): Promise<void> {
+    await this.#layout.noteMarker(name, (marker) => ({
+      ...marker,
+      run: marker.run === null ? null : { ...marker.run, stopping: true },
+    }));
+    const unit = await this.#show(name);
+    const booted = await this.#layout.readLink(name, 'booted');
+    let asked = false;
+    if (unit.mainPid > 0) await forgetKilled(this.#layout, name);
+    if (unit.mainPid > 0 && booted !== undefined && timeoutMs > 0) {
+      // Ask here and not in ExecStop. There the script's standard input is /dev/null, so older runners return
+      // immediately, and systemd then kills the guest.
+      const directory = this.#layout.directory(name);
+      const request = await requestShutdown(this.#exec, directory, booted, unit.mainPid, timeoutMs);
+      asked = request !== undefined;
+      if (request !== undefined) {
+        await this.#waitFor(name, limitMs, (state) => state.mainPid !== unit.mainPid);
+        request.abort();
+      }
+    }
+    // The stop job may end the process by itself, so look before it.
+    if (unit.mainPid > 0 && (await this.#show(name)).mainPid === unit.mainPid) {
+      await noteKilled(this.#layout, name, { pid: unit.mainPid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
+    }
+    // With a stop job queued, systemd does not restart the unit, however its process ends.
+    await this.#systemctl(['stop', '--no-block', unitOf(name)]);
+    if ((await this.#show(name)).mainPid > 0) {
+      this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...whyHard(asked) });
+      await this.#systemctl(['kill', '--signal=SIGKILL', unitOf(name)]);
+    }
+    if (
+      !(await this.#waitFor(
+        name,
+        () => GONE_MS,
+        (state) => isOver(state),
+      ))
+    ) {
+      throw new DriverFailure('StopFailed', `${unitOf(name)} does not stop`, true);
+    }
+    await this.#over(name, undefined);
+    await this.#fence.unlistUnit(unitOf(name));
+  }
+
+  async inspect(name: string, marker: Marker): Promise<RunningProcess | undefined> {
+    if (this.#starting.has(name)) return undefined;
+    const unit = await this.#show(name);
+    if (unit.mainPid > 0) {
+      const found = await this.#adopt(name, unit, marker);
+      if (found !== undefined) return found;
+    }
+    // While systemd waits to restart the unit's process, the run has not ended.
+    if (marker.run !== null && isOver(unit)) {
+      // A VM that a power loss of the host ended did not end on its own.
+      const isLost = marker.run.bootId !== (await readBootId());
+      await this.#over(name, isLost ? undefined : exitOf(unit));
+    }
+    return undefined;
+  }
+
+  async consoleText(name: string, marker: Marker): Promise<string> {
+    const directory = this.#layout.directory(name);
+    if (await isConsoleKept(directory, marker.run?.pid ?? 0)) return await consoleEnd(directory, 0);
+    // The journal has only whole lines, but it is the only source for a process that n3x did not start.
+    const invocation = marker.run?.id ?? '';
+    if (!/^[0-9a-f]{32}$/.test(invocation)) return '';
+    const argv = [
+      'journalctl',
+      '--no-pager',
+      '--output=cat',
+      `--lines=${CONSOLE_LINES}`,
+      `_SYSTEMD_INVOCATION_ID=${invocation}`,
+      `_SYSTEMD_UNIT=${unitOf(name)}`,
+    ] as const satisfies [string, ...string[]];
+    return (await this.#exec(argv, { timeoutMs: CALL_TIMEOUT_MS })).stdout;
+  }
+
+  async *readConsole(name: string, options: TailOptions): AsyncGenerator<Uint8Array> {
+    const { mainPid } = await this.#show(name);
+    const directory = this.#layout.directory(name);
+    const log = join(directory, CONSOLE_LOG);
+    const kept = mainPid > 0 ? await isConsoleKept(directory, mainPid) : await exists(log);
+    yield* kept ? tailLogs(log, options) : this.#readJournal(name, options);
+  }
+
+  #readJournal(name: string, options: TailOptions): AsyncIterable<Uint8Array> {
+    const output = new PassThrough();
+    const abort = new AbortController();
+    const signal = AbortSignal.any([options.signal, abort.signal]);
+    const argv: [string, ...string[]] = [
+      'journalctl',
+      '--no-pager',
+      '--output=cat',
+      `--unit=${unitOf(name)}`,
+      `--lines=${options.lines}`,
+      ...(options.follow ? ['--follow'] : []),
+    ];
+    void this.#exec(argv, {
+      timeoutMs: options.follow ? FOLLOW_MS : CALL_TIMEOUT_MS,
+      keepBytes: 4096,
+      signal,
+      onOutput: (chunk, stream) => {
+        if (stream === 'stdout') output.write(chunk);
+        if (output.writableLength > FOLLOW_BUFFER_BYTES) abort.abort();
+      },
+    }).then(() => output.end());
+    output.on('close', () => abort.abort());
+    return output;
+  }
+
+  async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
+    const { mainPid } = await this.#show(name);
+    const directory = this.#layout.directory(name);
+    // A process that microvm.nix or an earlier n3xd has started reads /dev/null.
+    const input = mainPid === 0 || (await takesInput(directory, mainPid)) ? await openInput(directory) : null;
+    return { input, output: Readable.from(this.readConsole(name, { lines: 20, follow: true, signal })) };
+  }
+
+  async notified(name: string): Promise<Answer> {
+    const { type, active } = await this.#show(name);
+    if (!type.startsWith('notify')) {
+      return no(
+        `notify: ${unitOf(name)} has type ${type}, so its runner does not forward notifications (cloud-hypervisor does, with a vsock id)`,
+      );
+    }
+    return active === 'active' || active === 'reloading' ? { ok: true } : no(`notify: ${unitOf(name)} is ${active}`);
+  }
+
+  async findForeign(name: string): Promise<RunningProcess | undefined> {
+    const { mainPid } = await this.#show(name);
+    return mainPid > 0 ? { pid: mainPid, startedAtMs: this.#layout.markerMs() } : undefined;
+  }
+
+  async takeOver(name: string, fenced: boolean): Promise<Run | undefined> {
+    if (fenced) await this.#fence.listUnit(unitOf(name));
+    await this.#forbidRestarts(name, { fenced });
+    const claim = await this.#layout.claim(name);
+    const unit = await this.#show(name);
+    if (claim.kind !== 'managed' || unit.mainPid === 0) return undefined;
+    await this.#adopt(name, unit, claim.marker);
+    return (await this.#layout.managed(name, claim.marker.uid)).run ?? undefined;
+  }
+
+  async letGo(name: string): Promise<void> {
+    await this.#fence.unlistUnit(unitOf(name));
+    // Restores the unit of microvm.nix, so that systemd restarts it automatically again.
+    await this.forget(name);
+  }
+
+  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<void> {
+    const { fenced } = rules;
+    const unit = unitOf(name);
+    if (fenced) await this.#listMain(name, run);
+    if (!fenced && this.#fence.knows('units', unit)) await this.#fence.unlistUnit(unit);
+    const why = await this.#changeUnit(name, rules);
+    if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
+  }
+
+  /** Tells the switch which process is the VM's, so that it can say whether it has ended that. */
+  async #listMain(name: string, run: Run | null): Promise<void> {
+    const unit = unitOf(name);
+    const main = run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
+    if (!this.#fence.knowsUnit(unit, main)) await this.#fence.listUnit(unit, main);
+  }
+
+  async forget(name: string): Promise<void> {
+    if (await restoreUnit(this.#runtimeUnits, unitOf(name))) await this.#systemctl(['daemon-reload']);
+  }
+
+  async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
+    const why = await this.#changeUnit(name, rules);
+    if (why === undefined) return;
+    await this.#over(name, undefined);
+    throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
+  }
+
+  /** Ensures that n3x's drop-in is in force. Returns the obstacle if it is not. */
+  async #changeUnit(name: string, { fenced, notified }: UnitRules): Promise<string | undefined> {
+    // If a daemon hangs between its decision and the start, the deadline may pass first. The gate then prevents the
+    // start.
+    const gate = fenced ? this.#fence.gate : undefined;
+    try {
+      const command = withConsole(this.#layout.directory(name), this.#layout.path(name, 'current/bin/microvm-run'));
+      const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
+      // Until the notification comes, systemd would kill the guest at a shutdown of the host, without `ExecStop=`.
+      const start = { gate, command, shutdown, notifies: notified === true && (await this.#notifies(name)) };
+      if (!(await changeUnit(this.#runtimeUnits, unitOf(name), start))) return undefined;
+      const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
+      if (code === 0) return undefined;
+      // Otherwise the next check would assume that systemd has loaded the file.
+      await restoreUnit(this.#runtimeUnits, unitOf(name));
+      return spawnError ?? stderr.trim();
+    } catch (error) {
+      return error instanceof Error ? error.message : String(error);
+    }
+  }
+
+  /** Whether the started runner, or the one about to start, reports the guest's condition to systemd. */
+  async #notifies(name: string): Promise<boolean> {
+    const runner = (await this.#layout.readLink(name, 'booted')) ?? (await this.#layout.readLink(name, 'current'));
+    if (runner === undefined) return false;
+    return await this.#notifying.has(runner);
+  }
+
+  async tend(): Promise<void> {
+    // The process next to the VM limits its log, and the journal limits itself.
+  }
+
+  /** Records the unit's process as the VM's run. Also after systemd has restarted it. */
+  async #adopt(name: string, unit: UnitState, marker: Marker): Promise<RunningProcess | undefined> {
+    const { run } = marker;
+    const stat = await readProcess(unit.mainPid);
+    if (stat === undefined) return undefined;
+    if (run?.id === unit.invocation && run.pid === unit.mainPid && run.startTicks === stat.startTicks) {
+      return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
+    }
+    const startedAtMs = this.#layout.markerMs();
+    const runner = (await this.#layout.readLink(name, 'booted')) ?? run?.runner ?? '';
+    const bootId = await readBootId();
+    const { run: noted } = await this.#layout.updateMarker(name, (before) => ({
+      ...before,
+      run: {
+        id: unit.invocation,
+        supervisor: 'systemd',
+        pid: unit.mainPid,
+        startTicks: stat.startTicks,
+        bootId,
+        startedAtMs,
+        restarts: before.restarts,
+        runner,
+        consoleOffset: 0,
+        stopping: before.run?.stopping ?? false,
+        readySeen: false,
+      },
+    }));
+    if (this.#fence.knows('units', unitOf(name))) await this.#listMain(name, noted);
+    return { pid: unit.mainPid, startedAtMs };
+  }
+
+  /** Why the unit does not start. Undefined once its process runs. */
+  async #waitStarted(name: string, checkedBefore: string): Promise<string | undefined> {
+    let last: UnitState | undefined;
+    // A result from before this start says nothing about it. systemd forgets a unit that has failed before and loads it
+    // again. Until its turn comes, its conditions count as unmet and were never checked.
+    const skipped = ({ conditionAt, conditionMet }: UnitState) =>
+      !conditionMet && conditionAt !== '0' && conditionAt !== checkedBefore;
+    // No process will start any more: the dead-man's switch stopped the unit, or a unit that it needs has failed.
+    const givenUp = (state: UnitState) => state.active === 'inactive' && !state.hasJob;
+    const started = await this.#waitFor(
+      name,
+      () => START_MS,
+      (state) => {
+        last = state;
+        return state.mainPid > 0 || state.active === 'failed' || skipped(state) || givenUp(state);
+      },
+    );
+    if (last !== undefined && last.mainPid > 0) {
+      const claim = await this.#layout.claim(name);
+      if (claim.kind === 'managed') await this.#adopt(name, last, claim.marker);
+      // The units create this link themselves, but n3x must root it.
+      const runner = await this.#layout.readLink(name, 'current');
+      const booted = await this.#layout.readLink(name, 'booted');
+      if (booted !== undefined || runner !== undefined)
+        await this.#layout.setLink(name, 'booted', booted ?? runner ?? '');
+      return undefined;
+    }
+    if (!started) return `no process within ${START_MS / 1000} s`;
+    if (last !== undefined && skipped(last)) return 'its runner is missing (ConditionPathExists)';
+    if (last !== undefined && givenUp(last))
+      return `it was stopped, or a unit that it needs failed; see journalctl -u ${unitOf(name)}`;
+    return `it failed (${last?.result ?? 'unknown'}); see journalctl -u ${unitOf(name)}`;
+  }
+
+  async #waitFor(name: string, limitMs: () => number, condition: (state: UnitState) => boolean): Promise<boolean> {
+    const never = new AbortController().signal;
+    const startedAt = performance.now();
+    for (;;) {
+      if (condition(await this.#show(name))) return true;
+      if (performance.now() >= startedAt + limitMs()) return false;
+      await pause(POLL_MS, never);
+    }
+  }
+
+  async #over(name: string, exit: Exit | undefined): Promise<void> {
+    // These units clean up after themselves, with scripts in `booted`. They stay active when the VM ends on its own.
+    await this.#systemctl(['stop', ...HELPERS.map((helper) => `${helper}@${name}.service`)]);
+    // The last one removes `booted` itself, and fails if that no longer exists.
+    await this.#systemctl(['stop', `microvm-set-booted@${name}.service`]);
+    await this.#layout.removeLink(name, 'booted');
+    await this.#systemctl(['reset-failed', `microvm-set-booted@${name}.service`]);
+    const claim = await this.#layout.claim(name);
+    if (claim.kind === 'managed' && claim.marker.run !== null)
+      await noteEnd(this.#options, name, claim.marker.run, exit);
+  }
+
+  async #show(name: string): Promise<UnitState> {
+    const properties =
+      'Type,ActiveState,MainPID,ExecMainCode,ExecMainStatus,InvocationID,Result,ConditionResult,ConditionTimestampMonotonic,Job';
+    const result = await this.#systemctl(['show', `--property=${properties}`, unitOf(name)]);
+    if (result.code !== 0)
+      throw new Error(`systemctl show ${unitOf(name)}: ${result.spawnError ?? result.stderr.trim()}`);
+    const values = new Map(result.stdout.split('\n').map((line) => splitOnce(line)));
+    return {
+      type: values.get('Type') ?? '',
+      active: values.get('ActiveState') ?? 'inactive',
+      exitCode: Number(values.get('ExecMainCode') ?? '0'),
+      exitStatus: Number(values.get('ExecMainStatus') ?? '0'),
+      mainPid: Number(values.get('MainPID') ?? '0'),
+      invocation: values.get('InvocationID') ?? '',
+      result: values.get('Result') ?? '',
+      conditionAt: values.get('ConditionTimestampMonotonic') ?? '0',
+      conditionMet: values.get('ConditionResult') !== 'no',
+      hasJob: (values.get('Job') ?? '') !== '',
+    };
+  }
+
+  #systemctl(args: readonly string[]): Promise<RunResult> {
+    return this.#exec(['systemctl', ...args], { timeoutMs: CALL_TIMEOUT_MS });
+  }
+}
+
+function unitOf(name: string): string {
+  return `microvm@${name}.service`;
+}
+
+function splitOnce(line: string): [string, string] {
+  const at = line.indexOf('=');
+  return at < 0 ? [line, ''] : [line.slice(0, at), line.slice(at + 1)];
+}

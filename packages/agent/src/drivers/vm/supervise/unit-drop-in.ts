@@ -1,0 +1,78 @@
+/**
+ * n3x's changes to a VM's unit. They last until the host reboots. systemd must not restart the VM, as microvm.nix's
+ * units would (`Restart=always`): n3x decides whether, when and on which host a VM restarts. The drop-in also keeps the
+ * VM's console, makes systemd wait for the guest's notification only if the runner forwards it, and lets the guest shut
+ * down when systemd stops the unit, as at a reboot of the host.
+ */
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { isMissing } from '../../../base/files.ts';
+import { inlineScript } from '../../../base/inline-script.ts';
+
+const FILE = '50-n3x.conf';
+const TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Service]\nRestart=no\n';
+
+/** The command for `ExecStop=`, without the runner's own program. */
+export const UNIT_STOP = inlineScript(new URL('unit-stop.sh', import.meta.url));
+
+/** A command in the syntax of unit files: systemd.service(5), "Command lines". */
+function commandLine(argv: readonly string[]): string {
+  const quote = (text: string) =>
+    `"${text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n').replaceAll('%', '%%').replaceAll('$', '$$$$')}"`;
+  return argv.map(quote).join(' ');
+}
+
+function directoryOf(units: string, unit: string): string {
+  return join(units, `${unit}.d`);
+}
+
+/** How a unit is started. */
+export interface UnitStart {
+  /** A command that must succeed before the unit starts. */
+  readonly gate?: readonly string[] | undefined;
+  /** The command to run instead of microvm.nix's own. */
+  readonly command?: readonly string[];
+  /** The runner's program that asks its guest to shut down. */
+  readonly shutdown?: string;
+  /** Whether the runner forwards the guest's notifications to systemd (sd_notify(3)). */
+  readonly notifies?: boolean;
+}
+
+function textOf({ gate, command, shutdown, notifies }: UnitStart): string {
+  return [
+    TEXT,
+    ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\n`]),
+    ...(command === undefined ? [] : [`ExecStart=\nExecStart=${commandLine(command)}\n`]),
+    ...(shutdown === undefined ? [] : [`ExecStop=\nExecStop=${commandLine([...UNIT_STOP, shutdown])}\n`]),
+    // The VM's spec limits the startup time, not systemd.
+    ...(notifies === undefined ? [] : [notifies ? 'Type=notify\nTimeoutStartSec=infinity\n' : 'Type=simple\n']),
+  ].join('');
+}
+
+/** Writes the drop-in if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
+export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
+  const path = join(directoryOf(units, unit), FILE);
+  const text = textOf(start);
+  try {
+    if ((await readFile(path, 'utf8')) === text) return false;
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
+  await mkdir(directoryOf(units, unit), { recursive: true });
+  await writeFileAtomically(path, text, 0o644);
+  return true;
+}
+
+/** Removes the drop-in. Returns whether there was one. */
+export async function restoreUnit(units: string, unit: string): Promise<boolean> {
+  const directory = directoryOf(units, unit);
+  try {
+    await rm(join(directory, FILE));
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+  await rm(directory, { recursive: true, force: true });
+  return true;
+}

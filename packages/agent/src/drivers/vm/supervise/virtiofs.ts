@@ -1,0 +1,79 @@
+/** The daemons behind a VM's virtiofs shares, when n3xd supervises the runner itself. */
+import { constants as fsConstants } from 'node:fs';
+import { open, readdir, readFile, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { childEnvironment, execDetached, signalGroup } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, isMissing } from '../../../base/files.ts';
+import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';
+import { pause } from '../../../base/waiting.ts';
+import type { Layout } from '../../microvm/layout.ts';
+
+const SOCKETS_MS = 15_000;
+const POLL_MS = 50;
+const GONE_MS = 5_000;
+
+/**
+ * Starts the runner's `virtiofsd-run`, if it has one, with `environment` added to its own. Waits for its sockets,
+ * because a VM that starts earlier would fail.
+ */
+export async function startVirtiofs(
+  layout: Layout,
+  name: string,
+  runner: string,
+  runId: string,
+  environment: Readonly<Record<string, string>>,
+): Promise<void> {
+  const script = join(runner, 'bin/virtiofsd-run');
+  if (!(await exists(script))) return;
+  await stopVirtiofs(runId);
+  const sockets = (await readSockets(runner)).map((socket) => resolve(layout.directory(name), socket));
+  // virtiofsd leaves its sockets behind. An old socket would be mistaken for a new one.
+  for (const socket of sockets) await rm(socket, { force: true });
+  {
+    await using input = await open('/dev/null', fsConstants.O_RDONLY);
+    await using output = await open(layout.path(name, 'virtiofsd.log'), 'w', 0o644);
+    await execDetached([script], {
+      cwd: layout.directory(name),
+      // As root, like microvm.nix's unit: the daemons open the shares for the guest.
+      env: childEnvironment({ ...environment, [HELPER_ID_VARIABLE]: runId }),
+      stdio: [input.fd, output.fd, output.fd],
+    });
+  }
+  const deadline = performance.now() + SOCKETS_MS;
+  for (const socket of sockets) {
+    while (!(await exists(socket))) {
+      if (performance.now() >= deadline) {
+        throw new DriverFailure('StartFailed', `virtiofsd of ${name} does not open ${socket}; see virtiofsd.log`, true);
+      }
+      await pause(POLL_MS, new AbortController().signal);
+    }
+  }
+}
+
+/** Ends the daemons of a run, if there are any. */
+export async function stopVirtiofs(runId: string): Promise<void> {
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    const deadline = performance.now() + GONE_MS;
+    for (;;) {
+      const found = await findMarkedProcess(runId, HELPER_ID_VARIABLE);
+      if (found === undefined) return;
+      signalGroup(found.pid, signal);
+      if (performance.now() >= deadline) break;
+      await pause(POLL_MS, new AbortController().signal);
+    }
+  }
+}
+
+/** The sockets of a runner's shares, relative to the directory of its VM. */
+export async function readSockets(runner: string): Promise<string[]> {
+  const directory = join(runner, 'share/microvm/virtiofs');
+  try {
+    const tags = await readdir(directory);
+    const texts = await Promise.all(tags.map((tag) => readFile(join(directory, tag, 'socket'), 'utf8')));
+    return texts.map((text) => text.trim());
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,247 @@
+/** The driver's actions on one VM: build, start, stop, remove. Each may be repeated. */
+import { createHash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import type { NixSystem } from '@n3x/core/model/names';
+import type { Evaluated } from '@n3x/core/model/revision';
+import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
+import { DriverFailure, noLeaseText } from '../../base/failure.ts';
+import { exists } from '../../base/files.ts';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
+import { ROOTS } from '../../nix/nix-build.ts';
+import type { FenceDirectory } from '../fence/fence-directory.ts';
+import { writeBuilt } from '../microvm/built-file.ts';
+import type { Layout } from '../microvm/layout.ts';
+import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
+import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
+import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
+import { writeTaps } from '../microvm/taps-file.ts';
+import type { VolumeDriver } from '../storage/volume-driver.ts';
+import { asBuilt, type VmBuilder } from './build/vm-builder.ts';
+import { refusePortsInUse } from './ports/host-ports.ts';
+import { forgetLostLease } from './supervise/run-end.ts';
+import type { Supervisor } from './supervise/supervisor.ts';
+
+/** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
+export const ADDRESSES = 'addresses.json';
+
+/** Everything that actions need. */
+export interface ActionContext {
+  readonly layout: Layout;
+  readonly volumes: Pick<VolumeDriver, 'attach'>;
+  readonly secrets?: SecretDisks | undefined;
+  /** The switch of the present membership. */
+  readonly fence: FenceDirectory;
+  /** Rejects while the disk with the state directory is not mounted. */
+  readonly checkStateDirectory: () => Promise<void>;
+  readonly builder: Pick<VmBuilder, 'make'>;
+  /** The supervisor for new starts. */
+  readonly supervisor: Supervisor;
+  /** The supervisor of a running VM. */
+  readonly supervisorOf: (marker: Marker) => Supervisor;
+  /** The VM as the cluster wants it now. */
+  readonly wanted: (uid: string) => DriverVm | undefined;
+  readonly system: NixSystem;
+  /** Flake references for the guest flakes that n3x writes. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+  /** Resolves once no build of an earlier daemon is running. */
+  readonly buildersGone: Promise<void>;
+}
+
+/** The actions on VMs of one host. All reject with a `DriverFailure` or a system error. */
+export class VmActions {
+  readonly #context: ActionContext;
+  readonly #claims = new KeyedQueue();
+
+  constructor(context: ActionContext) {
+    this.#context = context;
+  }
+
+  /** Performs an action. The signal aborts a build. */
+  async perform(action: DriverAction, signal: AbortSignal): Promise<void> {
+    switch (action.type) {
+      case 'build':
+        return await this.#build(action.vm, signal);
+      case 'start':
+        return await this.#start(action.vm, action.restarts, action.again === true);
+      case 'stop':
+        return await this.#stop(action);
+      case 'remove':
+        return await this.#remove(action.name, action.uid);
+    }
+  }
+
+  async #build(vm: DriverVm, signal: AbortSignal): Promise<void> {
+    const { layout } = this.#context;
+    const marker = await this.#claim(vm);
+    const inputHash = this.inputHash(vm);
+    if (vm.allocation.addresses !== undefined) {
+      await layout.writeFile(vm.name, ADDRESSES, `${JSON.stringify(vm.allocation.addresses, null, 2)}\n`);
+    }
+    // Other changes, such as power, need no new runner and must not cause one.
+    const isBuilt = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
+    if (isBuilt) {
+      await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
+      return;
+    }
+    if (await this.#bringBack(vm, inputHash)) return;
+    await this.#context.buildersGone;
+    const { built, resources } = await this.#context.builder.make(vm, signal);
+    await writeBuilt(layout, vm.name, built, vm.rebuilds);
+    await writeTaps(layout, vm, resources?.taps);
+    await layout.install(vm.name, built.runner);
+    await rm(layout.path(vm.name, ROOTS), { recursive: true, force: true });
+    await layout.updateMarker(vm.name, (before) => ({
+      ...before,
+      epoch: vm.epoch,
+      builtGeneration: vm.generation,
+      inputHash,
+      ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
+    }));
+  }
+
+  /** Makes an earlier build `current` again if it still exists. The flake's link names what it was built from. */
+  async #bringBack(vm: DriverVm, inputHash: string): Promise<boolean> {
+    const { layout } = this.#context;
+    const { restore, spec } = vm;
+    if (restore === undefined || !(await exists(`${restore.runner}/bin/microvm-run`))) return false;
+    if (spec.source.kind === 'flake') await layout.writeFile(vm.name, 'flake', `${spec.source.ref}\n`);
+    if (vm.made?.runner === restore.runner) await writeBuilt(layout, vm.name, asBuilt(vm.made), vm.rebuilds);
+    await writeTaps(layout, vm, restore.evaluated?.taps);
+    await layout.install(vm.name, restore.runner);
+    await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {
+      const known = restore.evaluated === undefined ? evaluated : withoutTaps(restore.evaluated);
+      return {
+        ...{ ...before, epoch: vm.epoch, builtGeneration: vm.generation, inputHash },
+        ...(known === undefined ? {} : { evaluated: known }),
+      };
+    });
+    return true;
+  }
+
+  /** The marker of the VM. Creates the state directory of a new VM. */
+  async #claim(vm: DriverVm): Promise<Marker> {
+    const { layout, checkStateDirectory } = this.#context;
+    await checkStateDirectory();
+    const claim = await layout.claim(vm.name);
+    if (claim.kind !== 'free') return await layout.managed(vm.name, vm.uid);
+    const marker: Marker = {
+      format: 1,
+      uid: vm.uid,
+      epoch: vm.epoch,
+      builtGeneration: 0,
+      restarts: 0,
+      volumes: [],
+      run: null,
+    };
+    await layout.create(vm.name, marker);
+    return marker;
+  }
+
+  /** Hash of everything that the VM's runner is built from. */
+  inputHash(vm: DriverVm): string {
+    const { nixpkgs, microvm, system } = this.#context;
+    const { source, vcpu, memoryMib } = vm.spec;
+    const input =
+      source.kind === 'flake' ? [source] : [source, vcpu, memoryMib, vm.allocation, nixpkgs, microvm, system];
+    // A restored build differs from a new one from the same spec, because flake references may have moved on.
+    const asked = vm.rebuilds === 0 && vm.restore === undefined ? [] : [vm.rebuilds, vm.restore?.runner ?? null];
+    const disk = source.kind === 'inline' && vm.spec.secrets !== undefined ? ['secrets'] : [];
+    return createHash('sha256')
+      .update(JSON.stringify([vm.uid, ...input, ...asked, ...disk]))
+      .digest('hex');
+  }
+
+  async #start(vm: DriverVm, restarts: number, again: boolean): Promise<void> {
+    const { layout, supervisorOf } = this.#context;
+    const marker = await layout.managed(vm.name, vm.uid);
+    if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
+      if (marker.run?.restarts !== restarts) {
+        throw new DriverFailure('StillRunning', `${vm.name} is still running from before the requested restart`, true);
+      }
+      await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
+      return;
+    }
+    const runner = await layout.readLink(vm.name, 'current');
+    if (runner === undefined || !(await exists(`${runner}/bin/microvm-run`))) {
+      throw new DriverFailure('NotBuilt', `${vm.name} has no runner yet: it must be built first`, true);
+    }
+    await refuseWithoutKvm(vm.name, runner);
+    await this.#refuseLostVolumes(vm.name, marker);
+    await refusePortsInUse(vm, await readForwards(runner));
+    await this.#context.volumes.attach(vm, (image) => layout.path(vm.name, image));
+    await attachSecrets(this.#context, vm);
+    // Check and claim in one step, so that two simultaneous starts see each other.
+    await this.#claims.run('host', async () => {
+      await refuseCollisions(layout, vm.name, runner);
+      await layout.setLink(vm.name, 'booted', runner);
+    });
+    await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
+    await forgetLostLease(layout, vm.name);
+    const { generation, fenced } = vm;
+    const notified = vm.spec.readiness.type === 'notify';
+    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified });
+  }
+
+  /** Starts the process. Where that comes to nothing, it changes nothing of what is known of the ends before. */
+  async #begin({ name, uid }: DriverVm, runner: string, cause: StartCause): Promise<void> {
+    const { layout, supervisor, fence } = this.#context;
+    const before = await layout.managed(name, uid);
+    const { firings } = fence;
+    try {
+      await supervisor.start(name, runner, cause);
+    } catch (error) {
+      await layout.noteMarker(name, (marker) => withoutStart(marker, before));
+      // Whatever it says then, that is why.
+      if (cause.fenced && (await fence.wentOffSince(firings))) {
+        throw new DriverFailure(NO_LEASE, noLeaseText(name), true, error);
+      }
+      throw error;
+    }
+  }
+
+  /** A runner creates a new, empty image for a missing one. Refuse that if the old one held data. */
+  async #refuseLostVolumes(name: string, marker: Marker): Promise<void> {
+    for (const image of marker.volumes) {
+      if (await exists(this.#context.layout.path(name, image))) continue;
+      const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one`;
+      throw new DriverFailure('VolumeMissing', message, false);
+    }
+  }
+
+  async #stop({ name, uid, timeoutSeconds, unhealthy }: Extract<DriverAction, { type: 'stop' }>): Promise<void> {
+    const { layout, supervisorOf } = this.#context;
+    const claim = await layout.claim(name);
+    if (claim.kind === 'foreign') await layout.managed(name, uid);
+    // The VM no longer exists, or another VM has the name. So nothing of this one runs here.
+    if (claim.kind !== 'managed' || claim.marker.uid !== uid) return;
+    // Do this before the stop, so that whoever sees it stopped also sees why.
+    await layout.noteMarker(name, ({ lastExit: _, ...marker }) =>
+      unhealthy === true
+        ? { ...marker, lastExit: { code: null, signal: null, atMs: layout.markerMs(), unhealthy } }
+        : { ...marker, again: [] },
+    );
+    const limitMs = () => (this.#context.wanted(uid)?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000;
+    await supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs);
+    await detachSecrets(this.#context, name);
+  }
+
+  async #remove(name: string, uid: string): Promise<void> {
+    const { layout, supervisorOf } = this.#context;
+    const claim = await layout.claim(name);
+    if (claim.kind === 'foreign') await layout.managed(name, uid);
+    if (claim.kind === 'managed') {
+      if (claim.marker.uid !== uid) return;
+      if ((await supervisorOf(claim.marker).inspect(name, claim.marker)) !== undefined) {
+        throw new DriverFailure('StillRunning', `${name} is running: stop it before removing it`, true);
+      }
+    }
+    await this.#context.supervisor.forget(name);
+    await layout.remove(name);
+  }
+}
+
+/** The resources as markers have them. */
+function withoutTaps({ taps: _, ...resources }: Evaluated): Omit<Evaluated, 'taps'> {
+  return resources;
+}

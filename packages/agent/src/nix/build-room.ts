@@ -1,0 +1,81 @@
+/**
+ * Lets builds wait for memory. A build that would run alone never waits, because nothing says that memory will become
+ * free. If it does not fit, the kernel ends it before any guest (`nix-calls.ts`).
+ */
+import { freemem } from 'node:os';
+import { formatSizeMib } from '@n3x/core/model/quantity';
+import type { ObservedVm } from '@n3x/core/ports/driver';
+import { Slots } from '../base/slots.ts';
+
+/** Memory in MiB for one build. The evaluation of a NixOS guest takes about 725. */
+const BUILD_MIB = 1024;
+/** Time in ms between two looks at the memory while a build waits. */
+const LOOK_MS = 2_000;
+
+/** The memory of a host's builds. */
+export class BuildRoom {
+  readonly #onChange: () => void;
+  readonly #availableMib: () => number;
+  /** One build at a time looks at the memory, in order of arrival. */
+  readonly #door = new Slots(1);
+  readonly #waiting = new Set<string>();
+  #running = 0;
+  #wake: (() => void) | undefined;
+
+  /** `onChange` is called when a build begins or ends to wait. */
+  constructor(onChange: () => void, availableMib = (): number => freemem() / 1_048_576) {
+    this.#onChange = onChange;
+    this.#availableMib = availableMib;
+  }
+
+  /** The VM, with the reason why its build waits if it does. */
+  explained(vm: ObservedVm): ObservedVm {
+    if (!this.#waiting.has(vm.name)) return vm;
+    const lack = `its host has less than ${formatSizeMib(BUILD_MIB)} of free memory for each`;
+    return { ...vm, buildWaits: `waits for another build to end: ${lack}` };
+  }
+
+  /** Builds that have begun may not have taken their memory yet, so they count in full. */
+  get #hasRoom(): boolean {
+    return this.#running === 0 || this.#availableMib() >= (this.#running + 1) * BUILD_MIB;
+  }
+
+  /** Runs the build of a VM once there is room. Rejects with the signal's reason if that fires first. */
+  async run<T>(vm: string, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    if (this.#waiting.size === 0 && this.#hasRoom) this.#running += 1;
+    else await this.#wait(vm, signal);
+    try {
+      return await work();
+    } finally {
+      this.#running -= 1;
+      this.#wake?.();
+    }
+  }
+
+  async #wait(vm: string, signal: AbortSignal): Promise<void> {
+    this.#waiting.add(vm);
+    this.#onChange();
+    try {
+      await this.#door.run(async () => {
+        while (!this.#hasRoom) await this.#pause(signal);
+        this.#running += 1;
+      }, signal);
+    } finally {
+      this.#waiting.delete(vm);
+      this.#onChange();
+    }
+  }
+
+  async #pause(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const wake = (): void => resolve();
+    const timer = setTimeout(wake, LOOK_MS);
+    this.#wake = wake;
+    signal.addEventListener('abort', wake, { once: true });
+    await promise;
+    clearTimeout(timer);
+    signal.removeEventListener('abort', wake);
+    signal.throwIfAborted();
+  }
+}

@@ -1,0 +1,34 @@
+/** Git, and therefore Nix, refuses to read another user's repository, because its settings could run programs. */
+import { stat } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { DriverFailure } from '../base/failure.ts';
+import { isMissing } from '../base/files.ts';
+import type { NixUser } from './nix-user.ts';
+
+/** The local repository in a reference. */
+export function repositoryOf(ref: string): string | undefined {
+  const path = /^git\+file:(?:\/\/)?(\/[^?#]*)/.exec(ref)?.[1];
+  return path === undefined ? undefined : decodeURIComponent(path);
+}
+
+/**
+ * Why this host cannot build a flake from the repository in `ref`. Undefined when the repository is its own, or there
+ * is none.
+ */
+export async function foreignRepository(ref: string, user?: NixUser): Promise<DriverFailure | undefined> {
+  const path = repositoryOf(ref);
+  if (path === undefined) return undefined;
+  for (const entry of ['.git', '.']) {
+    try {
+      const { uid } = await stat(join(path, entry));
+      const reader = user ?? { name: userInfo().username, uid: userInfo().uid };
+      if (uid === reader.uid) continue;
+      const message = `Git refuses to read the repository ${path}: it belongs to user id ${uid}, and n3xd builds as ${reader.name}. Run \`git config --global --add safe.directory ${path}\` as ${reader.name} on this host, or use path:${path}, which copies the whole directory`;
+      return new DriverFailure('FlakeNotFound', message, false);
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+  }
+  return undefined;
+}

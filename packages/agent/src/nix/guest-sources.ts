@@ -1,0 +1,104 @@
+/**
+ * Turns the flake references of an inline VM into exact ones: `path:` references to the Nix store, with their hash. Nix
+ * needs no network for those, and the flake that n3x writes needs no lock file.
+ */
+
+import type { Pin, SourceRole } from '@n3x/core/model/built';
+import { type Need, pinFor } from '@n3x/core/model/vm-pins';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { DriverFailure } from '../base/failure.ts';
+import { exists } from '../base/files.ts';
+import { storedSource } from './flake-lock.ts';
+import type { Nix } from './nix-build.ts';
+import type { SourceStore } from './source-store.ts';
+
+/** Everything that finding sources needs. */
+export interface SourcesContext {
+  readonly layout: { directory(name: string): string };
+  readonly nix: Pick<Nix, 'resolve'>;
+  readonly sources: SourceStore;
+  /** The host's `nix.nixpkgs` and `nix.microvm`. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+  /** Fetches a store path of a VM from another host. Returns whether one had it. */
+  readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
+}
+
+/** The inputs of a written flake. Equal sources have equal text, on every host and for every VM. */
+export interface ExactSources {
+  /** The `url` of the input, also if the VM names its own. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+  /** The `url` of each flake module, by its `ref` in the spec. */
+  readonly modules: ReadonlyMap<string, string>;
+  /** What to report as `built.pins`. */
+  readonly pins: Pin[];
+}
+
+/**
+ * The exact inputs of an inline VM, in this host's store and rooted. Starts no process if the VM has pins for all of
+ * them and the store has their sources. The VM's state directory must exist. Rejects with a `DriverFailure`.
+ */
+export async function exactSources(context: SourcesContext, vm: DriverVm, signal: AbortSignal): Promise<ExactSources> {
+  const { source } = vm.spec;
+  const pins: Pin[] = [];
+  const looked = new Map<string, Pin>();
+  const find = async (need: Need, ref: string): Promise<Pin> => {
+    const known = pinFor(need, vm.pins ?? []);
+    if (known !== undefined) return await provide(context, vm, known, signal);
+    const pin = looked.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
+    looked.set(ref, pin);
+    return need.role === undefined ? pin : { ...pin, role: need.role };
+  };
+  const urlOf = async (need: Need, ref: string): Promise<string> => {
+    const pin = pinFor(need, pins) ?? (await find(need, ref));
+    if (!pins.includes(pin)) pins.push(pin);
+    return pin.stored ?? pin.locked ?? pin.ref;
+  };
+  const inline = source.kind === 'inline' ? source : undefined;
+  const named = (ref: string) => urlOf({ ref }, ref);
+  const urlFor = (role: SourceRole) => {
+    const own = inline?.[role];
+    return own === undefined ? urlOf({ role }, context[role]) : named(own);
+  };
+  const [nixpkgs, microvm] = [await urlFor('nixpkgs'), await urlFor('microvm')];
+  const modules = new Map<string, string>();
+  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await named(one.ref));
+  return { nixpkgs, microvm, modules, pins };
+}
+
+/** What a reference means now. Its source is then in the store, and rooted. */
+export async function resolveSource(
+  { nix, layout, sources }: SourcesContext,
+  vm: Pick<DriverVm, 'name'>,
+  ref: string,
+  refresh: boolean,
+  signal: AbortSignal,
+): Promise<Pin> {
+  const pin = await nix.resolve(ref, layout.directory(vm.name), refresh, signal);
+  const path = storedSource(pin);
+  if (path !== undefined) await sources.hold(path, () => exists(path));
+  return pin;
+}
+
+/** Brings the source of a pin into the store: from another host, else from where it came. */
+async function provide(context: SourcesContext, vm: DriverVm, pin: Pin, signal: AbortSignal): Promise<Pin> {
+  const path = storedSource(pin);
+  const origin = pin.locked ?? pin.ref;
+  // Earlier versions recorded only the revision.
+  if (path === undefined) return { ...(await resolveSource(context, vm, origin, false, signal)), ...pin };
+  if (await context.sources.hold(path, () => context.fetchPath(vm.name, path, signal))) return pin;
+  let why: string;
+  try {
+    if (storedSource(await resolveSource(context, vm, origin, false, signal)) === path) return pin;
+    why = `${origin} has other content now`;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof DriverFailure) || !['FlakeNotFound', 'BuildFailed'].includes(error.reason)) throw error;
+    why = error.message;
+  }
+  const moveOn = pin.role === undefined ? '' : '`n3xctl cluster update-sources` and ';
+  const wayOut = `bring back a host that has it, or build from current sources with ${moveOn}\`n3xctl vm update ${vm.name} --rebuild\``;
+  const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${wayOut} (${why})`;
+  throw new DriverFailure('SourceUnreachable', message, true);
+}

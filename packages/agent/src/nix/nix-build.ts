@@ -1,0 +1,372 @@
+/** Builds a runner with Nix, and classifies failures. */
+import { lchown, lstat, mkdir, readFile, readlink, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
+import type { Pin } from '@n3x/core/model/built';
+import type { Evaluated } from '@n3x/core/model/revision';
+import { z } from 'zod';
+import { type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
+import { DriverFailure } from '../base/failure.ts';
+import { exists, isMissing } from '../base/files.ts';
+import { BUILD_LOG, BuildLog } from './build-log.ts';
+import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
+import { foreignRepository } from './git-owner.ts';
+import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
+import { classify } from './nix-failure.ts';
+import { findNixUser } from './nix-user.ts';
+
+/** The build target: `<ref>#nixosConfigurations."<attribute>".config.microvm.declaredRunner`. */
+export interface BuildTarget {
+  /** The reference as users know it. */
+  readonly ref: string;
+  /** The locked reference. `find` resolves it first, so that it cannot change during the build. */
+  readonly pin?: Pin | 'find';
+  readonly attribute: string;
+  /** Directory for the log and for the link that roots the result. */
+  readonly directory: string;
+  /** Whether Nix must look up cached sources again. */
+  readonly refresh?: boolean;
+}
+
+/** A target whose reference is already resolved. */
+type ExactTarget = Omit<BuildTarget, 'pin'> & { readonly pin?: Pin };
+
+/** A flake with a resolved reference. */
+interface LockedTarget {
+  readonly pin: Pin;
+  /** Whether its source fully determines the build: it has no inputs, or its lock file covers all of them. */
+  readonly isWhole: boolean;
+}
+
+/** A built runner. */
+export interface BuiltRunner {
+  readonly storePath: string;
+  /** The locked form of the flake's reference. */
+  readonly pin?: Pin;
+  readonly resources: Evaluated;
+}
+
+/** Directory of the roots of a running build, in the VM's state directory. */
+export const ROOTS = '.build';
+/** Time limit in ms for listing a flake's configurations. That only improves a message, so nobody hears of this limit. */
+const LIST_TIMEOUT_MS = 20_000;
+/** Time limit in ms for asking whether a path is valid. A failover waits for the answer. */
+const VALID_TIMEOUT_MS = 10_000;
+/** Maximum number of remembered builds. */
+const REMEMBERED = 1024;
+
+/** The Nix of this host. */
+export class Nix {
+  readonly #options: NixOptions;
+  readonly #exec: Exec;
+  /** Builds from immutable sources. */
+  readonly #built = new Map<string, BuiltRunner>();
+
+  constructor(options: NixOptions, run: Exec = exec) {
+    this.#options = options;
+    this.#exec = run;
+  }
+
+  /**
+   * Builds the runner of a user's flake, and roots it in {@link ROOTS}. Reads its resource needs while the build runs.
+   * Rejects with a `DriverFailure`.
+   */
+  async build(target: BuildTarget, signal: AbortSignal): Promise<BuiltRunner> {
+    refuseRelative(target.ref);
+    const root = await this.#root(target.directory, 'result');
+    const log = await BuildLog.append(join(target.directory, BUILD_LOG));
+    const asked = new AbortController();
+    try {
+      const found = target.pin === 'find' ? await this.#lock(target, log, signal) : undefined;
+      const pin = target.pin === 'find' ? found?.pin : target.pin;
+      const { refresh, pin: _, ...rest } = target;
+      const exact: ExactTarget =
+        pin === undefined ? { ...rest, ...(refresh === true ? { refresh } : {}) } : { ...rest, pin };
+      const before = found?.isWhole === true ? this.#built.get(installable(exact)) : undefined;
+      if (before !== undefined && (await exists(`${before.storePath}/bin/microvm-run`))) {
+        log.write(`n3x: this source was built before: ${before.storePath}\n`);
+        // The same source may have a different reference this time.
+        return pin === undefined ? before : { ...before, pin };
+      }
+      const resources = this.resources(exact, AbortSignal.any([signal, asked.signal]));
+      // If the build fails too, its error says more, so ignore this one.
+      resources.catch(() => undefined);
+      const storePath = await this.#make(exact, root, log, signal);
+      const built = { storePath, ...(pin === undefined ? {} : { pin }), resources: await resources };
+      if (found?.isWhole === true) this.#remember(installable(exact), built);
+      return built;
+    } finally {
+      asked.abort();
+      await log.end();
+    }
+  }
+
+  /**
+   * Builds something that n3x wrote for a VM: an output of a flake, or a file with a derivation. `link` names its root.
+   * Returns its store path. Rejects with a `DriverFailure`.
+   */
+  async buildWritten(what: readonly string[], target: BuildTarget, link: string, signal: AbortSignal): Promise<string> {
+    const root = await this.#root(target.directory, link);
+    const log = await BuildLog.append(join(target.directory, BUILD_LOG));
+    try {
+      return await this.#make(target, root, log, signal, what);
+    } finally {
+      await log.end();
+    }
+  }
+
+  /** Whether Nix says that a store path is not valid. False if Nix fails or is slow, so that VMs start without it. */
+  async isInvalid(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const argv = [storeProgram(this.#options.binary), '--check-validity', '--print-invalid', path] as const;
+    const { code, stdout } = await callNix(this.#exec, this.#options, directory, argv, {
+      timeoutMs: VALID_TIMEOUT_MS,
+      signal,
+    });
+    return code === 0 && stdout.trim() === path;
+  }
+
+  /** Fetches a store path from a binary cache, and roots it. Returns whether a cache had it. */
+  async substitute(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const root = await this.#root(directory, 'result');
+    const argv = [storeProgram(this.#options.binary), '--realise', path, '--add-root', root] as const;
+    // Without an uplink, Nix would otherwise try each cache for more than a minute.
+    const brief = ['--option', 'connect-timeout', '5', '--option', 'download-attempts', '1'];
+    const { code } = await this.#call(directory, [...argv, ...brief], {
+      timeoutMs: this.#options.buildTimeoutMs,
+      signal,
+    });
+    return code === 0;
+  }
+
+  /** The path for a link that roots a result. Nix may write to its directory, and to nothing else of the VM. */
+  async #root(directory: string, link: string): Promise<string> {
+    const user = await findNixUser(this.#options.user);
+    const place = join(directory, ROOTS);
+    // The user of the VM may write to its directory, and could have left a link there.
+    if (
+      !(await lstat(place).then(
+        (found) => found.isDirectory(),
+        () => false,
+      ))
+    ) {
+      await rm(place, { force: true });
+      await mkdir(place);
+    }
+    if (user !== undefined) await lchown(place, user.uid, user.gid);
+    return join(place, link);
+  }
+
+  async #make(
+    target: BuildTarget,
+    root: string,
+    log: BuildLog,
+    signal: AbortSignal,
+    what: readonly string[] = [`${installable(target)}.declaredRunner`],
+  ): Promise<string> {
+    const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
+      'build',
+      '--print-build-logs',
+      '--no-write-lock-file',
+      ...(target.refresh === true ? ['--refresh'] : []),
+      '--out-link',
+      root,
+      ...what,
+    ]);
+    if (result.code !== 0) throw await this.#explain(target, result, signal);
+    return await readlink(root);
+  }
+
+  /**
+   * Fetches an input of a flake that n3x writes, and returns what it resolves to now. The log goes to `directory`.
+   * Rejects with a `DriverFailure`.
+   */
+  async resolve(ref: string, directory: string, refresh: boolean, signal: AbortSignal): Promise<Pin> {
+    refuseRelative(ref);
+    const target = { ref, attribute: '', directory };
+    const log = await BuildLog.append(join(directory, BUILD_LOG));
+    const flake = (...args: string[]) =>
+      this.#logged(log, target, this.#options.buildTimeoutMs, signal, ['flake', ...args]);
+    const metadata = (...args: string[]) => flake('metadata', '--json', '--no-write-lock-file', ...args);
+    try {
+      const result = await metadata(...(refresh ? ['--refresh'] : []), withoutTime(ref));
+      if (result.code !== 0) throw await this.#explain(target, result, signal);
+      const { stored, ...pin } = readInput(ref, result.stdout) ?? { ref };
+      const path = storedSource({ stored });
+      if (stored === undefined || path === undefined) return pin;
+      // A Nix that mounts sources copies them only on request.
+      if (!(await exists(path))) await flake('prefetch', pin.locked ?? withoutTime(ref));
+      // Older versions of Nix take no `dir` with `path:`.
+      const isUsable = parameter(stored, 'dir') === undefined || (await metadata(stored)).code === 0;
+      return isUsable && (await exists(path)) ? { ...pin, stored } : pin;
+    } finally {
+      await log.end();
+    }
+  }
+
+  /** Whether Nix says that a flake has no such output. `nixpkgs` replaces its input of that name, to spare a download. */
+  async lacks(ref: string, output: string, nixpkgs: string, directory: string, signal: AbortSignal): Promise<boolean> {
+    const args = ['eval', '--override-input', 'nixpkgs', nixpkgs, `${ref}#${output}`, '--apply', '_: true'];
+    const options = { timeoutMs: this.#options.buildTimeoutMs, signal };
+    const { stderr } = await this.#call(directory, [this.#options.binary, ...args], options);
+    return NO_ATTRIBUTE.test(stderr);
+  }
+
+  /** What the target's reference resolves to now. Fetches it as well. Undefined when Nix cannot tell. */
+  async #lock(target: BuildTarget, log: BuildLog, signal: AbortSignal): Promise<LockedTarget | undefined> {
+    const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
+      'flake',
+      'metadata',
+      '--json',
+      '--no-write-lock-file',
+      ...(target.refresh === true ? ['--refresh'] : []),
+      target.ref,
+    ]);
+    if (result.code !== 0) throw await this.#explain(target, result, signal);
+    const found = readMetadata(target.ref, result.stdout);
+    if (found === undefined) return undefined;
+    // A Nix that mounts sources instead of copying them has none in its store.
+    if (found.pin.stored !== undefined && !(await exists(found.source))) {
+      const { stored: _, ...pin } = found.pin;
+      return { pin, isWhole: false };
+    }
+    const isWhole = found.pin.stored !== undefined && (await hasLocked(found.source, found.inputs));
+    return { pin: found.pin, isWhole };
+  }
+
+  /** Runs Nix, and writes its command and output to the log. */
+  async #logged(
+    log: BuildLog,
+    { directory }: BuildTarget,
+    timeoutMs: number,
+    signal: AbortSignal,
+    args: readonly string[],
+  ): Promise<RunResult> {
+    const argv = [this.#options.binary, ...args] as const satisfies [string, ...string[]];
+    log.write(`$ ${argv.join(' ')}\n`);
+    const result = await this.#call(directory, argv, {
+      timeoutMs,
+      onOutput: (chunk, stream) => {
+        if (stream === 'stderr') log.write(chunk);
+      },
+      signal,
+    });
+    if (result.spawnError !== undefined) log.write(`${this.#options.binary}: ${result.spawnError}\n`);
+    return result;
+  }
+
+  /** Runs Nix as the user for flakes. */
+  async #call(
+    directory: string,
+    argv: readonly [string, ...string[]],
+    options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal'>,
+  ): Promise<RunResult> {
+    return await callNix(this.#exec, this.#options, directory, argv, options, await findNixUser(this.#options.user));
+  }
+
+  #remember(what: string, built: BuiltRunner): void {
+    if (this.#built.size >= REMEMBERED) this.#built.clear();
+    this.#built.set(what, built);
+  }
+
+  /** The resources that the VM needs according to its configuration. Rejects with a `DriverFailure`. */
+  async resources(target: BuildTarget, signal: AbortSignal): Promise<Evaluated & { readonly disks: number }> {
+    const result = await this.#call(
+      target.directory,
+      [this.#options.binary, 'eval', '--json', '--no-write-lock-file', installable(target), '--apply', RESOURCES],
+      { timeoutMs: this.#options.buildTimeoutMs, signal },
+    );
+    if (result.code !== 0) throw await this.#explain(target, result, signal);
+    const { vcpu, mem, disks, taps } = answerOf(resourcesSchema, result, target);
+    return { vcpu, memoryMib: mem, disks, ...(taps.length === 0 ? {} : { taps }) };
+  }
+
+  async #explain(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
+    const user = await findNixUser(this.#options.user);
+    const foreign = GIT_REFUSES.test(result.stderr) ? await foreignRepository(target.ref, user) : undefined;
+    if (foreign !== undefined) return foreign;
+    const known = classify(target, result, this.#options);
+    if (user !== undefined && (known.reason === 'FlakeNotFound' || known.message.includes('Permission denied'))) {
+      const message = `${known.message} (n3xd reads flakes as the user ${user.name})`;
+      return new DriverFailure(known.reason, message, known.retriable);
+    }
+    if (known.reason !== 'AttributeMissing' || signal.aborted) return known;
+    const names = await this.#configurations(target, signal);
+    if (names === undefined) return known;
+    const list = names.length === 0 ? 'it has none' : `it has ${names.slice(0, 20).join(', ')}`;
+    const message = names.includes(target.attribute)
+      ? `nixosConfigurations.${target.attribute} of ${target.ref} has no config.microvm.declaredRunner: it must import microvm.nix's module`
+      : `${target.ref} has no nixosConfigurations.${target.attribute}: ${list}`;
+    return new DriverFailure('AttributeMissing', message, false);
+  }
+
+  /** Names of the NixOS configurations in a flake. Undefined when they cannot be determined. */
+  async #configurations(target: BuildTarget, signal: AbortSignal): Promise<string[] | undefined> {
+    const result = await this.#call(
+      target.directory,
+      [
+        this.#options.binary,
+        'eval',
+        '--json',
+        '--no-write-lock-file',
+        `${used(target)}#nixosConfigurations`,
+        '--apply',
+        'builtins.attrNames',
+      ],
+      { timeoutMs: LIST_TIMEOUT_MS, signal },
+    );
+    if (result.code !== 0) return NO_ATTRIBUTE.test(result.stderr) ? [] : undefined;
+    return answerOf(z.array(z.string()), result, target);
+  }
+}
+
+const NO_ATTRIBUTE = /does not provide attribute/;
+/** Nix prints this when Git, or the library in its place, refuses to read a repository. There are other causes too. */
+const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
+
+/** Expression that reads a configuration. A flake without microvm.nix's module need not declare interfaces. */
+const RESOURCES = `microvm: { inherit (microvm) vcpu mem; disks = (${COUNT_DISKS}) microvm; taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }`;
+const resourcesSchema = z.object({
+  vcpu: z.int().min(1),
+  mem: z.int().min(1),
+  disks: z.int().min(0),
+  taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
+});
+
+/** Reads what `nix eval --json` printed. A flake may give any value. Throws a `DriverFailure` that names the wrong one. */
+function answerOf<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: BuildTarget): T {
+  const checked = schema.safeParse(JSON.parse(stdout));
+  if (checked.success) return checked.data;
+  const [issue] = checked.error.issues;
+  throw new DriverFailure(
+    'Unsupported',
+    `n3x cannot use "${issue?.path.join('.')}" of ${ref}: ${issue?.message}`,
+    false,
+  );
+}
+
+/** The attribute is quoted because it may contain dots. */
+function installable(target: Pick<BuildTarget, 'ref' | 'pin' | 'attribute'>): string {
+  return `${used(target)}#nixosConfigurations."${target.attribute}".config.microvm`;
+}
+
+/** The reference to pass to Nix. */
+function used({ ref, pin }: Pick<BuildTarget, 'ref' | 'pin'>): string {
+  return pin === undefined || pin === 'find' ? ref : (pin.stored ?? pin.locked ?? ref);
+}
+
+async function hasLocked(source: string, inputs: string): Promise<boolean> {
+  if (inputs === '') return true;
+  try {
+    return lockedInputs(await readFile(join(source, 'flake.lock'), 'utf8')) === inputs;
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+}
+
+/** A relative reference depends on the current directory, so it means nothing on another host. */
+function refuseRelative(ref: string): void {
+  const path = /^(?:path:|git\+file:(?:\/\/)?)(.*)$/.exec(ref)?.[1] ?? (/^[.~]/.test(ref) ? ref : '/');
+  if (path.startsWith('/')) return;
+  throw new DriverFailure('FlakeNotFound', `the flake ${ref} needs an absolute path`, false);
+}

@@ -1,0 +1,94 @@
+/** Starts and ends Nix: its settings, and the mark by which a later daemon finds abandoned builds. */
+
+import { readdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
+import { errorCode } from '../base/files.ts';
+import { endProcesses, parentOf } from '../base/process-tree.ts';
+import { type NixUser, userEnvironment } from './nix-user.ts';
+
+/** How Nix is called. */
+export interface NixOptions {
+  /** Program to run. Looked up in PATH when it has no slash. */
+  readonly binary: string;
+  /** Lines added to Nix's configuration. */
+  readonly extraConfig: string;
+  readonly buildTimeoutMs: number;
+  /** User that evaluates the flakes of VMs. Default: n3xd's own. */
+  readonly user?: string;
+}
+
+/** Environment variable that marks the processes of a VM's build. Its value is the VM's state directory. */
+export const BUILD_VARIABLE = 'N3X_BUILD_IN';
+/** Time in ms for Nix to end its builders and itself. */
+const GRACE_MS = 5_000;
+
+/** The configuration text for Nix. */
+export function nixConfig(own: string | undefined, extra: string): string {
+  // This line is last: a plain `experimental-features` in the user's text replaces earlier values, and this one adds to
+  // it.
+  const lines = [own ?? '', extra, 'extra-experimental-features = nix-command flakes'];
+  return lines.filter((line) => line.trim() !== '').join('\n');
+}
+
+/** Nix's store program that belongs to `binary`. */
+export function storeProgram(binary: string): string {
+  return join(dirname(binary), 'nix-store');
+}
+
+/**
+ * Runs a program of Nix in the state directory of a VM, as `user` or as n3xd's own user. If it is aborted, its builders
+ * end too.
+ */
+export function callNix(
+  run: Exec,
+  { extraConfig }: Pick<NixOptions, 'extraConfig'>,
+  directory: string,
+  argv: readonly [string, ...string[]],
+  options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal' | 'keepBytes' | 'input' | 'output' | 'isBackground'>,
+  user?: NixUser,
+): Promise<RunResult> {
+  const variables = {
+    ...(user === undefined ? {} : userEnvironment(user)),
+    ...{ NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig), [BUILD_VARIABLE]: directory },
+  };
+  return run(argv, {
+    ...options,
+    ...(user === undefined ? {} : { user: { uid: user.uid, gid: user.gid } }),
+    cwd: directory,
+    // A build can be repeated. A guest cannot.
+    isExpendable: true,
+    env: childEnvironment(variables),
+    end: (pid) => void endProcesses([pid], GRACE_MS),
+  });
+}
+
+/**
+ * Ends builds below `stateDir` that an earlier daemon started and nobody waits for any more. Nix keeps their finished
+ * parts, so the same build continues from there. Resolves with the directories of their VMs once they are gone.
+ */
+export async function endStrayBuilds(stateDir: string): Promise<string[]> {
+  const found = new Map<number, string>();
+  for (const entry of await readdir('/proc')) {
+    if (!/^\d+$/.test(entry)) continue;
+    const directory = await buildDirectory(Number(entry));
+    if (directory?.startsWith(`${stateDir}/`)) found.set(Number(entry), directory);
+  }
+  const roots: number[] = [];
+  for (const pid of found.keys()) if (!found.has((await parentOf(pid)) ?? 0)) roots.push(pid);
+  await endProcesses(roots, GRACE_MS);
+  return [...new Set(found.values())].sort();
+}
+
+/** Directory of the VM whose build a process works for. */
+async function buildDirectory(pid: number): Promise<string | undefined> {
+  try {
+    const variables = (await readFile(`/proc/${pid}/environ`, 'utf8')).split('\0');
+    return variables.find((text) => text.startsWith(`${BUILD_VARIABLE}=`))?.slice(BUILD_VARIABLE.length + 1);
+  } catch (error) {
+    // The process has ended, or belongs to another user and may not be read.
+    const code = errorCode(error) ?? '';
+    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,100 @@
+/** Classifies failures of Nix by its output. The wording changes between versions; this knows all since 2.8. */
+import { stripVTControlCharacters } from 'node:util';
+import type { RunResult } from '../base/exec.ts';
+import { DriverFailure } from '../base/failure.ts';
+import type { NixOptions } from './nix-calls.ts';
+
+/** Lines in a message: of a builder's log before its failure, and of an error after its first line. */
+const LOG_LINES = 5;
+const ERROR_LINES = 3;
+
+const NETWORK =
+  /unable to download|(?:Couldn't|Could not) (?:resolve host|connect to server)|timed out|Connection (?:refused|reset)/i;
+/** How Nix says that `git fetch` failed. Git itself says why, in a separate line. */
+const GIT_FETCH = /program ['"]git['"] failed|failed to fetch git repository/i;
+const GIT_SAYS = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
+/** Failures of a build that say nothing about what is built: a cache or the daemon of Nix broke off. */
+const BROKEN_OFF = /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs)/i;
+/** A source that could not be downloaded, in the log of its build: codes of curl(1) for a network that does not work. */
+const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
+/** A builder that got SIGKILL, as Nix or the builder's shell sees it. */
+const KILLED = /failed (?:due to signal 9\b|with exit code 137\b)/;
+const NO_FLAKE =
+  /getting status of|(?:path|repository|tarball) .* does not exist|is not a flake|does not contain a \S*flake\.nix|cannot find flake|unsupported tarball|is not an absolute path|unrecogni[sz]ed URL|not a valid flake|is not a valid URL/i;
+/** Lines around an error in Nix's output: places in files, traces, advice. */
+const AROUND =
+  /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
+
+/** Finds out why a call of Nix failed. Its time limit must have been `options.buildTimeoutMs`, which the message names. */
+export function classify(
+  target: { readonly ref: string; readonly attribute: string },
+  result: RunResult,
+  options: NixOptions,
+): DriverFailure {
+  const { stderr } = result;
+  if (result.spawnError !== undefined) {
+    const message = `cannot run ${options.binary} (${result.spawnError}): install Nix or set nix.binary`;
+    return new DriverFailure('NixMissing', message, false);
+  }
+  if (result.timedOut) {
+    const seconds = Math.round(options.buildTimeoutMs / 1000);
+    return new DriverFailure('BuildTimedOut', `the build took longer than ${seconds} s (nix.build_timeout)`, true);
+  }
+  if (result.signal === 'SIGKILL' || KILLED.test(stderr)) {
+    const message =
+      'the build was killed, probably because its host ran out of memory: raise reserve.memory there, or move a VM away';
+    return new DriverFailure('BuildKilled', message, true);
+  }
+  const told = errorOf(stderr);
+  if (/No space left on device|Disk quota exceeded/.test(stderr)) {
+    return new DriverFailure('DiskFull', `the host's disk is full: ${told.whole}`, true);
+  }
+  if (/does not provide attribute|attribute 'declaredRunner' missing|attribute 'microvm' missing/.test(stderr)) {
+    const message = `${target.ref} has no nixosConfigurations.${target.attribute} that defines a microVM`;
+    return new DriverFailure('AttributeMissing', message, false);
+  }
+  if (NETWORK.test(told.first)) {
+    const message = `cannot fetch ${target.ref} or one of its inputs: ${told.first}`;
+    return new DriverFailure('FlakeNotFound', message, true);
+  }
+  if (GIT_FETCH.test(told.first)) {
+    const why = linesOf(stderr).find((line) => GIT_SAYS.test(line)) ?? told.first;
+    return new DriverFailure('FlakeNotFound', `cannot fetch ${target.ref} or one of its inputs: ${why}`, true);
+  }
+  if (NO_FLAKE.test(told.first)) {
+    return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${told.first}`, false);
+  }
+  const mayPass = BROKEN_OFF.test(told.first) || OFFLINE.test(told.whole);
+  return new DriverFailure('BuildFailed', `the build failed: ${told.whole}`, mayPass);
+}
+
+/** An error from Nix's output. */
+export interface ToldError {
+  /** Its first line. */
+  readonly first: string;
+  /** The error with its context: the end of the builder's log, the place in a file. */
+  readonly whole: string;
+}
+
+/**
+ * The error in Nix's output: the first one with a text. Since Nix 2.20, traces come before it, under an `error:` line
+ * without a text. Without any error, the end of the output.
+ */
+export function errorOf(output: string): ToldError {
+  const lines = linesOf(output);
+  const at = lines.findIndex((line) => /^error:\s*\S/.test(line));
+  const first = lines[at];
+  if (first === undefined) return { first: lines.at(-1) ?? '', whole: lines.slice(-LOG_LINES).join(' | ') };
+  // `--print-build-logs` prefixes each line with the name of the derivation.
+  const log = lines.slice(0, at).filter((line) => /^[\w.+-]+> /.test(line));
+  const rest = lines.slice(at + 1).filter((line) => !line.startsWith('error:'));
+  const whole = [...log.slice(-LOG_LINES), first, ...rest.slice(0, ERROR_LINES)].join(' | ');
+  return { first, whole };
+}
+
+function linesOf(output: string): string[] {
+  return stripVTControlCharacters(output)
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !AROUND.test(line));
+}

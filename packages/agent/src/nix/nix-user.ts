@@ -1,0 +1,33 @@
+/**
+ * The user as whom Nix evaluates flakes (`nix.user`). Evaluation copies files into the store, where everyone can read
+ * them. As root it could copy every file of the host.
+ */
+import { readFile } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import { DriverFailure } from '../base/failure.ts';
+
+/** A user of this host. */
+export interface NixUser {
+  readonly name: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly home: string;
+}
+
+/** The user `name`. Undefined when that is n3xd's own. Rejects with a `DriverFailure` if n3xd cannot work as that user. */
+export async function findNixUser(name: string | undefined, database = '/etc/passwd'): Promise<NixUser | undefined> {
+  const own = userInfo();
+  if (name === undefined || name === own.username) return undefined;
+  const refuse = (why: string): DriverFailure =>
+    new DriverFailure('HostError', `nix.user is ${name}, but ${why}`, true);
+  const line = (await readFile(database, 'utf8')).split('\n').find((entry) => entry.startsWith(`${name}:`));
+  if (line === undefined) throw refuse('this host has no such user: create it, or change nix.user');
+  if (own.uid !== 0) throw refuse(`n3xd runs as ${own.username}, and only root can work as another user`);
+  const [, , uid, gid, , home = '/'] = line.split(':');
+  return { name, uid: Number(uid), gid: Number(gid), home };
+}
+
+/** Environment variables that differ between users. */
+export function userEnvironment({ name, home }: NixUser): Record<string, string> {
+  return { HOME: home, USER: name, LOGNAME: name };
+}

@@ -1,0 +1,140 @@
+/** Keeps the sources that the cluster's log names, and finds new versions for the cluster. */
+
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
+import { SOURCE_NAMES } from '@n3x/core/model/source-text';
+import type { SourceRefs } from '@n3x/core/model/sources';
+import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { DriverFailure } from '../base/failure.ts';
+import { BUILD_LOG, BuildLog } from './build-log.ts';
+import { storedSource } from './flake-lock.ts';
+import { exactSources, resolveSource, type SourcesContext } from './guest-sources.ts';
+import { Nix } from './nix-build.ts';
+import type { NixOptions } from './nix-calls.ts';
+import { SourceStore } from './source-store.ts';
+import { fetchPath, type StorePeer } from './store-exchange.ts';
+
+/** The output of each source that guests are built with. */
+const NEEDED: Readonly<Record<SourceRole, string>> = { nixpkgs: 'lib.nixosSystem', microvm: 'nixosModules.microvm' };
+
+/** Where Nix runs and logs when it works for no VM's directory. VM names never begin with a dot. */
+const DIRECTORY = '.sources';
+
+/** How the keeper is set up. */
+export interface KeeperOptions {
+  readonly stateDir: string;
+  readonly gcrootsDir: string;
+  readonly journal: Pick<JournalPort, 'log'>;
+  /** Hosts that may have a source of a VM. An empty name stands for the cluster. */
+  readonly storePeers: (vm: string) => readonly StorePeer[];
+  /** The host's present settings. */
+  readonly settings: () => SourceRefs & { readonly nix: NixOptions };
+  /** Rejects while the disk with the state directory is not mounted. */
+  readonly checkStateDirectory: () => Promise<void>;
+  /** Aborts when the driver closes. */
+  readonly signal: AbortSignal;
+}
+
+/** References that a user has named. */
+export type AskedSources = { readonly [Role in SourceRole]?: string | undefined };
+
+/** The sources of one host. */
+export class SourceKeeper {
+  readonly store: SourceStore;
+  readonly #options: KeeperOptions;
+  #next: KeptSources | undefined;
+  #work: Promise<void> | undefined;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+    this.store = new SourceStore(options.gcrootsDir);
+  }
+
+  /** The pins of a VM's sources, without a build. Rejects with a `DriverFailure` or a system error. */
+  async pinsOf(vm: DriverVm, signal: AbortSignal): Promise<Pin[]> {
+    return (await exactSources(await this.#context(), vm, signal)).pins;
+  }
+
+  /** The latest versions of the named references, or of the host's own if none is named. Rejects with an `N3xError`. */
+  async latest(asked: AskedSources, client: AbortSignal): Promise<{ [Role in SourceRole]?: Pin }> {
+    const signal = AbortSignal.any([client, this.#options.signal]);
+    const found: { [Role in SourceRole]?: Pin } = {};
+    try {
+      const context = await this.#context();
+      const refs = SOURCE_ROLES.some((role) => asked[role] !== undefined) ? asked : context;
+      for (const role of SOURCE_ROLES) {
+        const ref = refs[role];
+        if (ref === undefined) continue;
+        const pin = await resolveSource(context, { name: '' }, ref, true, signal);
+        found[role] = pin;
+        const nixpkgs = found.nixpkgs?.stored ?? context.nixpkgs;
+        const nix = new Nix(this.#options.settings().nix);
+        if (await nix.lacks(pin.stored ?? ref, NEEDED[role], nixpkgs, context.layout.directory(''), signal)) {
+          throw new DriverFailure(
+            'Unsupported',
+            `${ref} is not ${SOURCE_NAMES[role]}: it has no ${NEEDED[role]}`,
+            false,
+          );
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof DriverFailure)) throw error;
+      throw new N3xError('N3X_REFUSED', `the cluster keeps its sources: ${error.message}`, { cause: error });
+    }
+    return found;
+  }
+
+  /** Roots, copies and releases sources in the background. Of several calls during that work, the last one counts. */
+  keep(sources: KeptSources): void {
+    if (this.#options.signal.aborted) return;
+    this.#next = sources;
+    this.#work ??= this.#run().finally(() => {
+      this.#work = undefined;
+    });
+  }
+
+  /** Resolves once the background work has ended. */
+  async idle(): Promise<void> {
+    await this.#work;
+  }
+
+  async #run(): Promise<void> {
+    const { journal, signal } = this.#options;
+    const pathsOf = (refs: readonly string[]) => new Set(refs.flatMap((stored) => storedSource({ stored }) ?? []));
+    for (let next = this.#next; next !== undefined && !signal.aborted; next = this.#next) {
+      this.#next = undefined;
+      try {
+        await this.store.keepOnly(pathsOf(next.keep));
+        for (const path of pathsOf(next.copy)) {
+          if (await this.store.hold(path, () => this.#fetch('', path, signal))) continue;
+          journal.log('warn', 'microvm.sourceNotCopied', { path });
+        }
+      } catch (error) {
+        if (!signal.aborted) journal.log('warn', 'microvm.sourcesNotKept', { error: describeError(error) });
+      }
+    }
+  }
+
+  async #fetch(vm: string, path: string, signal: AbortSignal): Promise<boolean> {
+    const { settings, storePeers, journal } = this.#options;
+    const from = await fetchPath(path, storePeers(vm), { nix: settings().nix, directory: '/' }, signal);
+    if (from !== undefined) journal.log('info', 'microvm.pathFetched', { path, from });
+    return from !== undefined;
+  }
+
+  async #context(): Promise<SourcesContext> {
+    const { stateDir, settings, checkStateDirectory } = this.#options;
+    await checkStateDirectory();
+    const directory = join(stateDir, DIRECTORY);
+    await mkdir(directory, { recursive: true });
+    await BuildLog.rotate(join(directory, BUILD_LOG));
+    const { nix, nixpkgs, microvm } = settings();
+    return {
+      ...{ nixpkgs, microvm, nix: new Nix(nix), sources: this.store, layout: { directory: () => directory } },
+      fetchPath: (vm, path, signal) => this.#fetch(vm, path, signal),
+    };
+  }
+}

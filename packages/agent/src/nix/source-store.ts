@@ -1,0 +1,58 @@
+/**
+ * The sources of guests in this host's Nix store. Each has a root in one directory, named like its store path, so the
+ * garbage collector leaves it alone.
+ */
+import { lstat, lutimes, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { exists } from '../base/files.ts';
+import { KeyedQueue } from '../base/keyed-queue.ts';
+
+/** Directory of the roots, beside those of VMs. VM names never begin with a dot. */
+const ROOTS = '.sources';
+/** Ending of the file that marks a copy in progress. Nix unpacks in place, so a crash can leave half a source. */
+const COPYING = '.copying';
+/** Time in ms for which a source stays rooted after its last use. The log names it only when its build has ended. */
+const GRACE_MS = 3_600_000;
+
+/** The sources that this host holds. */
+export class SourceStore {
+  readonly #roots: string;
+  readonly #turns = new KeyedQueue();
+
+  constructor(gcrootsDir: string) {
+    this.#roots = join(gcrootsDir, ROOTS);
+  }
+
+  /**
+   * Roots a store path, and returns whether the host has it. If it is missing, `copy` may bring it, and says whether it
+   * did. A path that is there starts no process.
+   */
+  hold(path: string, copy?: () => Promise<boolean>): Promise<boolean> {
+    const root = join(this.#roots, basename(path));
+    return this.#turns.run(root, async () => {
+      await mkdir(this.#roots, { recursive: true });
+      if (!(await exists(root))) await symlink(path, root);
+      await lutimes(root, new Date(), new Date());
+      const mark = `${root}${COPYING}`;
+      if ((await exists(path)) && !(await exists(mark))) return true;
+      if (copy === undefined) return false;
+      await writeFile(mark, '');
+      const isCopied = await copy();
+      if (isCopied || !(await exists(path))) await rm(mark, { force: true });
+      return isCopied;
+    });
+  }
+
+  /** Roots these paths, and releases the others unless they were in use lately. */
+  async keepOnly(paths: ReadonlySet<string>): Promise<void> {
+    for (const path of paths) await this.hold(path);
+    const kept = new Set([...paths].map((path) => basename(path)));
+    for (const name of (await exists(this.#roots)) ? await readdir(this.#roots) : []) {
+      if (kept.has(name) || name.endsWith(COPYING)) continue;
+      const root = join(this.#roots, name);
+      await this.#turns.run(root, async () => {
+        if (Date.now() - (await lstat(root)).mtimeMs > GRACE_MS) await rm(root);
+      });
+    }
+  }
+}

@@ -1,0 +1,133 @@
+/** Checks of the cluster, as this host sees it. */
+import { votersNote } from '@n3x/core/control/voters-note';
+import { reads } from '@n3x/core/machine/format-range';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Cluster } from '@n3x/core/model/cluster';
+import type { Host } from '@n3x/core/model/host';
+import { DAY_MS } from '@n3x/core/model/user';
+import { readCoverage } from '../../forecast/reader.ts';
+import { lastBackupAtMs } from '../survey/last-backup.ts';
+import type { Running } from '../survey/subject.ts';
+import type { Check, Survey } from '../survey/survey.ts';
+import { bad, ok, some, unknown, warn } from '../survey/verdict.ts';
+
+const BACKUP_DAYS = 7;
+const ADD_HOST = 'n3xctl token create';
+
+type Member = Running & { readonly state: ClusterState; readonly cluster: Cluster };
+
+function ofMember(check: (member: Member, survey: Survey) => ReturnType<Check>): Check {
+  return (survey) => {
+    const { running, token } = survey.subject;
+    if (token !== undefined || running?.local.initialised === false) return [];
+    if (running === undefined) return [unknown('only a running n3xd knows the cluster')];
+    const { state } = running;
+    if (state?.cluster === undefined) return [unknown('this host has not heard from its cluster yet')];
+    return check({ ...running, state, cluster: state.cluster }, survey);
+  };
+}
+
+/** Without a leader, the state's own record of who is up is out of date. */
+function isUp({ hasQuorum, local, isConnected }: Member, { id, reachable }: Host): boolean {
+  return id === local.hostId || (hasQuorum ? reachable : isConnected(id));
+}
+
+const versions = ofMember(({ state, cluster, local }) => {
+  const found = [ok(`all hosts run n3x ${local.version}`)];
+  for (const { name, facts } of state.hosts()) {
+    if (facts === undefined) continue;
+    const upgrade = 'n3xctl rollout start --flake /etc/nixos';
+    if (!reads(facts.commandFormats, cluster.commandFormat)) {
+      found.push(
+        bad(
+          `${name} cannot read command format ${cluster.commandFormat}: upgrade its n3x`,
+          `ssh ${name} nixos-rebuild switch`,
+        ),
+      );
+    } else if (facts.n3xVersion !== local.version) {
+      found.push(
+        warn(`${name} runs n3x ${facts.n3xVersion}, and this host runs ${local.version}: finish the upgrade`, upgrade),
+      );
+    }
+  }
+  return found;
+});
+
+const members = ofMember((member) => {
+  const { local, state, hasQuorum } = member;
+  if (local.takenOut === true) return [bad('this host was removed from its cluster', 'n3xctl cluster leave')];
+  if (local.superseded === true)
+    return [bad('the cluster was recovered without this host: join it with a new token', 'n3xctl cluster join -')];
+  const down = [...state.hosts()]
+    .filter((host) => (hasQuorum || host.membership === 'voter') && !isUp(member, host))
+    .map(({ name }) => name);
+  if (down.length === 0) return [ok(`all ${hasQuorum ? 'hosts' : 'voters'} are reachable`)];
+  return [warn(`${some(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
+});
+
+const quorum = ofMember((member) => {
+  const { state, cluster, hasQuorum } = member;
+  const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter');
+  const down = voters.filter((host) => !isUp(member, host));
+  const up = voters.length - down.length;
+  const spare = up - Math.floor(voters.length / 2) - 1;
+  const revive = down[0] && `ssh ${down[0].name} systemctl start n3xd`;
+  if (!hasQuorum)
+    return [
+      bad(`this host has no quorum, and reaches ${up} of ${voters.length} voters`, revive ?? 'journalctl -e -u n3xd'),
+    ];
+  if (spare > 0) return [ok(`${up} of ${voters.length} voters are up, and ${spare} may fail`)];
+  if (state.hostCount === 1 || cluster.settings.voters === 1) return [ok('the only voter is up')];
+  return [
+    warn(
+      `the next failure of a voter stops the cluster; ${votersNote(state) ?? 'join more hosts'}`,
+      revive ?? ADD_HOST,
+    ),
+  ];
+});
+
+const failover = ofMember(async ({ state, local }) => {
+  const { hosts, uncovered } = await readCoverage(state);
+  const [first] = uncovered.includes(local.name) ? [local.name] : uncovered;
+  if (first !== undefined) {
+    const who = `${uncovered.length > 1 ? 'one of ' : ''}${some(uncovered)}`;
+    return [warn(`if ${who} dies, some VMs find no room on other hosts`, `n3xctl whatif host ${first} dies`)];
+  }
+  // Nothing fails over without a quorum, and that has its own check.
+  return hosts.some(({ verdict }) => verdict === 'quorum')
+    ? []
+    : [ok('if any one host dies, the others have room for the VMs that fail over')];
+});
+
+const backup = ofMember(async ({ cluster }, survey) => {
+  const theirs = (await survey.peers()).peers.map(({ hello }) => hello?.backupAtMs ?? 0);
+  const atMs = Math.max(
+    await lastBackupAtMs(survey.subject.config.dataDir, cluster.id),
+    ...theirs.filter((ms) => ms < Date.now() + DAY_MS),
+  );
+  const remedy = 'n3xctl cluster backup backup.n3x';
+  if (atMs === 0) {
+    const isNew = Date.now() - cluster.createdAtMs < DAY_MS;
+    return [
+      isNew
+        ? ok('the cluster is less than a day old, and has no backup yet')
+        : warn('no reachable host knows of a backup', remedy),
+    ];
+  }
+  const text = `the last backup is from ${new Date(atMs).toISOString().slice(0, 10)}`;
+  return [Date.now() - atMs > BACKUP_DAYS * DAY_MS ? warn(text, remedy) : ok(text)];
+});
+
+const recoveryKey = ofMember(({ state, cluster }) => {
+  if (state.table('secret').size === 0) return [];
+  if (cluster.recoveryRecipient !== undefined) return [ok('the secrets have a recovery key')];
+  return [
+    warn(
+      'without a recovery key, a new host cannot open the secrets in a backup',
+      'n3xctl secret recovery-key > recovery-key.txt',
+    ),
+  ];
+});
+
+/** The checks by id. */
+export const CLUSTER_CHECKS = { versions, members, quorum, failover, backup, 'recovery-key': recoveryKey };

@@ -1,0 +1,149 @@
+/** Checks of disks. */
+import type { StatsFs } from 'node:fs';
+import { constants, stat, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists } from '../../../base/files.ts';
+import { run } from '../../../drivers/network/programs.ts';
+import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
+import type { Check, Survey } from '../survey/survey.ts';
+import { bad, ok, type Verdict, warn, word } from '../survey/verdict.ts';
+
+const MIB = 1_048_576;
+const GIB = 1024 * MIB;
+const TMPFS = 0x01021994;
+/** open(2): a file without a name, which no crash can leave behind. */
+const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
+const WRITES = 200;
+const WRITING_MS = 3_000;
+
+function sizeText(bytes: number): string {
+  return bytes < GIB ? `${Math.floor(bytes / MIB)} MiB` : `${(bytes / GIB).toFixed(1)} GiB`;
+}
+
+/** The directory, or the one in which it would be created. */
+async function nearest(path: string): Promise<string> {
+  return (await exists(path)) ? path : await nearest(dirname(path));
+}
+
+/** Judges the times of synced writes against the shortest election timeout, all in ms. */
+export function syncVerdict(times: readonly number[], electionMs: number): Verdict {
+  const sorted = times.toSorted((a, b) => a - b);
+  const at = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0;
+  const text = `${times.length} synced writes took ${at(0.5).toFixed(1)} ms at the median and ${at(0.99).toFixed(1)} ms at p99`;
+  if (at(0.99) <= electionMs / 5) return ok(text);
+  return (at(0.5) > electionMs / 2 ? bad : warn)(
+    `${text}: give data_dir a faster or less busy disk`,
+    'systemd-cgtop --order=io',
+  );
+}
+
+/** Prints the times of the writes, or the code of their error. Within n3xd, they would include waits for its event loop. */
+const WRITER = `
+const fs = require('node:fs');
+try {
+  const file = fs.openSync(process.argv[1], ${O_TMPFILE | constants.O_WRONLY | constants.O_DSYNC}, 0o600);
+  const times = [];
+  for (const end = performance.now() + ${WRITING_MS}; times.length < ${WRITES} && performance.now() < end; ) {
+    const start = performance.now();
+    fs.writeSync(file, Buffer.alloc(256, 1));
+    times.push(performance.now() - start);
+  }
+  console.log(times.join(' '));
+} catch (error) {
+  console.log(error.code);
+}`;
+
+const diskSync: Check = async ({ subject: { config, exec } }) => {
+  const directory = await nearest(config.dataDir);
+  const output = (await run(exec, [process.execPath, '--eval', WRITER, directory])).trim();
+  if (['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes(output)) {
+    return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${word(directory)}`)];
+  }
+  if (!/^\d/.test(output)) throw new Error(`cannot write to ${directory}: ${output}`);
+  return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
+};
+
+/** Judges free bytes. A large disk is not short of space at a small share. */
+function roomVerdicts(what: string, free: number, size: number, remedy: string): Verdict[] {
+  if (free >= Math.max(64 * MIB, Math.min(size / 10, 5 * GIB))) return [];
+  return [(free < 64 * MIB ? bad : warn)(`${what} has only ${sizeText(free)} of ${sizeText(size)} free`, remedy)];
+}
+
+/** The command that shows the storage of each type of pool whose images are not in its directory. */
+const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
+  ['lvm-thin', 'lvs -o +data_percent,metadata_percent'],
+  ['zfs', 'zfs list -o space -t all'],
+  ['rbd', 'ceph df'],
+]);
+
+/** Judges the free space and inodes of a file system. */
+export function spaceVerdicts(
+  path: string,
+  disk: Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'files' | 'ffree'>,
+): Verdict[] {
+  const [free, size] = [disk.bavail * disk.bsize, disk.blocks * disk.bsize];
+  const remedy = (option: string) =>
+    path.endsWith('/nix/store')
+      ? 'nix-collect-garbage'
+      : `du -xh${option} -d 2 "$(stat -c %m ${word(path)})" | sort -h | tail`;
+  const found = roomVerdicts(path, free, size, remedy(''));
+  // btrfs has no fixed number of inodes, and reports 0.
+  if (disk.ffree < Math.min(disk.files / 20, 100_000)) {
+    found.push((disk.ffree < 100 ? bad : warn)(`${path} has only ${disk.ffree} free inodes`, remedy(' --inodes')));
+  }
+  return found;
+}
+
+const diskSpace: Check = async ({ subject: { config, root, exec } }) => {
+  const pools = (config.settings.pools ?? []).map(({ path }) => path);
+  const free = new Map<number | string, number>();
+  const found: Verdict[] = [];
+  for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
+    const place = await nearest(path);
+    const [{ dev }, disk] = [await stat(place), await statfs(place)];
+    if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
+    free.set(dev, disk.bavail * disk.bsize);
+  }
+  for (const pool of config.pools) {
+    const remedy = STORAGE_COMMANDS.get(pool.keys?.type);
+    if (remedy === undefined) continue;
+    try {
+      const { freeBytes, sizeBytes } = await poolDriver(pool, exec).room();
+      free.set(pool.name, freeBytes);
+      found.push(...roomVerdicts(`pool ${pool.name}`, freeBytes, sizeBytes, remedy));
+    } catch (error) {
+      if (!(error instanceof DriverFailure)) throw error;
+      found.push(warn(`the space of pool ${pool.name} is not known: ${error.message}`, remedy));
+    }
+  }
+  return [ok(`data, Nix store and pools have at least ${sizeText(Math.min(...free.values()))} free`), ...found];
+};
+
+/** The directory of builds, and the root from which the builder sees it. The Nix daemon may have its own /tmp. */
+async function buildPlace(survey: Survey): Promise<{ path: string; root: string }> {
+  const { root, config } = survey.subject;
+  const settings = await survey.nixSettings();
+  const usesDaemon = (config.nix.user !== null || process.getuid?.() !== 0) && (await survey.hasSystemd());
+  const [daemon] = usesDaemon ? await survey.units(['nix-daemon.service'], 'Environment,MainPID') : [];
+  const temporary =
+    daemon === undefined ? process.env['TMPDIR'] : /\bTMPDIR=([^\s"]+)/.exec(daemon.get('Environment') ?? '')?.[1];
+  // Since 2.30, Nix builds in its state directory.
+  const builds = '/nix/var/nix/builds';
+  const usual = settings.has('build-dir') && (await exists(join(root, builds))) ? builds : temporary;
+  const pid = Number(daemon?.get('MainPID') ?? 0);
+  return { path: settings.get('build-dir') || usual || '/tmp', root: pid > 0 ? join(root, `proc/${pid}/root`) : root };
+}
+
+const buildDir: Check = async (survey) => {
+  const { path, root } = await buildPlace(survey);
+  const { type, bavail, bsize } = await statfs(await nearest(join(root, path)));
+  const free = bavail * bsize;
+  const text = `Nix builds in ${path}, ${type === TMPFS ? 'a tmpfs ' : ''}with ${sizeText(free)} free`;
+  if (free >= (type === TMPFS ? 2 * GIB : GIB)) return [ok(text)];
+  const remedy = type === TMPFS ? `mount -o remount,size=8G "$(stat -c %m ${word(path)})"` : 'nix-collect-garbage';
+  return [(free < 64 * MIB ? bad : warn)(`${text}: large builds fail unless Nix gets a larger build-dir`, remedy)];
+};
+
+/** The checks by id. */
+export const DISK_CHECKS = { 'disk-sync': diskSync, 'disk-space': diskSpace, 'build-dir': buildDir };

@@ -1,0 +1,46 @@
+/** Checks whether the firewalls of other programs stop VMs on networks. */
+import { hostNetworks } from '@n3x/core/host/host-networks';
+import { hindrance } from '../../../drivers/network/other-firewalls.ts';
+import { run } from '../../../drivers/network/programs.ts';
+import type { Check } from '../survey/survey.ts';
+import { bad, ok, unknown, warn, word } from '../survey/verdict.ts';
+
+/** The chains that drop by default at a hook, in the output of `nft list ruleset`. */
+function dropping(ruleset: string, hook: string): { place: string; rules: string }[] {
+  return ruleset.split(/^table /m).flatMap((rules) => {
+    const chain = new RegExp(`chain (\\S+) \\{\\s+type filter hook ${hook} .*policy drop;`).exec(rules)?.[1];
+    return chain === undefined ? [] : { place: `${rules.split(' ', 2).join(' ')} ${chain}`, rules };
+  });
+}
+
+/** The check. */
+export const firewall: Check = async ({ subject: { running, exec }, host }) => {
+  if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
+  const wanted = running.state && hostNetworks(running.state, host?.id ?? 0);
+  if (wanted === undefined || wanted.networks.length === 0) return [ok('this host has no bridges of n3x')];
+  const ruleset = await run(exec, ['nft', '--terse', 'list', 'ruleset']);
+  const found = [ok('no other firewall drops DHCP or forwarding for VMs by default')];
+  const accept = (place: string, ...matches: string[]) =>
+    `nft ${word(matches.map((match) => `insert rule ${place} ${match} accept`).join('; '))}`;
+  const problem = await hindrance(exec, ruleset, wanted);
+  if (problem !== undefined) {
+    const chain = dropping(ruleset, 'forward').find(({ place }) =>
+      problem.startsWith(`table ${place.replace(/\S+$/, '')}`),
+    );
+    if (chain === undefined) found.push(warn(problem, 'sysctl -w net.bridge.bridge-nf-call-iptables=0'));
+    else if (!chain.rules.includes('DOCKER-USER'))
+      found.push(bad(problem, accept(chain.place, 'iifname "n3-*"', 'oifname "n3-*"')));
+    else {
+      const program = chain.place.startsWith('ip6 ') ? 'ip6tables' : 'iptables';
+      found.push(
+        bad(problem, ['-i', '-o'].map((way) => `${program} -I DOCKER-USER ${way} n3-br+ -j ACCEPT`).join(' && ')),
+      );
+    }
+  }
+  for (const { place, rules } of dropping(ruleset, 'input')) {
+    if (!/^(?:ip|inet) /.test(place) || /n3-|dport .*\b67\b.*accept/.test(rules)) continue;
+    const remedy = accept(place, 'iifname "n3-br*" meta l4proto { tcp, udp } th dport { 53, 67 }');
+    found.push(warn(`chain ${place} drops by default, and has no rule for DHCP and DNS of VMs`, remedy));
+  }
+  return found;
+};

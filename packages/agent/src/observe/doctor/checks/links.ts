@@ -1,0 +1,167 @@
+/** Checks that compare this host with the others. */
+import { isIP } from 'node:net';
+import { isNowhere } from '../../../transport/announce.ts';
+import { machineNetwork } from '../../../transport/machine-network.ts';
+import { endpointOf } from '../../../transport/probe.ts';
+import { ownAddresses, type Peer } from '../survey/peers.ts';
+import { marksOf } from '../survey/subject.ts';
+import type { Check, Survey } from '../survey/survey.ts';
+import { bad, ok, some, unknown, type Verdict, warn, word } from '../survey/verdict.ts';
+import { firewall } from './firewall.ts';
+
+/** Differences between clocks in ms. Leases do not depend on them, but the expiry of tokens and keys does. */
+const CLOCK_WARN_MS = 2_000;
+const CLOCK_BAD_MS = 300_000;
+
+function names(peers: readonly Peer[]): string {
+  return some(peers.map(({ name }) => name));
+}
+
+/** Judges the hosts that have answered. */
+async function compared(survey: Survey, judge: (peers: Peer[]) => Promise<Verdict[]> | Verdict[]): Promise<Verdict[]> {
+  const { peers, isMember } = await survey.peers();
+  const answered = peers.filter(({ passesLarge }) => passesLarge !== undefined);
+  if (answered.length > 0) return await judge(answered);
+  if (peers.some(({ hello }) => hello?.refusal !== undefined))
+    return [unknown('the cluster does not accept this host or its token')];
+  if (peers.length > 0) return [unknown('no other host answered the probe')];
+  if (!isMember)
+    return [unknown('this host is in no cluster, so the check needs a join token', 'n3xctl doctor --token -')];
+  return [
+    survey.subject.running === undefined
+      ? unknown('only a running n3xd knows the other hosts')
+      : ok('the cluster has no other host'),
+  ];
+}
+
+const peerPort: Check = async (survey) => {
+  const { running, token } = survey.subject;
+  const found = await compared(survey, (peers) =>
+    running === undefined
+      ? [ok(`this host reaches ${names(peers)}; the way back needs a running n3xd`)]
+      : [ok(`connections to and from ${names(peers)} work`)],
+  );
+  const { peers } = await survey.peers();
+  const blocked = peers.filter(({ back = 'open' }) => back !== 'open');
+  if (running !== undefined && blocked.length > 0) {
+    const { host, port } = endpointOf(ownAddresses(survey.subject)[0] ?? '');
+    const message = `${names(blocked)} cannot connect to this host at ${host} port ${port}: set services.n3x.openFirewall`;
+    found.push(bad(message, `nixos-firewall-tool open tcp ${port}`));
+  }
+  // The addresses in a token or on disk may be old, and one member is enough to learn the others.
+  const isEnough = running?.state === undefined && (token === undefined || peers.some(({ port }) => port === 'open'));
+  for (const { name, addresses, port: result, isDown, hello } of peers) {
+    const { host, port } = endpointOf(addresses[0] ?? '');
+    const place = `${name === host ? '' : `${name} at `}${host} port ${port}`;
+    if (result === 'open' && hello === undefined)
+      found.push(unknown(`${place} is open, but its n3xd is busy or too old for a probe`));
+    if (result === 'open' || isDown === true) continue;
+    const why = {
+      refused: 'refuses connections: start its n3xd',
+      silent: 'does not answer: see its power and firewall',
+      stranger: 'belongs to another host now',
+    };
+    found.push((isEnough ? warn : bad)(`${place} ${why[result]}`, `ssh -- ${word(host)} n3xctl doctor`));
+  }
+  return found;
+};
+
+const mtu: Check = (survey) =>
+  compared(survey, (peers) => {
+    const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
+    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`)];
+    // A smaller MTU here could break the guests' VXLANs, so the command only finds the narrow link.
+    const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
+    return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
+  });
+
+const address: Check = async (survey) => {
+  const addresses = ownAddresses(survey.subject);
+  const hosts = addresses.map((one) => endpointOf(one).host);
+  const { peers } = await survey.peers();
+  if (isNowhere(addresses) && peers.some((peer) => !isNowhere(peer.addresses))) {
+    return [
+      bad(
+        'this host has no address that other hosts can reach: see its links and listen.addresses',
+        'ip -brief address',
+      ),
+    ];
+  }
+  const own = machineNetwork().addresses.map((one) => one.address);
+  const foreign = hosts.filter((host) => isIP(host) !== 0 && !host.startsWith('127.') && !own.includes(host));
+  // Behind NAT, a host announces an address of its router.
+  if (foreign.length === 0 || peers.some(({ back }) => back === 'open'))
+    return [ok(`this host announces ${some(hosts)}`)];
+  const isProven = survey.subject.running !== undefined && peers.some(({ back }) => back !== undefined);
+  return [
+    (isProven ? bad : warn)(
+      `this host announces ${some(foreign)}, but no longer has that address: change listen.announce`,
+      survey.edit,
+    ),
+  ];
+};
+
+const clone: Check = (survey) =>
+  compared(survey, async (peers) => {
+    const own = await marksOf(survey.subject);
+    const found = [ok(`this host is no copy of ${names(peers)}`)];
+    for (const twin of (await survey.peers()).twins) {
+      const message = `the n3xd at ${endpointOf(twin).host} has the key of this host: stop the copy, and remove its data directory`;
+      found.push(bad(message, 'systemctl stop n3xd  # only on the copy'));
+    }
+    // Daemons with the same boot id run on one machine.
+    const same = peers.filter(
+      ({ hello }) => own.machine !== '' && hello?.marks?.machine === own.machine && hello.marks.boot !== own.boot,
+    );
+    if (same.length > 0) {
+      found.push(
+        warn(
+          `this host has the machine id of ${names(same)}, so DHCP may give both one address`,
+          'systemd-id128 new > /etc/machine-id  # then reboot',
+        ),
+      );
+    }
+    return found;
+  });
+
+const clock: Check = (survey) =>
+  compared(survey, (peers) => {
+    const far = peers.filter(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCK_WARN_MS);
+    // If half of the others agree with this host, the rest is wrong.
+    if (far.length * 2 <= peers.length)
+      return [ok(`the clock agrees with ${names(peers.filter((one) => !far.includes(one)))}`)];
+    const { aheadMs = 0, name } = far[0] ?? {};
+    const message = `the clock is ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'behind' : 'ahead of'} ${name}`;
+    return [(Math.abs(aheadMs) > CLOCK_BAD_MS ? bad : warn)(message, 'systemctl restart systemd-timesyncd')];
+  });
+
+const hostName: Check = (survey) => {
+  const { name } = survey.subject.config;
+  if (survey.host !== undefined) return [ok(`the name ${name} belongs to this host`)];
+  return compared(survey, (peers) => {
+    const refusal = peers.find(({ hello }) => hello?.refusal?.code === 'N3X_CONFLICT')?.hello?.refusal;
+    return [refusal === undefined ? ok(`no other host has the name ${name}`) : bad(refusal.message, survey.edit)];
+  });
+};
+
+const join: Check = async (survey) => {
+  if (survey.subject.token === undefined) return [];
+  const { peers } = await survey.peers();
+  // A member that lags behind may not know the token yet.
+  const hello = (
+    peers.find((one) => one.hello?.name !== undefined) ?? peers.find((one) => one.hello?.refusal !== undefined)
+  )?.hello;
+  const another = 'n3xctl token create  # on a member';
+  if (hello === undefined)
+    return [
+      peers.some(({ port }) => port === 'open')
+        ? unknown('no member answered the probe')
+        : bad('this host reaches no member in the token', another),
+    ];
+  const { code, message = '' } = hello.refusal ?? {};
+  if (code === undefined) return [ok('the cluster would accept this host with this token')];
+  return [bad(message, code === 'N3X_CONFLICT' ? survey.edit : code === 'N3X_VERSION' ? 'n3xctl version' : another)];
+};
+
+/** The checks by id. */
+export const LINK_CHECKS = { firewall, 'peer-port': peerPort, mtu, address, 'host-name': hostName, clone, clock, join };

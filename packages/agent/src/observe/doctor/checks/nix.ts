@@ -1,0 +1,98 @@
+/** Checks of Nix and of local flakes. */
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import type { Vm } from '@n3x/core/model/vm';
+import { exists } from '../../../base/files.ts';
+import { repositoryOf } from '../../../nix/git-owner.ts';
+import { groupsOf } from '../survey/groups.ts';
+import type { Check } from '../survey/survey.ts';
+import { bad, ok, some, warn, word } from '../survey/verdict.ts';
+
+const nix: Check = async (survey) => {
+  try {
+    await survey.nixSettings();
+    return [ok('Nix runs and accepts its settings')];
+  } catch (error) {
+    return [
+      bad(`${describeError(error)}, so this host cannot build VMs: see nix.binary and nix.extra_config`, survey.edit),
+    ];
+  }
+};
+
+function listed(settings: ReadonlyMap<string, string>, ...names: string[]): string[] {
+  return names.flatMap((name) => settings.get(name)?.match(/\S+/g) ?? []).map((one) => one.replace(/\/$/, ''));
+}
+
+const nixCaches: Check = async (survey) => {
+  const { config, root, running } = survey.subject;
+  const fine = [ok('Nix trusts all configured caches')];
+  const user = config.nix.user ?? (running === undefined ? 'root' : userInfo().username);
+  if (user === 'root' || !(await exists(join(root, 'nix/var/nix/daemon-socket/socket')))) return fine;
+  const [own, system] = await Promise.all([survey.nixSettings(), survey.systemNixSettings()]);
+  const names = ['*', user, ...[...(await groupsOf(root, user)).values()].map((group) => `@${group}`)];
+  if (listed(system, 'trusted-users').some((one) => names.includes(one))) return fine;
+  const ignored = (what: string, setting: string, trusted: string) =>
+    listed(own, setting)
+      .filter((one) => !listed(system, setting, trusted).includes(one))
+      // The URL of a cache may have a password.
+      .map((one) => one.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, ''))
+      .map((one) =>
+        warn(
+          `the Nix daemon ignores the ${what} ${one}: add it to nix.settings.${trusted}`,
+          survey.change(
+            '/etc/nix/nix.conf',
+            `echo ${word(`extra-${trusted} = ${one}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
+          ),
+        ),
+      );
+  return [
+    ...fine,
+    ...ignored('cache', 'substituters', 'trusted-substituters'),
+    ...ignored('key', 'trusted-public-keys', 'trusted-public-keys'),
+  ];
+};
+
+/** The Git working trees that a VM is built from. Nix copies all files of a `path:`, and a revision has no untracked ones. */
+function treesOf({ spec: { source } }: Vm): string[] {
+  const refs =
+    source.kind === 'flake' ? [source.ref] : source.modules.flatMap((one) => (one.kind === 'flake' ? one.ref : []));
+  return refs
+    .filter((ref) => !/[?&]re[fv]=/.test(ref))
+    .flatMap((ref) => repositoryOf(ref.replace(/^\//, 'git+file:/')) ?? []);
+}
+
+const flakeFiles: Check = async (survey) => {
+  const found = [ok('no local flake of a VM has untracked Nix files')];
+  const uses = survey.vms.flatMap((vm) =>
+    treesOf(vm).map((tree) => ({ tree, name: vm.name, hasFailed: vm.status.phase === 'failed' })),
+  );
+  for (const name of survey.subject.running?.state === undefined ? await survey.layout.names() : []) {
+    const tree = repositoryOf((await survey.layout.readFile(name, 'flake'))?.trim() ?? '');
+    if (tree !== undefined) uses.push({ tree, name, hasFailed: false });
+  }
+  for (const [tree, vms] of Map.groupBy(uses, (use) => use.tree)) {
+    if (!(await exists(join(tree, '.git')))) continue;
+    // The settings of a repository could name a program as its monitor.
+    const git = ['git', '-c', 'core.fsmonitor=false', '-C', tree] as const;
+    const listing = await survey.asBuilder([
+      ...git,
+      'ls-files',
+      '-z',
+      '--others',
+      '--exclude-standard',
+      '--',
+      '*.nix',
+      '*flake.lock',
+    ]);
+    const files = listing.split('\0').filter((file) => file !== '');
+    if (files.length === 0) continue;
+    const message = `Git does not track ${some(files)} in ${tree}, so Nix leaves that out of the flake`;
+    const remedy = `git -C ${word(tree)} add -- ${files.slice(0, 4).map(word).join(' ')}`;
+    found.push((vms.some(({ hasFailed }) => hasFailed) ? bad : warn)(message, remedy, ...vms.map(({ name }) => name)));
+  }
+  return found;
+};
+
+/** The checks by id. */
+export const NIX_CHECKS = { nix, 'nix-caches': nixCaches, 'flake-files': flakeFiles };

@@ -1,0 +1,120 @@
+/** Checks of n3xd itself. */
+
+import { once } from 'node:events';
+import { stat } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { userInfo } from 'node:os';
+import { describeError } from '@n3x/core/base/errors';
+import { DAY_MS } from '@n3x/core/model/user';
+import { errorCode } from '../../../base/files.ts';
+import { checkConfig } from '../../../config/load.ts';
+import { issuedCredentials } from '../../../http/credentials.ts';
+import { groupName, groupsOf } from '../survey/groups.ts';
+import type { Check } from '../survey/survey.ts';
+import { bad, ok, type Verdict, warn, word } from '../survey/verdict.ts';
+
+/** A unit is in a loop after this many restarts, until it has run for a minute. */
+const RESTARTS = 3;
+const SETTLED_SECONDS = 60;
+
+async function forbidden(root: string, path: string): Promise<Verdict> {
+  const { username } = userInfo();
+  const { gid = 0, mode = 0 } = (await stat(path).catch(() => undefined)) ?? {};
+  if (gid === 0 || (mode & 0o020) === 0) return bad(`user ${username} may not open ${path}`, 'sudo n3xctl doctor');
+  const group = await groupName(root, gid);
+  return (await groupsOf(root, username)).has(gid)
+    ? bad(`user ${username} is in the group ${group}, but that counts only after a new login`, `newgrp ${word(group)}`)
+    : bad(
+        `only the group ${group} may open ${path}: join it, and log in again`,
+        `sudo usermod -aG ${word(group)} ${word(username)}`,
+      );
+}
+
+const socket: Check = async ({ subject: { config, root, running } }) => {
+  const path = config.api.socket;
+  const stream = connect({ path });
+  try {
+    await once(stream, 'connect');
+    return [ok(`n3xd listens on ${path}`)];
+  } catch (error) {
+    const code = errorCode(error);
+    if (code === 'EACCES') return [await forbidden(root, path)];
+    if (code === 'ENOENT' && running === undefined)
+      return [bad(`n3xd does not run: ${path} does not exist`, 'systemctl start n3xd')];
+    const what = code === 'ENOENT' ? 'was deleted while n3xd ran' : 'refuses connections, so n3xd has crashed or hangs';
+    return [bad(`${path} ${what}`, 'systemctl restart n3xd')];
+  } finally {
+    stream.destroy();
+  }
+};
+
+const config: Check = async ({ subject }) => {
+  const { file } = subject.config;
+  if (file === null) return [ok('n3xd has no configuration file')];
+  const result = await checkConfig(file);
+  if (result.ok) return [ok(`${file} is valid`)];
+  // The problem itself may quote a secret.
+  const line = /^:(\d+):/.exec(result.problems[0]?.slice(file.length) ?? '')?.[1];
+  const what = line === undefined ? 'cannot be read' : `has an error in line ${line}`;
+  return [bad(`${file} ${what}, so the next start of n3xd fails`, `n3xd --config ${word(file)} --check-config`)];
+};
+
+const restartLoop: Check = async (survey) => {
+  const found = [ok('no unit or VM keeps restarting')];
+  for (const { name, power, status } of survey.vms) {
+    const { startedAgain = 0, phase, halt } = status;
+    if (power !== 'running' || (startedAgain < RESTARTS && halt?.phase !== 'failed')) continue;
+    const what =
+      halt === undefined ? `was restarted ${startedAgain} times recently` : 'has failed, and n3x no longer restarts it';
+    found.push((phase === 'running' ? warn : bad)(`VM ${name} ${what}`, `n3xctl vm logs ${name}`, name));
+  }
+  if (!(await survey.hasSystemd())) return found;
+  const properties = 'NRestarts,ActiveState,StateChangeTimestampMonotonic';
+  const nowSeconds = Number(process.hrtime.bigint()) / 1e9;
+  for (const unit of await survey.units(['n3x*.service', 'microvm*.service', 'nix-daemon.service'], properties)) {
+    const [id = '', restarts, state] = [unit.get('Id'), Number(unit.get('NRestarts') ?? 0), unit.get('ActiveState')];
+    const seconds = nowSeconds - Number(unit.get('StateChangeTimestampMonotonic')) / 1e6;
+    if (restarts < RESTARTS || state === 'inactive' || (state === 'active' && seconds > SETTLED_SECONDS)) continue;
+    const vms = /^microvm.*@(.+)\.service$/.exec(id)?.slice(1) ?? [];
+    found.push(
+      (state === 'active' ? warn : bad)(
+        `systemd has restarted ${id} ${restarts} times`,
+        `journalctl -e -u ${word(id)}`,
+        ...vms,
+      ),
+    );
+  }
+  return found;
+};
+
+const fence: Check = ({ host, subject }) => {
+  const trial = host?.facts?.fence;
+  if (trial === undefined) return [];
+  if (trial.works) return [ok("the dead-man's switch works")];
+  return [bad(`host ${subject.config.name} gets no VMs that fail over: ${trial.message}`, 'systemctl restart n3xd')];
+};
+
+const certificate: Check = async ({ subject }) => {
+  const { files } = subject.config.remote;
+  if (files === null) return [];
+  const reload = 'systemctl reload n3xd';
+  try {
+    const { issued } = await issuedCredentials(files);
+    const [fromMs, toMs] = [Date.parse(issued?.validFrom ?? ''), Date.parse(issued?.validTo ?? '')];
+    const [leftMs, day] = [toMs - Date.now(), new Date(toMs).toISOString().slice(0, 10)];
+    if (leftMs <= 0) return [bad(`${files.certificate} expired on ${day}: renew it`, reload)];
+    // Clients of a CA renew short-lived certificates when a third of their time is left.
+    const isLate = leftMs < Math.min(14 * DAY_MS, (toMs - fromMs) / 4);
+    return [
+      isLate
+        ? warn(`${files.certificate} expires on ${day}: renew it`, reload)
+        : ok(`${files.certificate} is valid until ${day}`),
+    ];
+  } catch (error) {
+    if (subject.running === undefined && describeError(error).includes('EACCES')) throw error;
+    return [bad(describeError(error), `openssl x509 -noout -text -in ${word(files.certificate)}`)];
+  }
+};
+
+/** The checks by id. */
+export const SERVICE_CHECKS = { socket, config, 'restart-loop': restartLoop, fence, certificate };

@@ -1,0 +1,152 @@
+import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { DataCluster } from '@n3x/core/machine/snapshot/test-cluster';
+import t, { type Test } from 'tap';
+import { TestCluster, TestHost } from '../../api/test-cluster.ts';
+import { salvageConfig } from '../../config/salvage.ts';
+import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
+import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
+import type { Peer } from './survey/peers.ts';
+import { marksOf, type Subject } from './survey/subject.ts';
+import { Survey } from './survey/survey.ts';
+import { bad, word } from './survey/verdict.ts';
+
+/** A host of files in a directory, with microvm.nix's units and a running VM `web`. `shown` is the output of `systemctl show`. */
+async function hostOf(t: Test, files: Record<string, string> = {}, shown = ''): Promise<Subject> {
+  const root = await mkdtemp(join(tmpdir(), 'n3x-doctor-'));
+  t.teardown(() => rm(root, { recursive: true }));
+  const usual = {
+    'n3xd.toml': 'data_dir = "data"\nwrong =\nmicrovm.state_dir = "vms"',
+    'run/systemd/system': '',
+    'vms/web/flake': '',
+  };
+  for (const [path, text] of Object.entries({ ...usual, ...files })) {
+    await mkdir(dirname(join(root, path)), { recursive: true });
+    await writeFile(join(root, path), text);
+  }
+  await symlink(join(root, 'runner'), join(root, 'vms/web/booted'));
+  const { config } = await salvageConfig(join(root, 'n3xd.toml'));
+  const ended = { code: 0, signal: null, stderr: '', timedOut: false };
+  return {
+    root,
+    config,
+    exec: async ([, verb]) => ({ ...ended, stdout: verb === 'cat' ? `${root}/vms/%i tap-up` : shown }),
+  };
+}
+
+async function finding(subject: Subject, id: keyof typeof CHECKS, ...others: Partial<Peer>[]): Promise<string> {
+  const survey = new Survey(subject);
+  const peers = others.map(
+    (one): Peer => ({ name: 'n2', peerId: '', addresses: [], port: 'open', passesLarge: true, ...one }),
+  );
+  survey.peers = async () => ({ isMember: true, twins: [], peers });
+  const [found] = examinationOf('n1', [[id, await CHECKS[id](survey)]]).findings;
+  return `${found?.status}: ${found?.message} $ ${found?.remedy}`;
+}
+
+t.test('a replica is fine, late, or out of reach', async (t) => {
+  const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
+  const local = new TestHost(new TestCluster(), 1).local();
+  const running = { local: { ...local, hostId: 1 }, state: lab.state, hasQuorum: true, isConnected: () => true };
+  const subject = { ...(await hostOf(t)), running };
+  t.match(await finding(subject, 'replicas'), /^warn: VM db has no replica of the last \d+ s \$ n3xctl vm show db/);
+  lab.wallMs = Date.now();
+  lab.settle();
+  t.match(await finding(subject, 'replicas'), /^ok/);
+  lab.reach(2, false);
+  t.match(await finding(subject, 'replicas'), /^warn: VM db has a problem with its replicas/);
+});
+
+t.test('a full pool of block devices is found, although its directory has room', async (t) => {
+  const files = { 'n3xd.toml': '[[pools]]\nname = "tank"\npath = "/tmp"\ntype = "zfs"\ndataset = "tank/vms"' };
+  const subject = await hostOf(t, files, `filesystem\t${2 ** 30}\t0\tdev\n`);
+  t.match(await finding(subject, 'disk-space'), /^bad: pool tank has only 0 MiB of 1.0 GiB free \$ zfs list/);
+});
+
+t.test('checks of files and units', async (t) => {
+  const needsKvm = { 'runner/bin/microvm-run': 'qemu -enable-kvm' };
+  const shares = { 'runner/share/microvm/virtiofs/store/socket': 's.sock', 'vms/web/s.sock': '' };
+  const cases: [keyof typeof CHECKS, RegExp, Record<string, string>?, string?][] = [
+    ['config', /^bad: .*line 2/],
+    ['kvm', /^warn: .*firmware/],
+    ['kvm', /^bad: .*modprobe kvm_amd/, { ...needsKvm, 'proc/cpuinfo': 'flags: svm' }],
+    ['vsock', /^ok/],
+    [
+      'vsock',
+      /^bad: .*modprobe -r/,
+      { 'runner/bin/microvm-run': 'vhost-vsock', 'proc/modules': 'vmw_vsock_vmci_transport 1' },
+    ],
+    ['memory-cgroup', /^warn/, { 'sys/fs/cgroup/cgroup.controllers': 'cpu io' }],
+    ['memory-cgroup', /^ok/, { 'proc/cgroups': 'memory\t4\t9\t1' }],
+    ['limits', /^bad: .*file-max/, { 'proc/sys/fs/file-nr': '999 0 1000' }],
+    ['limits', /^warn: .*instances/, { 'proc/sys/fs/inotify/max_user_instances': '16' }],
+    ['runner-age', /^bad: .*no tap-up/, { 'runner/share/microvm/tap-interfaces': 'a' }],
+    ['runner-age', /^warn: the host module is older/, { 'runner/bin/virtiofsd-run': '' }],
+    ['virtiofsd', /^bad: .*s.sock is stale/, shares, 'ActiveState=active\n\nActiveState=failed'],
+    ['virtiofsd', /^ok/, shares, 'ActiveState=active\n\nActiveState=active'],
+    ['tap-units', /^warn: .*unmask/, {}, 'Id=a@-.service\nLoadState=masked'],
+    ['restart-loop', /^bad/, {}, 'Id=n3xd.service\nNRestarts=9\nActiveState=activating'],
+  ];
+  for (const [id, wanted, files, shown] of cases) t.match(await finding(await hostOf(t, files, shown), id), wanted, id);
+  const host = await hostOf(t, { ...needsKvm, 'dev/kvm': '' });
+  t.match(await finding(host, 'kvm'), /^bad: .*may not open/);
+  await chmod(join(host.root, 'dev/kvm'), 0o666);
+  t.match(await finding(host, 'kvm'), /^ok/);
+});
+
+t.test('checks against other hosts', async (t) => {
+  const host = await hostOf(t, { 'etc/machine-id': 'a', 'proc/sys/kernel/random/boot_id': 'b' });
+  const marks = await marksOf(host);
+  t.match(await finding(host, 'clone', { hello: { marks } }), /^ok/, 'two daemons on one machine');
+  t.match(await finding(host, 'clone', { hello: { marks: { ...marks, boot: 'c' } } }), /^warn: .*machine id/);
+  t.match(await finding(host, 'clock', { aheadMs: 600_000 }), /^bad: the clock is 600 s behind n2/);
+  t.match(await finding(host, 'clock', { aheadMs: 600_000 }, { aheadMs: 0 }), /^ok/, 'the other clock is wrong');
+  t.match(await finding(host, 'mtu', { passesLarge: false }), /^bad/);
+});
+
+t.test('no remedy writes to a file that NixOS generates', async (t) => {
+  const host = await hostOf(t, { 'etc/static/n3x/n3xd.toml': '' });
+  const edit = (file: string) => new Survey({ ...host, config: { ...host.config, file } }).edit;
+  t.match(['/etc/n3x/n3xd.toml', '/etc/own.toml'].map(edit), [/^nixos-rebuild edit/, /^\$EDITOR/]);
+});
+
+t.test('thresholds of disks', async (t) => {
+  const slow = (count: number) =>
+    syncVerdict(
+      Array.from({ length: 200 }, (_, n) => (n < count ? 300 : 1)),
+      500,
+    ).status;
+  t.same([2, 3, 150].map(slow), ['ok', 'warn', 'bad']);
+  const disk = { bsize: 2 ** 30, blocks: 4000, bavail: 100, files: 0, ffree: 0 };
+  t.same(spaceVerdicts('/x', disk), []);
+  t.match(spaceVerdicts('/x', { ...disk, bavail: 1, files: 9000 }), [{ status: 'warn' }, { status: 'bad' }]);
+});
+
+t.test('a check that hangs or fails is unknown, and does not run twice', async (t) => {
+  let runs = 0;
+  const checks = { hangs: () => new Promise<never>(() => runs++), fails: () => Promise.reject(new Error('no')) };
+  const [host, pending]: [Subject, Pending] = [await hostOf(t), new Map()];
+  await runChecks(host, pending, checks, 1);
+  t.match(examinationOf('n1', await runChecks(host, pending, checks, 1)).findings, [
+    { status: 'unknown' },
+    { status: 'unknown' },
+  ]);
+  t.equal(runs, 1);
+});
+
+t.test('texts hide VMs of others, and quote the words of commands', async (t) => {
+  t.notMatch(
+    JSON.stringify(examinationOf('n1', [['x', [bad('shop.db', 'fix shop.db', 'shop.db')]]], () => false)),
+    'shop',
+  );
+  t.equal(word("it's $x"), "'it'\\''s $x'");
+});
+
+t.test('the manual lists every check', async (t) => {
+  const manual = await readFile(new URL('../../../../../docs/operations/doctor.md', import.meta.url), 'utf8');
+  t.same(
+    Object.keys(CHECKS).filter((id) => !manual.includes(`\`${id}\``)),
+    [],
+  );
+});

@@ -1,0 +1,87 @@
+/** Runs all checks on a host. */
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Examination, Finding } from '@n3x/core/api/doctor-routes';
+import { STATUSES } from '@n3x/core/api/doctor-text';
+import { describeError } from '@n3x/core/base/errors';
+import { CLUSTER_CHECKS } from './checks/cluster.ts';
+import { DISK_CHECKS } from './checks/disks.ts';
+import { GUEST_CHECKS } from './checks/guests.ts';
+import { KERNEL_CHECKS } from './checks/kernel.ts';
+import { LINK_CHECKS } from './checks/links.ts';
+import { NIX_CHECKS } from './checks/nix.ts';
+import { REPLICA_CHECKS } from './checks/replicas.ts';
+import { SERVICE_CHECKS } from './checks/service.ts';
+import type { Subject } from './survey/subject.ts';
+import { type Check, Survey } from './survey/survey.ts';
+import { unknown, type Verdict } from './survey/verdict.ts';
+
+/** All checks. Their ids are part of the interface. */
+export const CHECKS = {
+  ...SERVICE_CHECKS,
+  ...KERNEL_CHECKS,
+  ...GUEST_CHECKS,
+  ...DISK_CHECKS,
+  ...NIX_CHECKS,
+  ...LINK_CHECKS,
+  ...CLUSTER_CHECKS,
+  ...REPLICA_CHECKS,
+};
+
+/** Time limit of an examination in ms. It leaves room within the 10 s of a request. */
+const LIMIT_MS = 7_000;
+const TEXT_MAX = 1000;
+
+/** The verdicts of each check. */
+export type Verdicts = readonly (readonly [id: string, verdicts: readonly Verdict[]])[];
+
+/** Checks that still run. A check that hangs on a dead disk must not start again, because each run would take a thread. */
+export type Pending = Map<string, Promise<Verdict[]>>;
+
+async function attempt(check: Check, survey: Survey): Promise<Verdict[]> {
+  try {
+    return await check(survey);
+  } catch (error) {
+    const why = describeError(error);
+    const needsRoot = survey.subject.running === undefined && /EACCES|EPERM|only root/.test(why);
+    return [needsRoot ? unknown('this check needs root', 'sudo n3xctl doctor') : unknown(`the check failed: ${why}`)];
+  }
+}
+
+/** Runs the checks at the same time. Never rejects: a check that fails or is late has the status `unknown`. */
+export async function runChecks(
+  subject: Subject,
+  pending: Pending = new Map(),
+  checks: Readonly<Record<string, Check>> = CHECKS,
+  limitMs = LIMIT_MS,
+): Promise<Verdicts> {
+  const survey = new Survey(subject);
+  const late = Promise.withResolvers<Verdict[]>();
+  const timer = setTimeout(() => late.resolve([unknown(`the check did not end within ${limitMs / 1000} s`)]), limitMs);
+  const started: Promise<Verdicts[number]>[] = [];
+  for (const [id, check] of Object.entries(checks)) {
+    const work = pending.get(id) ?? attempt(check, survey).finally(() => pending.delete(id));
+    pending.set(id, work);
+    started.push(Promise.race([work, late.promise]).then((verdicts) => [id, verdicts]));
+    // Starting a program holds the event loop for some milliseconds.
+    await nextTurn();
+  }
+  const verdicts = await Promise.all(started);
+  clearTimeout(timer);
+  return verdicts;
+}
+
+/** The worst verdict of each check, for a caller who may not see every VM. */
+export function examinationOf(host: string, all: Verdicts, sees: (vm: string) => boolean = () => true): Examination {
+  const findings = all.flatMap(([id, verdicts]): Finding[] => {
+    const [worst, ...rest] = verdicts.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status));
+    if (worst === undefined) return [];
+    const { status, message, remedy, vms } = worst;
+    if (!vms.every(sees)) return [{ id, status, message: 'this concerns a VM that you may not see', remedy: '' }];
+    const more = rest.filter((one) => one.status === 'bad' || one.status === 'warn').length;
+    const text = message.slice(0, TEXT_MAX) + (more === 0 ? '' : ` (and ${more} more)`);
+    // Half of a command could do harm.
+    return [{ id, status, message: text, remedy: remedy.length > TEXT_MAX ? '' : remedy }];
+  });
+  return { host, atMs: Date.now(), findings };
+}

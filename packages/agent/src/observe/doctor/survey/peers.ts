@@ -1,0 +1,167 @@
+/** Probes the other hosts, and answers their probes. */
+import { join } from 'node:path';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
+import { joinRefusal } from '@n3x/core/machine/host/host';
+import { type Identity, identityKey, readIdentity } from '../../../store/identity.ts';
+import { announcedAddresses } from '../../../transport/announce.ts';
+import { clusterNetwork } from '../../../transport/host-links.ts';
+import { createIdentity } from '../../../transport/identity.ts';
+import { hashTokenSecret } from '../../../transport/join-server.ts';
+import {
+  endpointOf,
+  knock,
+  type ProbeAnswer,
+  type Probed,
+  type ProbeRequest,
+  Prober,
+} from '../../../transport/probe.ts';
+import { lastBackupAtMs } from './last-backup.ts';
+import { marksOf, type Subject } from './subject.ts';
+
+/** Most hosts to probe. All voters fit. */
+const PEERS_MAX = 8;
+
+interface Target {
+  readonly name: string;
+  readonly peerId: string;
+  readonly addresses: readonly string[];
+  /** Whether the cluster knows that it is down. */
+  readonly isDown?: boolean;
+}
+
+/** Another host, and the result of its probe. */
+export type Peer = Target & Probed;
+
+/** The results of all probes. */
+export interface Peers {
+  readonly isMember: boolean;
+  readonly peers: readonly Peer[];
+  /** Addresses at which another n3xd has the key of this one. */
+  readonly twins: readonly string[];
+}
+
+/** The addresses that this host announces, or would announce. */
+export function ownAddresses({ running, config: { listen, network } }: Subject): string[] {
+  return running?.local.addresses ?? announcedAddresses(listen.announce, listen.addresses, clusterNetwork(network));
+}
+
+function targetsOf({ running, token }: Subject, identity: Identity | undefined): Target[] {
+  const unnamed = (peerId: string, addresses: string[]) => ({
+    name: endpointOf(addresses[0] ?? '').host,
+    peerId,
+    addresses,
+  });
+  if (token !== undefined) {
+    const members = [...Map.groupBy(token.addresses, ({ peerId }) => peerId)];
+    return members.map(([peerId, all]) =>
+      unnamed(
+        peerId,
+        all.map(({ address }) => address),
+      ),
+    );
+  }
+  if (running?.state === undefined)
+    return (identity?.cluster?.peers ?? []).map((one) => unnamed(one.peerId, one.addresses));
+  return [...running.state.hosts()]
+    .filter(
+      ({ id, membership, removed }) => id !== running.local.hostId && membership !== 'lost' && removed === undefined,
+    )
+    .sort((a, b) => Number(b.membership === 'voter') - Number(a.membership === 'voter'))
+    .map(({ name, peerId, addresses, reachable }) => ({
+      name,
+      peerId,
+      addresses,
+      isDown: running.hasQuorum && !reachable,
+    }));
+}
+
+/** Probes the other members, or the members in the token. */
+export async function probePeers(subject: Subject): Promise<Peers> {
+  const { config, token } = subject;
+  const path = join(config.dataDir, 'identity.json');
+  const stored = await readIdentity(path);
+  const isMember = stored?.cluster !== undefined;
+  const targets = targetsOf(subject, stored).slice(0, PEERS_MAX);
+  if (targets.length === 0) return { isMember, peers: [], twins: [] };
+  const self =
+    stored === undefined ? await createIdentity() : { peerId: stored.peerId, privateKey: identityKey(stored, path) };
+  const addresses = ownAddresses(subject);
+  const own = await marksOf(subject);
+  const prober = await Prober.start(
+    self,
+    token && {
+      tokenId: token.id,
+      secret: token.secret,
+      name: config.name,
+      commandFormats: [...COMMAND_FORMATS],
+      addresses,
+    },
+  );
+  const suspects = new Map<string, Promise<string[]>>();
+  const twinAt = async (address: string) => {
+    const marks = (await prober.probe(self.peerId, [address])).hello?.marks;
+    return marks === undefined || (marks.boot === own.boot && marks.data === own.data) ? [] : [address];
+  };
+  const onHello = ({ knownAt = [] }: ProbeAnswer) => {
+    for (const address of knownAt) {
+      const isNew = !addresses.includes(address) && !suspects.has(address);
+      if (isNew && suspects.size < PEERS_MAX) suspects.set(address, twinAt(address));
+    }
+  };
+  try {
+    const peers = await Promise.all(
+      targets.map(async (target) => {
+        const probed = await prober.probe(target.peerId, target.addresses, onHello);
+        const told = subject.running?.state === undefined ? probed.hello?.name : undefined;
+        return { ...target, ...probed, name: told ?? target.name };
+      }),
+    );
+    return { isMember, peers, twins: (await Promise.all(suspects.values())).flat() };
+  } finally {
+    await prober.stop();
+  }
+}
+
+/**
+ * The answer to a probe. Only members and holders of a valid token learn anything. `connectedFrom` are the remote
+ * addresses of this host's connections with the asking key.
+ */
+export async function probeAnswer(
+  subject: Subject,
+  request: ProbeRequest,
+  connectedFrom: readonly string[],
+): Promise<ProbeAnswer> {
+  const { config, running } = subject;
+  const { peerId, join: wish, type } = request;
+  const state = running?.state;
+  if (state?.cluster === undefined) return {};
+  const member = state.hostByPeer(peerId);
+  const refusal =
+    wish === undefined
+      ? undefined
+      : joinRefusal(
+          state,
+          Date.now(),
+          { ...wish, peerId, secretHash: hashTokenSecret(wish.secret), facts: wish },
+          state.cluster,
+        );
+  const told = refusal?.ok === false ? { refusal: { code: refusal.error.code, message: refusal.error.message } } : {};
+  if (wish === undefined && (member === undefined || member.removed !== undefined)) {
+    return { refusal: { code: 'N3X_IDENTITY', message: 'this host is not a member' } };
+  }
+  // These two refusals come only after the token was accepted.
+  if (told.refusal !== undefined && !['N3X_CONFLICT', 'N3X_VERSION'].includes(told.refusal.code)) return told;
+  const addresses = member?.addresses ?? wish?.addresses ?? [];
+  if (type === 'echo') return { padding: request.padding };
+  if (type === 'back') return { back: (await knock(addresses)).result };
+  const { port } = endpointOf(addresses[0] ?? '');
+  const seen = connectedFrom.map((address) => address.replace(/\/tcp\/.*/, `/tcp/${port}`));
+  return {
+    ...told,
+    name: config.name,
+    marks: await marksOf(subject),
+    backupAtMs: await lastBackupAtMs(config.dataDir, state.cluster.id),
+    knownAt: [...new Set([...seen, ...addresses])].slice(0, 16),
+    nowMs: Date.now(),
+  };
+}

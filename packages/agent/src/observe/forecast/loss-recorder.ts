@@ -1,0 +1,90 @@
+/**
+ * Puts the forecast beside what happened when a host is lost. Every voter follows the loss, and the leader at its end
+ * records it. So it does not matter who was leader before.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError } from '@n3x/core/base/errors';
+import { forecastHost } from '@n3x/core/forecast/forecast';
+import { hindsight, type Loss, lossesIn, snapshotBefore } from '@n3x/core/forecast/hindsight';
+import type { Snapshot } from '@n3x/core/forecast/sandbox';
+import { inForce } from '@n3x/core/machine/in-force';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { SecretsHost } from '../../secrets/secrets-host.ts';
+import { inSlices } from './reader.ts';
+
+/** Most losses that are followed at the same time. */
+const LOSSES_MAX = 8;
+/** A loss that is older than this, in ms, comes from a replay of the log. */
+const FRESH_MS = 60_000;
+/** In ms: the time until the first look, within which a host often returns, and the time between two looks. */
+const FIRST_LOOK_MS = 5_000;
+const LOOK_MS = 1_000;
+/** Time in ms after the longest grace period at which the VMs are recorded as they are. */
+const SETTLE_MS = 600_000;
+/** Time limit in ms for the record. */
+const RECORD_MS = 60_000;
+
+type Member = Pick<SecretsHost, 'hostId' | 'shell' | 'journal'>;
+
+/** The recorder of one member. */
+export class LossRecorder {
+  readonly #member: Member;
+  readonly #end = new AbortController();
+  /** Ids of the hosts whose loss is being followed. */
+  readonly #following = new Set<number>();
+
+  constructor(member: Member) {
+    this.#member = member;
+    const unsubscribe = member.shell.subscribe({
+      changed: (changes) => this.#changed(changes),
+      reset: () => undefined,
+    });
+    this.#end.signal.addEventListener('abort', unsubscribe);
+  }
+
+  /** Gives up all losses. The other voters go on. */
+  stop(): void {
+    this.#end.abort();
+  }
+
+  #changed(changes: readonly ObjectChange[]): void {
+    const { shell, hostId, journal } = this.#member;
+    const { state } = shell;
+    for (const loss of lossesIn(state, changes)) {
+      const { id, name } = loss.host;
+      if (id === hostId || state.host(hostId)?.membership !== 'voter' || !inForce(state, 5)) continue;
+      if (this.#following.has(id) || this.#following.size >= LOSSES_MAX) continue;
+      if (Date.now() - loss.event.atMs > FRESH_MS) continue;
+      this.#following.add(id);
+      void this.#follow(loss, snapshotBefore(state, changes, loss))
+        .catch((error: unknown) => {
+          if (this.#end.signal.aborted) return;
+          journal.log('warn', 'forecast.unrecorded', { host: name, message: describeError(error) });
+        })
+        .finally(() => this.#following.delete(id));
+    }
+  }
+
+  async #follow(loss: Loss, before: Snapshot): Promise<void> {
+    const { shell, hostId } = this.#member;
+    const { signal } = this.#end;
+    await sleep(FIRST_LOOK_MS, undefined, { signal });
+    const forecast = await inSlices(forecastHost(before, loss.host, 'dies'), signal);
+    const graceSeconds = forecast.vms.reduce(
+      (most, { name }) => Math.max(most, shell.state.vm(name)?.spec.hostLossGraceSeconds ?? 0),
+      0,
+    );
+    const dueMs = performance.now() + graceSeconds * 1000 + SETTLE_MS;
+    // All voters use the same id, so the loss is recorded once.
+    const requestId = `forecast.${loss.event.index}`;
+    while (shell.state.request(requestId) === undefined && performance.now() < dueMs + RECORD_MS) {
+      const found = hindsight(shell.state, loss, forecast);
+      if (found === undefined) return;
+      const isOver = found.isFinal && shell.state.host(loss.host.id)?.restarting === undefined;
+      if ((isOver || performance.now() >= dueMs) && shell.status.leaderId === hostId) {
+        await shell.command(found.note, { requestId, timeoutMs: RECORD_MS, signal });
+      }
+      await sleep(LOOK_MS, undefined, { signal });
+    }
+  }
+}

@@ -1,0 +1,111 @@
+/** Collects all metrics of a host when somebody asks. */
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { exec } from '../../base/exec.ts';
+import type { Pool } from '../../drivers/storage/pools/pool.ts';
+import type { VmSample } from '../../drivers/usage/counters.ts';
+import { readCoverage } from '../forecast/reader.ts';
+import { expose, type Families, type Series } from './exposition.ts';
+import { clusterFigures, hostFigures, leads, type MeteredMember, vmFigures } from './figures.ts';
+import { Histogram } from './histogram.ts';
+import { Measurement } from './measurement.ts';
+import { PoolMeter } from './pool-meter.ts';
+import type { HostMetrics, Scope } from './scope.ts';
+import { directoryBytes, openFiles, processFigures } from './system-figures.ts';
+
+/** A forecast costs more than the rest of a scrape, so larger clusters keep it for longer. */
+const FORECAST_MS_PER_VM = 2_000;
+const FORECAST_MS_MAX = 300_000;
+
+/** A host at the time of a scrape. */
+export interface Scraped {
+  readonly name: string;
+  readonly version: string;
+  readonly wallMs: number;
+  /** Undefined while it belongs to no cluster. */
+  readonly member: MeteredMember | undefined;
+  readonly fenceWorks: boolean;
+  readonly copiedBytes: number;
+  readonly spans?: { readonly sent: number; readonly dropped: number };
+  readonly pools: readonly Pool[];
+  readonly databasePath: string;
+  /** Undefined when the usage of VMs is turned off. */
+  readonly usage: { sample(): Promise<{ readonly vms: ReadonlyMap<string, VmSample> }> } | undefined;
+}
+
+/** The metrics of one host. */
+export class Exporter implements HostMetrics {
+  readonly #host: () => Scraped;
+  readonly #requests = new Map<string, readonly [Histogram, tag: string, code: string]>();
+  readonly #number: Measurement<number>;
+  readonly #pools: PoolMeter;
+  readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
+  /** The last result stands in while the forecast of a large cluster takes longer than a scrape. */
+  #uncovered: number | undefined;
+  #forecastAtMs = 0;
+
+  constructor(host: () => Scraped, journal: Pick<JournalPort, 'log'>) {
+    this.#host = host;
+    this.#number = new Measurement(journal);
+    this.#pools = new PoolMeter(exec, journal);
+    this.#usage = new Measurement(journal);
+  }
+
+  answered(tag: string, status: number, ms: number): void {
+    const key = `${tag} ${status}`;
+    const series = this.#requests.get(key) ?? [new Histogram(), tag, String(status)];
+    this.#requests.set(key, series);
+    series[0].add(ms);
+  }
+
+  async text(scope: Scope): Promise<Buffer> {
+    const host = this.#host();
+    const parts = await Promise.all([
+      scope.host ? this.#ofHost(host) : [],
+      scope.host ? this.#ofCluster(host) : [],
+      this.#ofVms(host, scope),
+      scope.host && scope.process ? this.#number.of('open files', openFiles).then(processFigures) : [],
+    ]);
+    return expose(host.name, chain(...parts));
+  }
+
+  async #ofHost({ version, member, fenceWorks, copiedBytes, spans, pools, databasePath }: Scraped): Promise<Families> {
+    const [storeBytes, rooms] = await Promise.all([
+      this.#number.of('the store', () => directoryBytes(databasePath)),
+      this.#pools.measure(pools),
+    ]);
+    const ofPools = (part: 'sizeBytes' | 'freeBytes'): Series[] => rooms.map((room) => [room[part], room.name]);
+    const own: Families = [
+      ['n3x_build_info', [[1, version]]],
+      ['n3x_api_request_duration_seconds', [...this.#requests.values()]],
+      ['n3x_store_size_bytes', storeBytes],
+      ['n3x_pool_size_bytes', ofPools('sizeBytes')],
+      ['n3x_pool_free_bytes', ofPools('freeBytes')],
+      ['n3x_volume_copy_bytes_total', copiedBytes],
+      ['n3x_trace_spans_total', (['sent', 'dropped'] as const).map((result) => [spans?.[result] ?? 0, result])],
+    ];
+    return member === undefined ? own : chain(own, hostFigures(member, fenceWorks));
+  }
+
+  async #ofCluster({ member, wallMs }: Scraped): Promise<Families> {
+    if (member === undefined || !leads(member)) return [];
+    const { state } = member.loop;
+    if (Math.abs(wallMs - this.#forecastAtMs) >= Math.min(state.vmCount * FORECAST_MS_PER_VM, FORECAST_MS_MAX)) {
+      await this.#number.of('uncovered hosts', async () => {
+        this.#uncovered = (await readCoverage(state)).uncovered.length;
+        this.#forecastAtMs = wallMs;
+        return this.#uncovered;
+      });
+    }
+    return chain([['n3x_hosts_uncovered', this.#uncovered]], clusterFigures(member, wallMs));
+  }
+
+  async #ofVms({ member, usage, wallMs }: Scraped, scope: Scope): Promise<Families> {
+    if (member === undefined || member.loop.state.indexes.onHost(member.hostId).size === 0) return [];
+    const samples = usage && (await this.#usage.of('the usage of VMs', async () => (await usage.sample()).vms));
+    return vmFigures(member, scope.vm, samples, wallMs);
+  }
+}
+
+function* chain(...parts: Families[]): Families {
+  for (const part of parts) yield* part;
+}

@@ -1,0 +1,211 @@
+/** Reads the figures of a member from its state and its meter. Nothing is kept between scrapes. */
+import { standbyView } from '@n3x/core/forecast/standby';
+import { selects, withoutBackupSinceMs } from '@n3x/core/machine/backup/due';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { effectivePhase } from '@n3x/core/machine/vm/effective';
+import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import { type Host, hostCapacity } from '@n3x/core/model/host';
+import { moveCauseSchema } from '@n3x/core/model/move';
+import { type Vm, vmPhaseSchema, vmVolumes } from '@n3x/core/model/vm';
+import { localName, projectOf } from '@n3x/core/model/vm-name';
+import type { VmSample } from '../../drivers/usage/counters.ts';
+import { replicasView, scheduleProblem } from '../../views/snapshot-view.ts';
+import type { Families, Series } from './exposition.ts';
+import type { LoopMeter, MeteredLoop } from './loop-meter.ts';
+
+const MIB = 1_048_576;
+/** VMs that are counted without a pause. */
+const BATCH = 250;
+
+/** The values of the label `state` of `n3x_hosts`. */
+export const HOST_STATES = ['ready', 'joining', 'cordoned', 'draining', 'leaving', 'unreachable'] as const;
+
+/** A member of a cluster. */
+export interface MeteredMember {
+  readonly hostId: number;
+  readonly loop: MeteredLoop;
+  readonly meter: LoopMeter;
+}
+
+/** Whether it speaks for the cluster. A leader without a quorum may have a successor already. */
+export function leads({ loop: { status } }: MeteredMember): boolean {
+  return status.role === 'leader' && status.hasQuorum;
+}
+
+function seriesOf(counts: Readonly<Record<string, number>>): Series[] {
+  return Object.entries(counts).map(([label, value]) => [value, label]);
+}
+
+/** Counts that begin at 0, so that no series comes and goes. */
+function tally(labels: readonly string[]) {
+  const counts = Object.fromEntries(labels.map((label) => [label, 0]));
+  const add = (label: string): void => {
+    counts[label] = (counts[label] ?? 0) + 1;
+  };
+  return { add, series: () => seriesOf(counts) };
+}
+
+/** The figures that every member has. `fenceWorks` is the result of the host's last trial of its switch. */
+export function* hostFigures(member: MeteredMember, fenceWorks: boolean): Families {
+  const { hostId, loop, meter } = member;
+  const { status, lease, state } = loop;
+  yield ['n3x_raft_has_leader', Number(status.hasQuorum)];
+  yield ['n3x_raft_is_leader', Number(leads(member))];
+  yield ['n3x_raft_leader_changes_total', meter.counts.leaderChanges];
+  yield ['n3x_raft_commit_index', status.commitIndex];
+  yield ['n3x_raft_applied_index', status.appliedIndex];
+  yield ['n3x_raft_pending_requests', status.pendingRequests];
+  yield ['n3x_raft_commit_duration_seconds', meter.commits.durations];
+  yield ['n3x_store_sync_duration_seconds', meter.syncs.durations];
+  yield ['n3x_loop_turn_duration_seconds', meter.turns];
+  yield ['n3x_lease_remaining_seconds', lease && Math.max(0, lease.untilMs - lease.nowMs) / 1000];
+  yield ['n3x_lease_losses_total', meter.counts.leaseLosses];
+  yield ['n3x_fence_ready', Number(fenceWorks && (lease === undefined || lease.problem === null))];
+  yield ['n3x_fenced_vm_stops_total', meter.counts.fencedStops];
+  yield ['n3x_placements_total', seriesOf(meter.placements)];
+  yield ['n3x_failovers_total', meter.counts.failovers];
+  yield ['n3x_builds_total', seriesOf(meter.builds)];
+  yield ['n3x_build_duration_seconds', meter.buildDurations];
+  const host = state.host(hostId);
+  if (host === undefined) return;
+  const capacity = hostCapacity(host);
+  const { vcpu, memoryMib } = state.load(hostId);
+  yield ['n3x_host_vcpus_allocatable', capacity.vcpu];
+  yield ['n3x_host_vcpus_allocated', vcpu];
+  yield ['n3x_host_memory_allocatable_bytes', capacity.memoryMib * MIB];
+  yield ['n3x_host_memory_allocated_bytes', memoryMib * MIB];
+}
+
+function stateOf(host: Host): (typeof HOST_STATES)[number] {
+  if (!host.reachable || host.membership === 'lost') return 'unreachable';
+  if (host.membership === 'joining' || host.membership === 'leaving') return host.membership;
+  if (host.drain !== undefined) return 'draining';
+  return host.cordonedSinceMs === undefined ? 'ready' : 'cordoned';
+}
+
+/** The figures of the leader. `wallMs` is the wall clock. */
+export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: number): Families {
+  const { state, raft } = loop;
+  const hosts = [...state.hosts()];
+  const peers = hosts.filter(({ id }) => id !== hostId);
+  const { voters } = raft.confState;
+  const alive = voters.filter((id) => id === hostId || state.host(id)?.reachable === true);
+  const states = tally(HOST_STATES);
+  for (const host of hosts) states.add(stateOf(host));
+  const lagOf = (id: number): number | undefined => {
+    const progress = raft.progress.get(id);
+    return progress && raft.lastIndex - progress.match;
+  };
+  yield ['n3x_hosts', states.series()];
+  yield ['n3x_voters', voters.length];
+  yield ['n3x_spare_voters', Math.max(0, alive.length - Math.floor(voters.length / 2) - 1)];
+  yield ['n3x_raft_peer_reachable', peers.map((peer) => [Number(stateOf(peer) !== 'unreachable'), peer.name])];
+  yield ['n3x_raft_peer_lag_entries', peers.map(({ id, name }) => [lagOf(id), name])];
+  yield ['n3x_raft_peer_round_trip_seconds', peers.map(({ id, name }) => [meter.roundTrips.get(id)?.durations, name])];
+  yield* vmCounts(state, wallMs);
+}
+
+/** All VMs. Each batch begins a new iteration, because a change of the state ends the old one. */
+function* batchesOf(state: ClusterState): Generator<Vm[]> {
+  for (let from: string | undefined = ''; from !== undefined; ) {
+    const batch: Vm[] = [];
+    for (const vm of state.vms(from)) if (batch.push(vm) > BATCH) break;
+    from = batch.length > BATCH ? batch.pop()?.name : undefined;
+    yield batch;
+  }
+}
+
+function* vmCounts(state: ClusterState, wallMs: number): Families {
+  const phases = tally(vmPhaseSchema.options);
+  const moves = tally([...moveCauseSchema.options, 'preempted', 'outgrown']);
+  let oldestMs = wallMs;
+  for (const batch of batchesOf(state)) {
+    for (const vm of batch) {
+      const phase = effectivePhase(vm, state.host(vm.assignment?.hostId ?? 0));
+      phases.add(phase);
+      if (vm.moving !== undefined) moves.add(vm.moving.cause);
+      if (phase === 'pending') oldestMs = Math.min(oldestMs, vm.status.sinceMs);
+    }
+    yield null;
+  }
+  yield ['n3x_vms', phases.series()];
+  yield ['n3x_moves', moves.series()];
+  yield ['n3x_vm_oldest_pending_seconds', (wallMs - oldestMs) / 1000];
+}
+
+/** A VM that has exited as its restart policy allows is not down. Without a quorum, the state misses a fenced VM. */
+function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter: LoopMeter): number | undefined {
+  if (power !== 'running' || deleting || (phase === 'stopped' && overQuota === undefined)) return undefined;
+  return Number(phase === 'running' && !meter.isFenced(name));
+}
+
+/** The age of a VM's newest replica and the planned time between two, in seconds. Undefined unless it is replicated. */
+function replicaOf(state: ClusterState, vm: Vm, wallMs: number): { age: number; interval: number } | undefined {
+  const { everySeconds: interval = null, newest } = replicasView(state, vm, wallMs) ?? {};
+  if (interval === null) return undefined;
+  const withoutMs = vmVolumes(vm).some(({ created }) => created) ? wallMs - vm.createdAtMs : 0;
+  return { age: (newest?.lossMs ?? withoutMs) / 1000, interval };
+}
+
+function failingOf(state: ClusterState, vm: Vm): number | undefined {
+  const scheduled = vmVolumes(vm).filter(({ protection }) => protection?.snapshotSeconds !== undefined);
+  if (scheduled.length === 0) return undefined;
+  return scheduled.filter((volume) => scheduleProblem(state, { volume, vm }) !== undefined).length;
+}
+
+/** Seconds without a good backup by the latest of a VM's schedules, and whether the last try failed. Undefined without one. */
+function backupOf(
+  all: readonly BackupSchedule[],
+  vm: Vm,
+  wallMs: number,
+): { age: number; failing: number } | undefined {
+  const schedules = all.filter((schedule) => selects(schedule, vm));
+  if (schedules.length === 0) return undefined;
+  const sinceMs = Math.min(...schedules.map((schedule) => withoutBackupSinceMs(schedule, vm)));
+  const failing = schedules.some(({ settings }) => settings.target === vm.backups?.failure?.target);
+  return { age: Math.max(0, wallMs - sinceMs) / 1000, failing: Number(failing) };
+}
+
+/** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
+export function* vmFigures(
+  { hostId, loop, meter }: MeteredMember,
+  sees: (vm: string) => boolean,
+  usage: ReadonlyMap<string, VmSample> | undefined,
+  wallMs: number,
+): Families {
+  const schedules = [...loop.state.table('backupschedule').all()];
+  const rows = [...loop.state.vmsOnHost(hostId)]
+    .filter(({ name }) => sees(name))
+    .map((vm) => {
+      const sample = usage?.get(vm.name);
+      const used = sample?.uid === vm.uid ? sample : undefined;
+      return {
+        vm,
+        used,
+        replica: replicaOf(loop.state, vm, wallMs),
+        backup: backupOf(schedules, vm, wallMs),
+        project: projectOf(vm.name),
+        name: localName(vm.name),
+      };
+    });
+  const each = (read: (row: (typeof rows)[number]) => Series[0], direction = ''): Series[] =>
+    rows.map((row) => [read(row), row.project, row.name, direction]);
+  const flow = (counter: keyof VmSample['total'], direction?: string): Series[] =>
+    each(({ used }) => used?.total[counter], direction);
+  yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
+  yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
+  yield ['n3x_vm_ready_hosts', each(({ vm }) => standbyView(loop.state, vm)?.ready.length)];
+  yield ['n3x_vm_replica_age_seconds', each(({ replica }) => replica?.age)];
+  yield ['n3x_vm_replica_interval_seconds', each(({ replica }) => replica?.interval)];
+  yield ['n3x_vm_snapshots_failing', each(({ vm }) => failingOf(loop.state, vm))];
+  yield ['n3x_vm_backup_age_seconds', each(({ backup }) => backup?.age)];
+  yield ['n3x_vm_backup_failing', each(({ backup }) => backup?.failing)];
+  if (usage === undefined) return;
+  const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
+  yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];
+  yield ['n3x_vm_cpu_seconds_total', flow('cpuSeconds')];
+  yield ['n3x_vm_memory_bytes', each(({ used }) => used?.memoryBytes)];
+  yield ['n3x_vm_disk_bytes_total', [...flow('diskReadBytes', 'read'), ...flow('diskWrittenBytes', 'write')]];
+  const network = [...flow('networkReceivedBytes', 'receive'), ...flow('networkSentBytes', 'transmit')];
+  yield ['n3x_vm_network_bytes_total', network];
+}

@@ -1,0 +1,74 @@
+/** Keeps the port and the textfile as the configuration says. */
+import { isDeepStrictEqual } from 'node:util';
+import type { MetricsConfig } from '../../config/config.ts';
+import { type ListenerHost, listen } from './listener.ts';
+import { EVERYTHING, type HostMetrics } from './scope.ts';
+import { keepTextfile } from './textfile.ts';
+
+/** Time in ms for which the port repeats an answer. That limits the work that its readers can cause. */
+const FRESH_MS = 500;
+
+type Wanted = Omit<MetricsConfig, 'vmUsage'>;
+
+/** The ways in which metrics leave a host, other than its API. */
+export class MetricsOutlets {
+  readonly #exporter: Pick<HostMetrics, 'text'>;
+  readonly #host: ListenerHost;
+  #tokenFile: string | null = null;
+  #port: { readonly at: Wanted['listen']; close(): void } | undefined;
+  #file: { readonly path: string; close(): Promise<void> } | undefined;
+  #fresh: Promise<Buffer> | undefined;
+  #changing: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(exporter: Pick<HostMetrics, 'text'>, host: Omit<ListenerHost, 'text' | 'tokenFile'>) {
+    this.#exporter = exporter;
+    this.#host = { ...host, text: () => this.#text(), tokenFile: () => this.#tokenFile };
+  }
+
+  /** Applies a configuration. Rejects with `N3X_CONFIG` if it cannot listen. The old port and token then stay. */
+  configure(wanted: Wanted): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    const change = this.#changing.then(() => this.#apply(wanted));
+    this.#changing = Promise.allSettled([change]);
+    return change;
+  }
+
+  /** Frees the port and removes the file. */
+  close(): Promise<void> {
+    const closing = this.configure({ listen: null, tokenFile: null, textfile: null });
+    this.#isClosed = true;
+    return closing;
+  }
+
+  async #apply({ listen: at, tokenFile, textfile: path }: Wanted): Promise<void> {
+    const before = this.#port?.at ?? null;
+    try {
+      if (!isDeepStrictEqual(at, before)) await this.#moveTo(at);
+    } catch (error) {
+      await this.#moveTo(before);
+      throw error;
+    }
+    this.#tokenFile = tokenFile;
+    if (path === (this.#file?.path ?? null)) return;
+    await this.#file?.close();
+    // node_exporter has its own `process_*`.
+    const text = () => this.#exporter.text({ ...EVERYTHING, process: false });
+    this.#file = path === null ? undefined : { path, close: keepTextfile(path, text, this.#host.journal) };
+  }
+
+  /** Closes first, because the new address may have the same port. */
+  async #moveTo(at: Wanted['listen']): Promise<void> {
+    this.#port?.close();
+    this.#port = undefined;
+    if (at !== null) this.#port = { at, close: await listen(this.#host, at) };
+  }
+
+  #text(): Promise<Buffer> {
+    const forget = (): void => {
+      this.#fresh = undefined;
+    };
+    this.#fresh ??= this.#exporter.text(EVERYTHING).finally(() => setTimeout(forget, FRESH_MS).unref());
+    return this.#fresh;
+  }
+}

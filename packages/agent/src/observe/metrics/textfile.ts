@@ -1,0 +1,40 @@
+/** Keeps the metrics in a file for the textfile collector of node_exporter. */
+import { rename, rm, writeFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { TEMPORARY } from '../../base/atomic-file.ts';
+
+/** Time in ms between two versions of the file. */
+const EVERY_MS = 15_000;
+
+/** Starts to write the file. The result stops that and removes the file, because old figures would look current. */
+export function keepTextfile(
+  path: string,
+  text: () => Promise<Buffer>,
+  journal: Pick<JournalPort, 'log'>,
+): () => Promise<void> {
+  const end = new AbortController();
+  const temporary = `${path}.tmp`;
+  let lastProblem = '';
+  const report = (error: unknown): void => {
+    const message = describeError(error);
+    if (message !== lastProblem) journal.log('error', 'metrics.notWritten', { path, message });
+    lastProblem = message;
+  };
+  const write = async (): Promise<void> => {
+    // No sync: the file need not survive a crash, and the log's own syncs would wait for it.
+    await writeFile(temporary, await text(), { flag: TEMPORARY, mode: 0o644 });
+    await rename(temporary, path);
+    lastProblem = '';
+  };
+  const writing = (async () => {
+    do await write().catch(report);
+    while (await sleep(EVERY_MS, true, { signal: end.signal }).catch(() => false));
+    for (const file of [path, temporary]) await rm(file, { force: true }).catch(report);
+  })();
+  return () => {
+    end.abort();
+    return writing;
+  };
+}

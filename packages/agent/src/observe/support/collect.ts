@@ -1,0 +1,156 @@
+/** Collects this host's part of a support bundle. */
+import { hostname } from 'node:os';
+import { stripVTControlCharacters } from 'node:util';
+import type { Examination } from '@n3x/core/api/doctor-routes';
+import { allowedFields, LEFT_OUT, mapTexts } from '@n3x/core/api/support-fields';
+import { CONSOLES_MAX, type SupportPart } from '@n3x/core/api/support-routes';
+import { describeError } from '@n3x/core/base/errors';
+import { Redactor } from '@n3x/core/base/redaction';
+import { withDeadline } from '../../base/waiting.ts';
+import { salvageConfig } from '../../config/salvage.ts';
+import type { ConfigFile } from '../../config/schema.ts';
+import { Layout } from '../../drivers/microvm/layout.ts';
+import { CONSOLE_LOG } from '../../drivers/vm/console/console.ts';
+import { BUILD_LOG } from '../../nix/build-log.ts';
+import type { Keyring } from '../../secrets/keyring.ts';
+import type { Subject } from '../doctor/survey/subject.ts';
+import { addClusterSecrets, addHostSecrets, exposedIn, inSlices } from './known-secrets.ts';
+import { endOfFile, journal, processes, units, versions } from './sources.ts';
+
+/** Time limit of one source in ms. */
+const SOURCE_MS = 7_500;
+const BUILDS_MAX = 16;
+const BUILD_BYTES = 32_768;
+const CONSOLE_BYTES = 131_072;
+
+/** What to collect. */
+export interface Collection {
+  readonly subject: Subject;
+  /** The configuration in use. */
+  readonly values: ConfigFile;
+  readonly examination: Promise<Examination>;
+  /** VMs whose consoles are wanted. */
+  readonly logs: readonly string[];
+  readonly sees: (vm: string) => boolean;
+  /** Absent without a running n3xd. */
+  readonly daemon?: { readonly raft: unknown; keyring(): Promise<Keyring> };
+}
+
+type Source = readonly [name: string, read: () => unknown, vm?: string];
+
+function namesOf({ running, config }: Subject, vms: readonly string[]): SupportPart['names'] {
+  const names: SupportPart['names'] = { host: [config.name, hostname(), ...config.remote.names], vm: [...vms] };
+  for (const object of running?.state?.objects() ?? []) {
+    if (!('name' in object) || object.name === undefined) continue;
+    const list = names[object.kind] ?? [];
+    list.push(object.name);
+    names[object.kind] = list;
+  }
+  return names;
+}
+
+async function learnSecrets(redactor: Redactor, { subject, daemon, values }: Collection): Promise<void> {
+  const { config, running } = subject;
+  if (running?.state !== undefined && daemon !== undefined)
+    await addClusterSecrets(redactor, running.state, daemon.keyring);
+  if (config.file !== null) {
+    const { values: onDisk, dropped } = await salvageConfig(config.file);
+    allowedFields(onDisk, redactor);
+    redactor.addPrivate(dropped.join('\n'));
+  }
+  await addHostSecrets(redactor, subject, values);
+}
+
+/** The logs of VMs. Without the cluster's state, nobody knows the secrets in them. */
+function vmSources(
+  { subject: { running }, logs, sees }: Collection,
+  layout: Layout,
+  missing: SupportPart['missing'],
+): Source[] {
+  if (running?.state === undefined) {
+    missing.push({ what: 'logs of VMs', why: 'only a running member knows which secrets to remove from them' });
+    return [];
+  }
+  const vms = [...running.state.vmsOnHost(running.local.hostId ?? 0)].filter(({ name }) => sees(name));
+  const failed = vms.filter(
+    ({ status, revision }) =>
+      status.phase === 'failed' ||
+      (revision !== undefined && revision.state !== 'ready') ||
+      (status.phase === 'building' && status.reason !== ''),
+  );
+  if (failed.length > BUILDS_MAX)
+    missing.push({ what: `${failed.length - BUILDS_MAX} build logs`, why: `a host adds at most ${BUILDS_MAX}` });
+  const source =
+    (file: string, bytes: number) =>
+    ({ name }: { name: string }): Source => [file, () => endOfFile(layout.path(name, file), bytes), name];
+  return [
+    ...failed.slice(0, BUILDS_MAX).map(source(BUILD_LOG, BUILD_BYTES)),
+    ...vms
+      .filter(({ name }) => logs.includes(name))
+      .slice(0, CONSOLES_MAX)
+      .map(source(CONSOLE_LOG, CONSOLE_BYTES)),
+  ];
+}
+
+/** Cuts the lines about a VM or a rollout off if its spec is unknown, because the secrets in that are unknown too. */
+function withoutUnknown(log: string, { subject, sees }: Collection): string {
+  const state = subject.running?.state;
+  return log.replaceAll(/^.*?[ "](vm|rollout)(?:":"?|=)([\w.-]+).*/gm, (line, kind: string, name: string) => {
+    const isKnown = kind === 'vm' ? state?.vm(name) !== undefined && sees(name) : state !== undefined;
+    return isKnown
+      ? line
+      : line.replace(/([ "](?:message|error|problem|output|why|detail)(?:":|=)).*/, `$1${LEFT_OUT}`);
+  });
+}
+
+async function cleaned(content: unknown, redactor: Redactor): Promise<unknown> {
+  if (typeof content !== 'string') return mapTexts(content, (text) => redactor.clean(text));
+  let result = '';
+  // Colours could split a secret.
+  await inSlices(stripVTControlCharacters(content).match(/[\s\S]{1,8192}[^\n]*\n?/g) ?? [], (lines) => {
+    result += redactor.clean(lines);
+  });
+  return result;
+}
+
+/** Collects the part. A source that fails or is late appears in `missing`. */
+export async function collectPart(collection: Collection): Promise<SupportPart> {
+  const { subject, examination, daemon } = collection;
+  const layout = new Layout({ ...subject.config.microvm, owner: undefined });
+  const missing: SupportPart['missing'] = [];
+  const attempt = <T>(what: string, work: () => T | Promise<T>) =>
+    withDeadline(Promise.resolve().then(work), SOURCE_MS, 'it', () => undefined).catch((error: unknown) => {
+      missing.push({ what, why: describeError(error) });
+      return undefined;
+    });
+  const names = namesOf(subject, (await attempt('names of VMs', () => layout.names())) ?? []);
+  const redactor = new Redactor(Object.values(names).flat());
+  const config = allowedFields(collection.values, redactor);
+  const learning = attempt('all logs, because their secrets are unknown', () =>
+    learnSecrets(redactor, collection).then(() => true),
+  );
+  const sources: Source[] = [
+    ['doctor.json', () => examination],
+    ['versions.json', () => versions(subject)],
+    ['config.json', () => config],
+    ['raft.json', () => daemon?.raft ?? Promise.reject(new Error('n3xd does not answer'))],
+    ['n3xd.log', async () => withoutUnknown(await journal(subject), collection)],
+    ['units.txt', () => units(subject)],
+    ['processes.txt', () => processes(subject)],
+    ...vmSources(collection, layout, missing),
+  ];
+  const reading = sources.map(async ([name, read, vm]) => {
+    const content = await attempt(vm === undefined ? name : `${name} of ${vm}`, read);
+    const isSafe = (await learning) === true || !name.endsWith('.log');
+    return content === undefined || !isSafe ? [] : [{ name, vm, content: await cleaned(content, redactor) }];
+  });
+  await learning;
+  const state = subject.running?.state;
+  const exposed = state === undefined ? [] : await exposedIn(state, redactor);
+  const files = (await Promise.all(reading)).flat();
+  return {
+    ...{ host: subject.config.name, files, exposed },
+    names: { ...names, vm: names['vm']?.filter(collection.sees) ?? [] },
+    missing: missing.map(({ what, why }) => ({ what, why: redactor.clean(why) })),
+  };
+}

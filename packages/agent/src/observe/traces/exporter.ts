@@ -1,0 +1,143 @@
+/** Sends spans in batches, one request at a time. Nothing waits for it: a full queue drops new spans. */
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { TraceConfig } from '../../config/config.ts';
+import { post } from './collector.ts';
+import { exportRequest, rejectedSpans } from './otlp.ts';
+import type { Attributes, Span, SpanSink } from './span.ts';
+
+/** Numbers of spans, and times in ms. */
+export const EXPORT_LIMITS = {
+  queue: 2048,
+  batch: 512,
+  gatherMs: 1000,
+  answerMs: 10_000,
+  pauseMaxMs: 30_000,
+  closeMs: 500,
+  warnEveryMs: 60_000,
+};
+/** OTLP allows another attempt only after these answers. */
+const RETRIED: ReadonlySet<number> = new Set([429, 502, 503, 504]);
+
+/** The surroundings of an exporter. */
+export interface ExporterParts {
+  readonly journal: Pick<JournalPort, 'log'>;
+  /** Describes this host. */
+  readonly resource: () => Attributes;
+  /** The exporter adds to these numbers of spans. */
+  readonly counts: { sent: number; dropped: number };
+}
+
+/** The queue of one daemon. It has no timer while it is empty. */
+export class Exporter implements SpanSink {
+  readonly #parts: ExporterParts;
+  readonly #limits: typeof EXPORT_LIMITS;
+  readonly #queue: Span[] = [];
+  #config: TraceConfig;
+  #timer: NodeJS.Timeout | undefined;
+  #sending: Promise<void> | undefined;
+  #request: AbortController | undefined;
+  /** Time until the next attempt. Zero after a final answer. */
+  #pauseMs = 0;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  #originMs = performance.timeOrigin;
+  #closed = false;
+
+  constructor(config: TraceConfig, parts: ExporterParts, limits = EXPORT_LIMITS) {
+    this.#config = config;
+    this.#parts = parts;
+    this.#limits = limits;
+  }
+
+  get config(): TraceConfig {
+    return this.#config;
+  }
+
+  /** The waiting spans go to the new collector. */
+  reconfigure(config: TraceConfig): void {
+    this.#config = config;
+    this.#pauseMs = 0;
+    this.#warnedAtMs = Number.NEGATIVE_INFINITY;
+    this.#schedule();
+  }
+
+  add(span: Span): void {
+    if (this.#closed || this.#queue.length >= this.#limits.queue) {
+      this.#parts.counts.dropped += 1;
+      return;
+    }
+    const length = this.#queue.push(span);
+    if (length === 1 || length === this.#limits.batch) this.#schedule();
+  }
+
+  /** Sends the rest, for a short time. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    const limit = setTimeout(() => this.#request?.abort(), this.#limits.closeMs);
+    await this.#sending;
+    while (this.#queue.length > 0 && this.#pauseMs === 0 && !this.#request?.signal.aborted) await this.#send();
+    clearTimeout(limit);
+    this.#parts.counts.dropped += this.#queue.splice(0).length;
+  }
+
+  #schedule(): void {
+    if (this.#closed || this.#sending !== undefined || this.#queue.length === 0) return;
+    const waitMs = this.#pauseMs || (this.#queue.length >= this.#limits.batch ? 0 : this.#limits.gatherMs);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#sending = this.#send().then(() => {
+        this.#sending = undefined;
+        this.#schedule();
+      });
+    }, waitMs).unref();
+  }
+
+  async #send(): Promise<void> {
+    const batch = this.#queue.slice(0, this.#limits.batch);
+    const request = new AbortController();
+    this.#request = request;
+    const limit = setTimeout(() => request.abort(), this.#limits.answerMs);
+    try {
+      const json = JSON.stringify(exportRequest(this.#parts.resource(), batch, this.#origin()));
+      const { status, retryAfterMs, body } = await post(this.#config, json, request.signal);
+      if (RETRIED.has(status)) this.#retry(`the collector answered with status ${status}`, retryAfterMs);
+      else this.#settle(batch.length, status, body);
+    } catch (error) {
+      this.#retry(request.signal.aborted ? 'the collector did not answer in time' : describeError(error), 0);
+    } finally {
+      clearTimeout(limit);
+    }
+  }
+
+  #settle(count: number, status: number, body: string): void {
+    const rejected = status < 300 ? Math.min(count, rejectedSpans(body)) : count;
+    this.#parts.counts.sent += count - rejected;
+    this.#parts.counts.dropped += rejected;
+    if (rejected > 0)
+      this.#warn(`the collector rejected spans with status ${status}: check trace.endpoint and the headers`);
+    else if (this.#queue.length >= this.#limits.queue) this.#warn('the queue is full: lower trace.sample_changes');
+    this.#queue.splice(0, count);
+    this.#pauseMs = 0;
+  }
+
+  #retry(why: string, askedMs: number): void {
+    const { gatherMs, pauseMaxMs } = this.#limits;
+    this.#pauseMs = Math.min(pauseMaxMs, Math.max(gatherMs, 2 * this.#pauseMs, askedMs));
+    this.#warn(why);
+  }
+
+  #warn(message: string): void {
+    if (performance.now() - this.#warnedAtMs < this.#limits.warnEveryMs) return;
+    this.#warnedAtMs = performance.now();
+    const { journal, counts } = this.#parts;
+    journal.log('warn', 'trace.exportFailed', { endpoint: this.#config.endpoint, message, dropped: counts.dropped });
+  }
+
+  /** Follows steps of the wall clock. That clock has only whole ms, so smaller differences mean nothing. */
+  #origin(): number {
+    const measured = Date.now() - performance.now();
+    if (Math.abs(measured - this.#originMs) > 2) this.#originMs = measured;
+    return this.#originMs;
+  }
+}

@@ -1,0 +1,68 @@
+/** Divides the machine's addresses between the cluster and copies of volumes, as `[network]` says. */
+import { isIP } from 'node:net';
+import type { AgentConfig } from '../config/config.ts';
+import { announcedAddresses, isNowhere, lanExits } from './announce.ts';
+import type { LanExit } from './lan-sockets.ts';
+import { type MachineNetwork, machineNetwork } from './machine-network.ts';
+import type { Log } from './node.ts';
+import type { StoragePlace } from './storage-streams.ts';
+
+type Links = Pick<AgentConfig['network'], 'cluster' | 'storage'>;
+
+/** The part of the machine's network on which other hosts may look for this one. Loopback always belongs to it. */
+export function clusterNetwork({ cluster, storage }: Links, network = machineNetwork()): MachineNetwork {
+  const storageLink = network.addresses.find(({ address }) => address === storage)?.interface ?? storage;
+  const addresses = network.addresses.filter(
+    ({ address, interface: link, loopback }) =>
+      loopback || (address !== storage && (cluster === null ? link !== storageLink : link === cluster)),
+  );
+  return { ...network, addresses };
+}
+
+/** The interfaces of that part, for multicast. */
+export function clusterExits({ network }: AgentConfig, addresses: readonly string[]): LanExit[] {
+  return lanExits(addresses, clusterNetwork(network));
+}
+
+/** Returns a function that finds the addresses to announce. It warns once when `[network]` leaves none of them. */
+export function addressFinder(
+  config: { readonly listen: Pick<AgentConfig['listen'], 'announce'>; readonly network: Links },
+  node: { addresses(): string[] },
+  journal: { log: Log },
+  look = machineNetwork,
+): () => string[] {
+  const { cluster } = config.network;
+  const message =
+    cluster === null
+      ? 'only the interface of network.storage has an address, so other hosts cannot reach this one: set network.cluster'
+      : `interface ${cluster} has no address for the cluster, so other hosts cannot reach this one: see network.cluster`;
+  let wasCutOff = false;
+  return () => {
+    const whole = look();
+    const on = (network: MachineNetwork) => announcedAddresses(config.listen.announce, node.addresses(), network);
+    const addresses = on(clusterNetwork(config.network, whole));
+    const isCutOff = isNowhere(addresses) && !isNowhere(on(whole));
+    if (isCutOff && !wasCutOff) journal.log('warn', 'daemon.noClusterAddress', { message });
+    wasCutOff = isCutOff;
+    return addresses;
+  };
+}
+
+/**
+ * Returns a function that finds this host's place on the storage network, or null without one. Of an interface it takes
+ * the first lasting address, IPv4 before IPv6, and throws while it has no address.
+ */
+export function storageFinder(
+  { storage, storagePort: port }: Pick<AgentConfig['network'], 'storage' | 'storagePort'>,
+  look = machineNetwork,
+): (() => StoragePlace) | null {
+  if (storage === null) return null;
+  if (isIP(storage) !== 0) return () => ({ ip: storage, port });
+  return () => {
+    const [first] = look()
+      .addresses.filter((one) => one.interface === storage && !one.passing && !/^fe[89ab]/i.test(one.address))
+      .sort((a, b) => a.family - b.family);
+    if (first === undefined) throw new Error(`interface ${storage} is down or has no address: see network.storage`);
+    return { ip: first.address, port };
+  };
+}
