@@ -1,14 +1,21 @@
-# The lockfile as read by pnpm-lock.nix, with an additional folder `scripts` that has esbuild in the lockfile's version.
+# The lockfile as read by pnpm-lock.nix, with an additional folder `scripts` that has the build's tools in the lockfile's versions.
 # The folders of the workspace do not list their development packages there.
 lock:
 let
-  versions = builtins.filter (found: found != null) (
-    map (builtins.match "esbuild@([^(]+)") (builtins.attrNames lock.snapshots)
-  );
+  version =
+    name:
+    builtins.head (
+      builtins.head (
+        builtins.filter (found: found != null) (map (builtins.match "${name}@([^(]+)") (builtins.attrNames lock.snapshots))
+      )
+    );
 in
 lock
 // {
   importers = lock.importers // {
-    scripts.esbuild = builtins.head (builtins.head versions);
+    scripts = {
+      esbuild = version "esbuild";
+      marked = version "marked";
+    };
   };
 }

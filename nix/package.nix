@@ -38,9 +38,13 @@ stdenvNoCC.mkDerivation {
     root = ../.;
     fileset = lib.fileset.difference (lib.fileset.unions [
       ../package.json
+      ../CHANGELOG.md
+      ../CONTRIBUTING.md
+      ../docs
       ../scripts/build.ts
       ../scripts/lean-modules.ts
       ../scripts/page.ts
+      (lib.fileset.fileFilter (file: !(tests file)) ../scripts/manual)
       (lib.fileset.fileFilter (file: !(tests file)) ../packages)
     ]) (lib.fileset.unions (map lib.fileset.maybeMissing [
       ../packages/core/node_modules
@@ -66,7 +70,7 @@ stdenvNoCC.mkDerivation {
     cd "$out/lib/n3x"
     ${nodeModules.script}
     (
-      # Remove esbuild again, with the packages that only it and the web page need.
+      # Remove esbuild again, with the packages that only it, the web page and the manual need.
       cp -r . "$NIX_BUILD_TOP/bundling"
       cd "$NIX_BUILD_TOP/bundling"
       ${bundler.script}
@@ -74,8 +78,10 @@ stdenvNoCC.mkDerivation {
       cp -r packages/agent/dist "$out/lib/n3x/packages/agent/"
       cp -r packages/cli/dist "$out/lib/n3x/packages/cli/"
     )
-    rm -r scripts packages/web
-    mkdir -p "$out/share/n3x"
+    rm -r scripts packages/web docs CHANGELOG.md CONTRIBUTING.md
+    mkdir -p "$out/share/n3x" "$out/share/doc"
+    mv packages/cli/dist/manual "$out/share/doc/n3x"
+    ln -s "$out/share/doc/n3x" packages/cli/dist/manual
     mv packages/agent/monitoring "$out/share/n3x/"
     for program in agent/bin/n3xd cli/bin/n3xctl sim/bin/n3x-sim; do
       makeWrapper ${lib.getExe nodejs} "$out/bin/$(basename "$program")" --add-flags "$out/lib/n3x/packages/$program.mjs"
@@ -89,6 +95,7 @@ stdenvNoCC.mkDerivation {
     "$out/bin/n3xctl" --help >/dev/null
     "$out/bin/n3xd" --help >/dev/null
     test -s "$out/lib/n3x/packages/cli/dist/page.json"
+    "$out/bin/n3xctl" manual failover >/dev/null
     # The bundle loads Cedar from node_modules, and only once a policy exists.
     (cd "$out/lib/n3x/packages/agent/dist" && ${lib.getExe nodejs} -e 'require("@cedar-policy/cedar-wasm/nodejs").getCedarVersion()')
     runHook postInstallCheck

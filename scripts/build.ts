@@ -1,14 +1,15 @@
 /**
- * Bundles n3xd and n3xctl, each into the `dist` folder of its package. They also run without a bundle (see `launch.mjs`
+ * Bundles n3xd and n3xctl, each into the `dist` folder of its package, and builds the manual. They also run without a bundle (see `launch.mjs`
  * of core), but a bundle starts faster and needs less memory.
  */
 
 import { spawnSync } from 'node:child_process';
-import { copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
 import { lean } from './lean-modules.ts';
+import { buildManual } from './manual/site.ts';
 import { bundlePage } from './page.ts';
 
 const ROOT = new URL('../', import.meta.url);
@@ -45,7 +46,9 @@ for (const { folder, program, options } of [
 ]) {
   const source = fileURLToPath(new URL(`packages/${folder}/src`, ROOT));
   const outdir = fileURLToPath(new URL(`packages/${folder}/dist`, ROOT));
-  await rm(outdir, { recursive: true, force: true });
+  await mkdir(outdir, { recursive: true });
+  // The manual is built only when it has changed.
+  for (const name of await readdir(outdir)) if (name !== 'manual') await rm(join(outdir, name), { recursive: true });
   await build({
     entryPoints: { [program]: join(source, 'main.ts') },
     outdir,
@@ -75,6 +78,7 @@ for (const { folder, program, options } of [
 }
 
 await writeFile(new URL('packages/cli/dist/page.json', ROOT), await bundlePage());
+await buildManual(fileURLToPath(ROOT));
 
 const client = fileURLToPath(new URL('packages/cli/dist/n3xctl.mjs', ROOT));
 await copyFile(new URL('packages/cli/src/compiled.mjs', ROOT), client);

@@ -94,6 +94,15 @@ await t.test('every page has its content, no barrier, and a command that works',
   t.equal(await page.locator('.head code').textContent(), "n3xctl vm show 'a;b$(c)'");
 });
 
+await t.test('the menu opens the manual, and its search works', async (t) => {
+  const [manual] = await Promise.all([page.waitForEvent('popup'), page.getByRole('link', { name: 'Manual' }).click()]);
+  await manual.getByRole('searchbox').fill('failover');
+  await manual.keyboard.press('Enter');
+  await manual.waitForURL('**/manual/operations/failover.html');
+  t.same(admin.errors, []);
+  await manual.close();
+});
+
 await t.test('a user of one project sees that project, and the actions of the role', async (t) => {
   const { token } = await ctl<{ token: string }>('key create clerk --role operator --project shop');
   const clerk = await visit(browser, n1.socket, { key: token });

@@ -85,8 +85,11 @@ t.test('a tile without data is neither blank nor green', async (t) => {
 t.test('every alert has its runbook', async (t) => {
   const headings = found(readFileSync(page('alerts'), 'utf8'), /^## (.*)/gm);
   t.same(
-    ALERTS.map(({ alert, annotations }) => [alert, annotations['runbook']]),
-    headings.map((name) => [name, `docs/operations/alerts.md#${name.toLowerCase()}`]),
+    ALERTS.map(({ alert, annotations }) => [alert, annotations['runbook'], annotations['help']]),
+    headings.map((name) => {
+      const path = `docs/operations/alerts.md#${name.toLowerCase()}`;
+      return [name, path, `n3xctl manual ${path}`];
+    }),
   );
 });
 

@@ -59,7 +59,7 @@ t.test('comparisons by locale become comparisons by code units', async (t) => {
   );
 });
 
-t.test('the Nix package finds esbuild and its binary in the lockfile', async (t) => {
+t.test('the Nix package finds esbuild, its binary and marked in the lockfile', async (t) => {
   const expression = `
     let lock = import ${ROOT}/nix/pnpm-lock.nix (builtins.readFile ${ROOT}/pnpm-lock.yaml);
     in (import ${ROOT}/nix/node-modules.nix {
@@ -72,6 +72,6 @@ t.test('the Nix package finds esbuild and its binary in the lockfile', async (t)
   const closure = JSON.parse(
     execFileSync('nix-instantiate', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }),
   );
-  t.match(closure, [/^esbuild@/, /^@esbuild\/linux-arm64@/]);
-  t.equal(closure.length, 2);
+  t.match(closure, [/^esbuild@/, /^marked@/, /^@esbuild\/linux-arm64@/]);
+  t.equal(closure.length, 3);
 });

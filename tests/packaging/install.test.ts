@@ -62,7 +62,14 @@ t.test('n3xd finds what it loads late: Cedar, and the remote API after a reload'
   ]);
   t.teardown(() => ui.kill());
   await ui.prints(/#code=/);
-  for (const path of ['', 'assets/main.js', 'assets/watch-worker.js', 'assets/style.css']) {
+  for (const path of [
+    '',
+    'assets/main.js',
+    'assets/watch-worker.js',
+    'assets/style.css',
+    'manual/',
+    'manual/pages.js',
+  ]) {
     const { status } = await fetch(`${/http:[^#]+/.exec(ui.printed)?.[0]}${path}`, { method: 'HEAD' });
     t.equal(status, 200, `n3xctl finds /${path} of its page`);
   }

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. Each cluster needs its own scrape job. The runbooks are in the manual of n3x.
+# Alerts for Prometheus. Each cluster needs its own scrape job. `help` is the command that prints the runbook.
 # Figures of the leader are missing during an election. `last_over_time` bridges that, or `for` would begin again.
 groups:
   - name: n3x
@@ -12,6 +12,7 @@ groups:
           summary: "Host {{ $labels.host }} has no leader with a quorum."
           description: It can change nothing, and its VMs that may fail over have stopped.
           runbook: docs/operations/alerts.md#n3xnoleader
+          help: n3xctl manual docs/operations/alerts.md#n3xnoleader
 
       - alert: N3xHostDown
         # The second part also works without a leader.
@@ -28,6 +29,7 @@ groups:
           summary: "Host {{ $labels.host }} is down."
           description: The leader cannot reach it, or Prometheus cannot scrape it.
           runbook: docs/operations/alerts.md#n3xhostdown
+          help: n3xctl manual docs/operations/alerts.md#n3xhostdown
 
       - alert: N3xNoSpareVoter
         # A cluster with one or two hosts has one voter, and never a spare one.
@@ -39,6 +41,7 @@ groups:
           summary: "The cluster has no spare voter."
           description: It loses its quorum if one more voter fails.
           runbook: docs/operations/alerts.md#n3xnosparevoter
+          help: n3xctl manual docs/operations/alerts.md#n3xnosparevoter
 
       - alert: N3xLeaderChanges
         expr: max by (job) (increase(n3x_raft_leader_changes_total[15m])) >= 4
@@ -48,6 +51,7 @@ groups:
           summary: "The leader changes often."
           description: It has changed at least 4 times in 15 minutes.
           runbook: docs/operations/alerts.md#n3xleaderchanges
+          help: n3xctl manual docs/operations/alerts.md#n3xleaderchanges
 
       - alert: N3xSlowDisk
         expr: histogram_quantile(0.99, sum by (job, host, le) (rate(n3x_store_sync_duration_seconds_bucket[5m]))) > 0.1
@@ -58,6 +62,7 @@ groups:
           summary: "The disk of host {{ $labels.host }} is slow."
           description: More than 1 % of the writes to its log take over 100 ms.
           runbook: docs/operations/alerts.md#n3xslowdisk
+          help: n3xctl manual docs/operations/alerts.md#n3xslowdisk
 
       - alert: N3xHostsUncovered
         expr: max by (job) (last_over_time(n3x_hosts_uncovered[60s])) > 0
@@ -68,6 +73,7 @@ groups:
           summary: "The cluster has too little room for a failover."
           description: If the wrong host dies, some of its VMs fit nowhere else.
           runbook: docs/operations/alerts.md#n3xhostsuncovered
+          help: n3xctl manual docs/operations/alerts.md#n3xhostsuncovered
 
       - alert: N3xFenceNotReady
         expr: max by (job, host) (n3x_fence_ready) == 0
@@ -78,6 +84,7 @@ groups:
           summary: "Host {{ $labels.host }} cannot arm its dead-man's switch."
           description: It cannot run VMs that may fail over.
           runbook: docs/operations/alerts.md#n3xfencenotready
+          help: n3xctl manual docs/operations/alerts.md#n3xfencenotready
 
       - alert: N3xVmNotRunning
         expr: |
@@ -91,6 +98,7 @@ groups:
           summary: "{{ if $labels.vm }}VM {{ $labels.vm }} of project {{ $labels.project }} does not run.{{ else }}A VM finds no host.{{ end }}"
           description: It has been pending, building, failed or unhealthy for 15 minutes.
           runbook: docs/operations/alerts.md#n3xvmnotrunning
+          help: n3xctl manual docs/operations/alerts.md#n3xvmnotrunning
 
       - alert: N3xVmRestarting
         expr: sum by (job, project, vm) (increase(n3x_vm_restarts_total[10m])) >= 3
@@ -100,6 +108,7 @@ groups:
           summary: "VM {{ $labels.vm }} of project {{ $labels.project }} restarts often."
           description: It has exited or become unhealthy at least 3 times in 10 minutes.
           runbook: docs/operations/alerts.md#n3xvmrestarting
+          help: n3xctl manual docs/operations/alerts.md#n3xvmrestarting
 
       - alert: N3xPoolFilling
         # A pool that is already full has no trend.
@@ -114,6 +123,7 @@ groups:
           summary: "Pool {{ $labels.pool }} of host {{ $labels.host }} is filling up."
           description: It is almost full, or will be full within a day. Then the writes of its guests fail.
           runbook: docs/operations/alerts.md#n3xpoolfilling
+          help: n3xctl manual docs/operations/alerts.md#n3xpoolfilling
 
       - alert: N3xReplicaLate
         expr: n3x_vm_replica_age_seconds > 3 * n3x_vm_replica_interval_seconds + 60
@@ -124,6 +134,7 @@ groups:
           summary: "The replica of VM {{ $labels.vm }} of project {{ $labels.project }} is late."
           description: If its host dies, it loses more data than planned, or does not fail over.
           runbook: docs/operations/alerts.md#n3xreplicalate
+          help: n3xctl manual docs/operations/alerts.md#n3xreplicalate
 
       - alert: N3xNoStandby
         expr: n3x_vm_ready_hosts == 0
@@ -134,6 +145,7 @@ groups:
           summary: "No other host has the runner of VM {{ $labels.vm }} of project {{ $labels.project }}."
           description: If its host dies, it stays down until it is built again.
           runbook: docs/operations/alerts.md#n3xnostandby
+          help: n3xctl manual docs/operations/alerts.md#n3xnostandby
 
       - alert: N3xSnapshotsFailing
         expr: n3x_vm_snapshots_failing > 0
@@ -144,6 +156,7 @@ groups:
           summary: "Scheduled snapshots of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
           description: One of its volumes gets no new snapshots.
           runbook: docs/operations/alerts.md#n3xsnapshotsfailing
+          help: n3xctl manual docs/operations/alerts.md#n3xsnapshotsfailing
 
       - alert: N3xBackupsFailing
         expr: n3x_vm_backup_failing > 0 or n3x_vm_backup_age_seconds > 30 * 3600
@@ -154,3 +167,4 @@ groups:
           summary: "Scheduled backups of VM {{ $labels.vm }} of project {{ $labels.project }} fail."
           description: All tries have failed, or it has had no good backup for 30 hours.
           runbook: docs/operations/alerts.md#n3xbackupsfailing
+          help: n3xctl manual docs/operations/alerts.md#n3xbackupsfailing

@@ -15,6 +15,7 @@ const WITHOUT_N3XD: Readonly<Record<string, number>> = {
   version: 0,
   completion: 0,
   help: 0,
+  manual: 0,
   'context list': 0,
   // There is no such context, invitation or login.
   ...Object.fromEntries(['use', 'show', 'set', 'rename', 'remove'].map((verb) => [`context ${verb}`, 3])),

@@ -13,6 +13,7 @@ import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
 import { addKeys } from './key/tree.ts';
 import { addLocks } from './lock/tree.ts';
+import { addManual } from './manual/tree.ts';
 import { addNetworks } from './network/tree.ts';
 import { addPolicies } from './policy/tree.ts';
 import { addProjects } from './project/tree.ts';
@@ -52,6 +53,7 @@ const NOUNS = [
     addUi,
     addApi,
     addTop,
+    addManual,
     addGeneral,
   ],
 ];

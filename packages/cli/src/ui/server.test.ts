@@ -66,6 +66,12 @@ t.test('links, files and strangers', async (t) => {
   t.match(await text(page), nonce);
   t.equal(await status('GET', '/assets/main.js'), 200);
   t.equal(await status('GET', '/assets/..%2Fn3xctl.cjs'), 404);
+  t.match(await text(await open('GET', '/manual/')), '>The n3x manual<');
+  t.match((await open('GET', '/manual')).resume().headers, { location: '/manual/' });
+  t.match((await open('GET', '/manual/operations/web-page.png')).resume().headers, { 'content-type': 'image/png' });
+  for (const name of ['..%2Fn3xctl.cjs', 'operations', 'none.html']) {
+    t.equal(await status('GET', `/manual/${name}`), 404, name);
+  }
   t.equal(await status('GET', '/v1/%zz'), 400);
   t.equal(await status('POST', '/session', {}, 'x'.repeat(5000)), 400);
   t.equal(await status('GET', '/v1/vms', { 'n3x-session': 'wrong' }), 401);

@@ -1,4 +1,4 @@
-/** The loopback server of `n3xctl ui`: the files of the page, its sessions, and the proxy to n3xd. */
+/** The loopback server of `n3xctl ui`: the files of the page and the manual, sessions, and the proxy to n3xd. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -13,7 +13,7 @@ import type { ApiClient } from '../client/api-client.ts';
 import { joinConsole } from './console.ts';
 import { failureOf } from './failure.ts';
 import { forward, readBody } from './forward.ts';
-import type { PageFiles } from './page-files.ts';
+import { manualFile, type PageFiles } from './page-files.ts';
 import { isOwnUser } from './peer-user.ts';
 import { admit, refuseForeign, routesAt, segmentsOf } from './rules.ts';
 import type { Sessions } from './sessions.ts';
@@ -24,7 +24,12 @@ const LOGIN_BYTES_MAX = 1024;
 const FRAME_BYTES_MAX = 1024 * 1024;
 /** Time in ms that a browser has to send a request. */
 const REQUEST_MS = 30_000;
-const TYPES: Readonly<Record<string, string>> = { '.js': 'text/javascript', '.css': 'text/css' };
+const TYPES: Readonly<Record<string, string>> = {
+  '.js': 'text/javascript',
+  '.css': 'text/css',
+  '.html': 'text/html',
+  '.png': 'image/png',
+};
 const HEADERS = {
   'cache-control': 'no-store',
   'cross-origin-opener-policy': 'same-origin',
@@ -62,8 +67,8 @@ function policy(nonce: string): string {
   ].join('; ');
 }
 
-function send(response: ServerResponse, status: number, type: string, text: string): void {
-  response.writeHead(status, { 'content-type': `${type}; charset=utf-8` }).end(text);
+function send(response: ServerResponse, status: number, type: string, body: string | Buffer): void {
+  response.writeHead(status, { 'content-type': `${type}; charset=utf-8` }).end(body);
 }
 
 /** The URL of a request. Throws if the request comes from elsewhere. */
@@ -95,8 +100,16 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
     admit(method, pathname, about.readOnly);
     return await forward(options, pathname + search, request, response);
   }
+  const isRead = method === 'GET' || method === 'HEAD';
+  if (pathname === '/manual') return void response.writeHead(302, { location: '/manual/' }).end();
+  if (pathname.startsWith('/manual/')) {
+    const name = pathname.slice('/manual/'.length) || 'index.html';
+    const file = isRead ? await manualFile(name) : undefined;
+    if (file === undefined) throw new N3xError('N3X_NOT_FOUND', 'the manual has no such file');
+    return send(response, 200, TYPES[extname(name)] ?? 'text/plain', file);
+  }
   const asset = /^\/assets\/(.*)/.exec(pathname)?.[1];
-  const text = method === 'GET' || method === 'HEAD' ? files.get(asset ?? 'index.html') : undefined;
+  const text = isRead ? files.get(asset ?? 'index.html') : undefined;
   if (text === undefined) throw new N3xError('N3X_NOT_FOUND', 'the page has no such file');
   if (asset === undefined) send(response, 200, 'text/html', text.replaceAll('{{nonce}}', nonce));
   else send(response, 200, TYPES[extname(asset)] ?? 'text/plain', text);

@@ -55,6 +55,11 @@ export function Menu({ current }: { current: Section | undefined }): View {
     box('brand', h('span', { class: 'logo' }, 'n3x'), name !== 'n3x' && name),
     button(['Go to…', h('kbd', { class: 'roomy', 'aria-hidden': true }, ':')], openFinder, 'finder'),
     h('nav', { class: 'menu', 'aria-label': 'Pages' }, SECTIONS.filter(isOpen).map(entry)),
-    box('preferences', h(Theme, null), button('Keys', openHelp, 'roomy')),
+    box(
+      'preferences',
+      h(Theme, null),
+      button('Keys', openHelp, 'roomy'),
+      h('a', { class: 'button', href: '/manual/', target: '_blank' }, 'Manual'),
+    ),
   );
 }

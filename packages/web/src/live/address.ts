@@ -29,7 +29,8 @@ export function useParameter(name: string): [string, (value: string) => void] {
 export function handleLinks(): void {
   addEventListener('popstate', update);
   addEventListener('click', (event) => {
-    const path = event.target instanceof Element ? event.target.closest('a')?.getAttribute('href') : undefined;
+    const link = event.target instanceof Element ? event.target.closest('a:not([target])') : undefined;
+    const path = link?.getAttribute('href');
     if (!path?.startsWith('/') || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
     go(path);

@@ -1,0 +1,116 @@
+/** The search of the manual. n3xctl and the site both use it, so it needs nothing of Node. */
+import MiniSearch from 'minisearch';
+
+/** The text from one heading to the next. */
+export interface Section {
+  /** Empty for the beginning of a page. */
+  readonly anchor: string;
+  /** 1 for the title of the page. */
+  readonly depth: number;
+  readonly heading: string;
+  /** Plain text, wrapped for a terminal. */
+  readonly text: string;
+  /** The other pages that it links to, as `docs/PAGE.md#ANCHOR`. */
+  readonly links: readonly string[];
+}
+
+/** One page. The first page of the manual is its table of contents. */
+export interface Page {
+  /** Its Markdown file, from the root of the repository. */
+  readonly path: string;
+  /** Its HTML file, from the root of the site. */
+  readonly file: string;
+  readonly title: string;
+  readonly part: string;
+  /** Its description in the table of contents. */
+  readonly topics: string;
+  readonly sections: readonly Section[];
+}
+
+/** The best section of a page. */
+export interface Hit {
+  readonly page: Page;
+  readonly section: Section;
+  /** A piece of the text. The items with an odd index are matches. */
+  readonly excerpt: readonly string[];
+}
+
+/** The site's file with all pages. It is a script, because a page from `file://` may not fetch JSON. */
+export const PAGES_FILE = { name: 'pages.js', prefix: 'globalThis.n3xManual=' } as const;
+
+const HITS_MAX = 8;
+const EXCERPT = { before: 40, length: 150 };
+const WORD = /([\p{L}\p{N}]+)/u;
+const STOP_WORDS = new Set('a an and are can do does how i in is it my of on the to what when where why'.split(' '));
+const BOOST = { title: 4, topics: 3, heading: 3, text: 1 };
+/** Most readers look for a guide. Other parts count 1. */
+const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5, Internals: 0.6 };
+
+/** The same for "restore", "restores" and "restoring". Null for a word that is not searched. */
+function stem(word: string): string | null {
+  const lower = word.toLowerCase();
+  if (STOP_WORDS.has(lower)) return null;
+  return lower
+    .replace(/(?<=.[^s])s$/, '')
+    .replace(/(?<=...)(ing|ed|e)$/, '')
+    .replace(/(?<=..)y$/, 'i');
+}
+
+function excerptOf(text: string, terms: readonly string[]): string[] {
+  const line = text.replaceAll('`', '').replace(/\s+/g, ' ');
+  const isMatch = (word: string) => terms.includes(stem(word) ?? '');
+  const first = [...line.matchAll(new RegExp(WORD, 'gu'))].find(([word]) => isMatch(word))?.index ?? 0;
+  const start = line.lastIndexOf(' ', Math.max(first - EXCERPT.before, 0)) + 1;
+  const end = line.indexOf(' ', start + EXCERPT.length);
+  const shown = `${start > 0 ? '…' : ''}${end < 0 ? line.slice(start) : `${line.slice(start, end)}…`}`;
+  const pieces = [''];
+  for (const piece of shown.split(WORD)) {
+    if (isMatch(piece)) pieces.push(piece, '');
+    else pieces[pieces.length - 1] += piece;
+  }
+  return pieces;
+}
+
+/** Indexes all pages but the table of contents. The function that it returns finds pages, the best first. */
+export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
+  const places = pages.slice(1).flatMap((page) => page.sections.map((section) => ({ page, section })));
+  const index = new MiniSearch({
+    fields: Object.keys(BOOST),
+    tokenize: (text) => text.match(new RegExp(WORD, 'gu')) ?? [],
+    processTerm: stem,
+    searchOptions: {
+      boost: BOOST,
+      boostDocument: (id: number) => PART_WEIGHTS[places[id]?.page.part ?? ''] ?? 1,
+      // The last word may be incomplete.
+      prefix: (term, at, terms) => at === terms.length - 1 && term.length > 2,
+    },
+  });
+  index.addAll(
+    places.map(({ page: { title, topics }, section: { depth, heading, text } }, id) =>
+      depth === 1 ? { id, title, topics, text } : { id, heading, text },
+    ),
+  );
+  return (query) => {
+    let results = index.search(query, { combineWith: 'AND' });
+    if (results.length === 0) results = index.search(query, { fuzzy: 0.2 });
+    const hits: Hit[] = [];
+    for (const { id, terms } of results) {
+      const place = places[id];
+      if (place === undefined || hits.some(({ page }) => page === place.page)) continue;
+      // Another heading may follow immediately.
+      const text = place.section.text || (places[id + 1]?.section.text ?? '');
+      if (hits.push({ ...place, excerpt: excerptOf(text, terms) }) === HITS_MAX) break;
+    }
+    return hits;
+  };
+}
+
+/** The title of a page, with the heading of its section. */
+export function titleOf({ page, section }: Omit<Hit, 'excerpt'>): string {
+  return section.depth === 1 ? page.title : `${page.title} › ${section.heading}`;
+}
+
+/** A file with an anchor, which may be empty. */
+export function withAnchor(file: string, anchor: string): string {
+  return anchor === '' ? file : `${file}#${anchor}`;
+}

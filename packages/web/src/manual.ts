@@ -1,0 +1,98 @@
+/** The script of the manual's site: the search and the choice of the theme. Its pages can be read without it. */
+import { type Hit, PAGES_FILE, type Page, searchOf, titleOf, withAnchor } from '@n3x/cli/commands/manual/search';
+
+declare const n3xManual: readonly Page[];
+
+const THEMES = ['auto', 'dark', 'light'];
+/** This script is in the root of the site. */
+const ROOT = document.querySelector('script')?.src;
+const { dataset } = document.documentElement;
+// Before the first paint. The choice is shared with the cluster's page.
+dataset['theme'] = localStorage.getItem('n3x-theme') ?? 'auto';
+
+function find<K extends keyof HTMLElementTagNameMap>(tag: K, within = 'header'): HTMLElementTagNameMap[K] {
+  const found = document.querySelector(within)?.querySelector(tag);
+  if (!found) throw new Error(`the page has no ${tag} in ${within}`);
+  return found;
+}
+
+function element<K extends keyof HTMLElementTagNameMap>(tag: K, ...children: (Node | string)[]) {
+  const made = document.createElement(tag);
+  made.append(...children);
+  return made;
+}
+
+function itemOf(hit: Hit): HTMLElement {
+  const excerpt = hit.excerpt.map((text, index) => (index % 2 === 1 ? element('mark', text) : text));
+  const title = element('strong', titleOf(hit));
+  const link = element('a', element('small', hit.page.part), title, element('span', ...excerpt));
+  link.href = new URL(withAnchor(hit.page.file, hit.section.anchor), ROOT).href;
+  return element('li', link);
+}
+
+/** Undefined if the file cannot be loaded. */
+function loadSearch(): Promise<ReturnType<typeof searchOf> | undefined> {
+  return new Promise((resolve) => {
+    const script = element('script');
+    script.src = new URL(PAGES_FILE.name, ROOT).href;
+    script.onload = () => resolve(searchOf(n3xManual));
+    script.onerror = () => resolve(undefined);
+    document.head.append(script);
+  });
+}
+
+function offerSearch(): void {
+  const [form, input, box, status, list] = [find('form'), find('input'), find('div'), find('p'), find('ol')];
+  let loaded: ReturnType<typeof loadSearch> | undefined;
+  const update = async (): Promise<void> => {
+    loaded ??= loadSearch();
+    const search = await loaded;
+    const hits = search?.(input.value) ?? [];
+    box.hidden = input.value.trim() === '';
+    list.replaceChildren(...hits.map(itemOf));
+    const found = hits.length === 0 ? 'No pages' : 'Best pages';
+    status.textContent = search ? `${found} for “${input.value.trim()}”` : 'The search cannot load its index.';
+  };
+  form.hidden = false;
+  for (const event of ['focus', 'input']) input.addEventListener(event, update);
+  form.addEventListener('submit', async (event) => {
+    event.preventDefault();
+    await update();
+    list.querySelector('a')?.click();
+  });
+  form.addEventListener('keydown', (event) => {
+    const stops = [input, ...list.querySelectorAll('a')];
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (step === undefined) return;
+    event.preventDefault();
+    stops[stops.findIndex((one) => one.matches(':focus')) + step]?.focus();
+  });
+  addEventListener('keydown', (event) => {
+    if (event.key === 'Escape') box.hidden = true;
+    if (event.key !== '/' || event.target === input) return;
+    event.preventDefault();
+    input.focus();
+  });
+  addEventListener('click', ({ target }) => {
+    if (target !== input) box.hidden = true;
+  });
+}
+
+function offerThemes(): void {
+  const button = find('button');
+  const choose = (theme = 'auto'): void => {
+    dataset['theme'] = theme;
+    button.textContent = `Theme: ${theme}`;
+    localStorage.setItem('n3x-theme', theme);
+  };
+  choose(dataset['theme']);
+  button.hidden = false;
+  button.addEventListener('click', () => choose(THEMES[THEMES.indexOf(dataset['theme'] ?? '') + 1]));
+}
+
+addEventListener('DOMContentLoaded', () => {
+  offerSearch();
+  offerThemes();
+  const current = document.querySelector<HTMLElement>('.contents [aria-current]');
+  current?.parentElement?.scrollTo(0, current.offsetTop - innerHeight / 2);
+});
