@@ -49,7 +49,7 @@ function problemsOf({ expr, shows }: Omit<Query, 'where'>): string[] {
   ];
 }
 
-const page = (name: string): URL => new URL(`../../docs/operations/${name}.md`, import.meta.url);
+const page = (name: string): URL => new URL(`../../docs/${name}.md`, import.meta.url);
 
 t.test('queries use only metrics, labels and values that exist', async (t) => {
   t.same(
@@ -83,7 +83,7 @@ t.test('a tile without data is neither blank nor green', async (t) => {
 });
 
 t.test('every alert has its runbook', async (t) => {
-  const headings = found(readFileSync(page('alerts'), 'utf8'), /^## (.*)/gm);
+  const headings = found(readFileSync(page('operations/alerts'), 'utf8'), /^## (.*)/gm);
   t.same(
     ALERTS.map(({ alert, annotations }) => [alert, annotations['runbook'], annotations['help']]),
     headings.map((name) => {
@@ -98,11 +98,12 @@ t.test('the manual lists all metrics, and names no others', async (t) => {
     ([name, { type, labels, help }]) => `| \`${name}\` | ${type} | ${labels.join(', ')} | ${help} |\n`,
   );
   const head = '| metric | type | labels | meaning |\n|---|---|---|---|\n';
-  const wanted = readFileSync(page('monitoring'), 'utf8').split(head)[0] + head + rows.join('');
-  if (process.env['N3X_REWRITE'] === '1') writeFileSync(page('monitoring'), wanted);
-  t.equal(readFileSync(page('monitoring'), 'utf8'), wanted);
+  const wanted = readFileSync(page('reference/metrics'), 'utf8').split(head)[0] + head + rows.join('');
+  if (process.env['N3X_REWRITE'] === '1') writeFileSync(page('reference/metrics'), wanted);
+  t.equal(readFileSync(page('reference/metrics'), 'utf8'), wanted);
+  const guides = ['operations/monitoring', 'operations/alerts'].map((name) => readFileSync(page(name), 'utf8'));
   t.same(
-    found(wanted + readFileSync(page('alerts'), 'utf8'), NAME).filter((name) => !(name in METRICS)),
+    found(wanted + guides.join(''), NAME).filter((name) => !(name in METRICS)),
     [],
   );
 });
