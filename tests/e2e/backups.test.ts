@@ -11,7 +11,7 @@ await Promise.all([old.form(), fresh.form()]);
 const [first, second] = [old.host(0), fresh.host(0)];
 const key = await keyFile(fresh.directory);
 const [repository, file] = [join(fresh.directory, 'repository'), join(fresh.directory, 'db.tar')];
-const target = `backup target add vault ${repository} --key-file ${key}`;
+const target = `backup target create vault ${repository} --key-file ${key}`;
 
 const onlyVm = (name: string): Promise<unknown> =>
   until(`only ${name} is left`, SLOW_MS, async () => {
@@ -21,14 +21,14 @@ const onlyVm = (name: string): Promise<unknown> =>
 
 t.test('a VM is backed up and exported', async (t) => {
   await ok(first, `vm create db ${GUEST_FLAGS} --volume name=data,size=64M,mount=/data`);
-  t.match(await ctl(first, `backup target add closed rest:http://127.0.0.1:1/x --key-file ${key}`), {
+  t.match(await ctl(first, `backup target create closed rest:http://127.0.0.1:1/x --key-file ${key}`), {
     code: 1,
     stderr: /^[^\n]*does not answer \(connection refused\): check its address[^\n]*\n$/,
   });
   t.match(await ok(first, target), /with a new repository/);
   t.match(await consoleOf(first, 'db'), /boot 1 of this volume/);
   await ok(first, 'vm stop db --wait');
-  t.match(await ok(first, 'backup now db'), /^backup [0-9a-f]{8}: db is in vault; read /);
+  t.match(await ok(first, 'backup create db'), /^backup [0-9a-f]{8}: db is in vault; read /);
   t.match((await ctl(first, 'backup list dbb')).stderr, /dbb has no backup/);
   t.match(await ok(first, 'vm show db'), /Last backup: +[0-9a-f]{8} in vault/);
   await writeFile(file, 'an older export');

@@ -44,8 +44,8 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
     return (await n1.json<VmView>(['vm', 'show', 'shop'])).replicas?.newest ?? false;
   });
   const repository = join(cluster.directory, 'repository');
-  await ctl(n1, `backup target add vault ${repository} --key-file ${await keyFile(cluster.directory)}`);
-  await ctl(n1, 'backup schedule add nightly --at 02:30 --keep 7d');
+  await ctl(n1, `backup target create vault ${repository} --key-file ${await keyFile(cluster.directory)}`);
+  await ctl(n1, 'backup schedule create nightly --at 02:30 --keep 7d');
   say('its backup fails, because the repository is gone');
   await rename(repository, `${repository}.away`);
   await n1.call(['backup', 'now', 'shop'], { timeoutMs: PATIENCE_MS });
@@ -57,7 +57,7 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   await diagnose(n1, 'vm show shop', /Backup failed/);
   say('the repository is back');
   await rename(`${repository}.away`, repository);
-  await ctl(n1, 'backup now shop');
+  await ctl(n1, 'backup create shop');
   await alerts.are('silent', [BACKUPS]);
 
   say('no other alert has fired for it; n2 dies with the replica');
@@ -76,6 +76,6 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   say('the pool has room again');
   await rm(join(dataPath, 'filler'));
   await alerts.are('silent', [LATE, FAILING]);
-  await ctl(n1, 'backup schedule remove nightly');
+  await ctl(n1, 'backup schedule delete nightly');
   await ctl(n1, 'vm stop shop --wait');
 }

@@ -62,16 +62,16 @@ t.before(async () => {
   await cluster.form();
   const volumes = '--volume name=data,size=64M,mount=/data,pool=fast --volume name=raw,size=96M,pool=fast';
   await ok(first, `vm create db ${GUEST_FLAGS} --label tier=prod ${volumes}`);
-  await ok(first, `backup target add vault ${repository} --key-file ${key}`);
+  await ok(first, `backup target create vault ${repository} --key-file ${key}`);
   await consoleOf(first, 'db');
   await scribble(32 * 1_048_576, 20 * 1_048_576);
-  await ok(first, 'backup now db');
+  await ok(first, 'backup create db');
 });
 
 t.test('a running VM is backed up, and the second backup reads only the changes', async (t) => {
   t.match((await jobs())[0]?.message, /read 2\d\.\d MiB/);
   await scribble(50 * 1_048_576, 4096);
-  const again = await ok(first, 'backup now db');
+  const again = await ok(first, 'backup create db');
   t.comment(again);
   t.match(again, /read \d\.\d MiB, stored (?:\d+ KiB|\d\.\d MiB)/);
   await ok(third, 'backup restore db --as copy --no-start');
@@ -109,7 +109,7 @@ t.test('a test boots the newest backup, and cleans up', async (t) => {
 });
 
 t.test('a backup goes on after kill -9, and the stale lock does not stop the retention', async (t) => {
-  await ok(first, 'backup now db --full --no-wait');
+  await ok(first, 'backup create db --full --no-wait');
   await until('restic has its lock', SLOW_MS, async () =>
     (await readdir(join(repository, 'locks'))).some((name) => name.length === 64),
   );
@@ -131,7 +131,7 @@ t.test('missed times run once, and retention keeps what is not its own', async (
   const dueMs = Date.now() + 18_000;
   await ok(
     first,
-    `backup schedule add often --select tier=prod --at ${clock(15_000)},${clock(17_000)} --keep 1 --time-zone UTC`,
+    `backup schedule create often --select tier=prod --at ${clock(15_000)},${clock(17_000)} --keep 1 --time-zone UTC`,
   );
   await until('both times have passed', SLOW_MS, async () => Date.now() > dueMs);
   const known = (await jobs()).length;
@@ -143,8 +143,8 @@ t.test('missed times run once, and retention keeps what is not its own', async (
     ['backup done', 'prune done'],
   );
   const [old] = await scheduled();
-  await ok(first, 'backup schedule remove often');
-  await ok(first, `backup schedule add often --at ${clock(15_000)} --keep 1 --time-zone UTC`);
+  await ok(first, 'backup schedule delete often');
+  await ok(first, `backup schedule create often --at ${clock(15_000)} --keep 1 --time-zone UTC`);
   await until('it has run again', SLOW_MS, async () => (await jobs()).length >= known + 4);
   await quiet();
   t.same(
@@ -164,7 +164,7 @@ t.test('a repository that has lost data says so, and the next backup is whole', 
   t.match(failed, { code: 1, stderr: /cannot be read|is damaged/ });
   await rm(pack);
   await restic('rebuild-index');
-  await ok(first, 'backup now db');
+  await ok(first, 'backup create db');
   await ok(first, 'backup restore db --as healed --no-start');
   await must('cmp', [await imageOf('db.raw'), await imageOf('healed.raw')]);
   await ok(first, 'vm delete healed --wait');
@@ -209,7 +209,7 @@ t.test('SFTP, REST and S3', async (t) => {
     const port = await testPort();
     const address = `127.0.0.1:${port}`;
     await writeFile(`${known}`, `[127.0.0.1]:${port} ${await readFile(`${hostKey}.pub`, 'utf8')}`);
-    const add = `backup target add ${kind} ${where.replace('ADDRESS', address)} --key-file ${key}`;
+    const add = `backup target create ${kind} ${where.replace('ADDRESS', address)} --key-file ${key}`;
     const closed = await ctl(first, add);
     t.comment(closed.stderr);
     t.match(
@@ -232,13 +232,13 @@ t.test('SFTP, REST and S3', async (t) => {
         }),
     );
     t.match(await ok(first, add), /with a new repository/);
-    await ok(first, `backup now small --target ${kind}`);
+    await ok(first, `backup create small --target ${kind}`);
     t.match(
       await ok(first, `backup restore small --as from-${kind} --no-start --target ${kind}`),
       /restored from backup/,
     );
     server.kill('SIGKILL');
-    t.match(await ctl(first, `backup now small --target ${kind}`), { code: 1, stderr: /cannot use backup target/ });
+    t.match(await ctl(first, `backup create small --target ${kind}`), { code: 1, stderr: /cannot use backup target/ });
     t.match(await ok(first, 'vm show small'), /Backup failed: /);
   }
   const logs = await Promise.all(cluster.hosts.map((host) => host.log()));

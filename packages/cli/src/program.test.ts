@@ -1,14 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 import { EXIT_CODE_MEANINGS } from './output/exit-codes.ts';
-import { buildProgram } from './program.ts';
 import { ApiDouble, apiError, HANG } from './testing/api-double.ts';
 import { reference } from './testing/reference.ts';
 import { runCli } from './testing/run-cli.ts';
+import { commandTree } from './testing/tree.ts';
 
 const BIN = fileURLToPath(new URL('../bin/n3xctl.mjs', import.meta.url));
 
@@ -97,17 +96,17 @@ t.test('n3xd out of reach, out of time and without a quorum', async (t) => {
 
 t.test('words of other tools are answered with ours', async (t) => {
   for (const [line, meant] of [
-    ['vm ls', 'list'],
-    ['vm rm web', 'delete'],
-    ['host rm n1', 'remove'],
+    ['vm ps', 'list'],
+    ['vm destroy web', 'delete'],
+    ['key purge ci', 'revoke'],
+    ['cluster rm n1', 'leave'],
     ['ls', 'vm list'],
     ['ps', 'vm list'],
     ['rm web', 'vm delete'],
     ['ssh web', 'vm ssh'],
     ['status', 'cluster status'],
     ['node list', 'host'],
-    ['rollout list', 'history'],
-    ['rollout show r1', 'status'],
+    ['rollout get r1', 'status'],
     ['rollout stop', 'abort'],
   ] as const) {
     t.match(await runCli(line.split(' ')), { code: 2, stderr: `(did you mean ${meant}?)` }, line);
@@ -153,9 +152,7 @@ t.test('output that cannot be written is a failure, a reader that has enough is 
 
 t.test('the documentation has every verb, every flag and every exit code', async (t) => {
   const file = new URL('../../../docs/cli.md', import.meta.url);
-  const streams = { stdout: new PassThrough(), stderr: new PassThrough(), stdin: new PassThrough() };
-  const surroundings = { ...streams, env: {}, cwd: '/', startedAtMs: 0, interrupted: new AbortController().signal };
-  const program = buildProgram(surroundings);
+  const program = commandTree();
   const [guide = ''] = readFileSync(file, 'utf8').split(/(?<=\n<!-- Generated .* -->\n)/);
   const whole = `${guide}\n${reference(program)}\n`;
   if (process.env['N3X_REWRITE'] === '1') writeFileSync(file, whole);

@@ -2,6 +2,7 @@
 import { nearest } from '@n3x/core/base/near-miss';
 import { Command, CommanderError, Help, Option } from 'commander';
 import { UsageError } from './arguments/usage-error.ts';
+import { commandNamed } from './commands/spellings.ts';
 import { addCommands } from './commands/tree.ts';
 import { ownVersion } from './commands/version.ts';
 import { OUTPUT_FORMATS } from './context.ts';
@@ -22,6 +23,11 @@ function formatHelp(command: Command, helper: Help): string {
   return `${ordered.map((section) => section.trimEnd()).join('\n\n')}\n`;
 }
 
+/** Commander writes the first alias behind each name, as in `delete|remove`. */
+function withoutAlias(command: Command, text: string): string {
+  return text.replace(`${command.name()}|${command.alias()}`, command.name());
+}
+
 /** Builds the whole command tree over a terminal. */
 export function buildProgram(terminal: Terminal): Command {
   const program = new Command('n3xctl')
@@ -38,7 +44,12 @@ export function buildProgram(terminal: Terminal): Command {
       getOutHasColors: () => false,
       getErrHasColors: () => false,
     })
-    .configureHelp({ showGlobalOptions: true, formatHelp })
+    .configureHelp({
+      showGlobalOptions: true,
+      formatHelp,
+      subcommandTerm: (command) => withoutAlias(command, new Help().subcommandTerm(command)),
+      commandUsage: (command) => withoutAlias(command, new Help().commandUsage(command)),
+    })
     .option('--socket <path>', 'socket of n3xd (default: $N3X_SOCKET, a development cluster, /run/n3x/n3xd.sock)')
     .option('--context <context>', 'remote cluster (default: $N3X_CONTEXT; without a socket, the current context)')
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
@@ -59,7 +70,7 @@ function namedCommand(program: Command, argv: readonly string[]): Command {
   let command = program;
   for (const word of argv) {
     if (word === '--') break;
-    command = command.commands.find((one) => one.name() === word) ?? command;
+    command = commandNamed(command, word) ?? command;
   }
   return command;
 }

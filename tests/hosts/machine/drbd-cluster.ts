@@ -110,7 +110,7 @@ async function trial(lab: Lab): Promise<void> {
   say('its host loses its power, and is removed');
   await n2.crash();
   await waitFor('n2 is lost', async () => (await n1.ask<VmView>('/v1/vms/db')).phase === 'lost');
-  await ctl(n1, 'host remove n2 --yes');
+  await ctl(n1, 'host delete n2 --yes');
   await ctl(n1, 'vm start db');
   await writesOn(n1, 3);
 

@@ -159,6 +159,6 @@ t.test('wrong requests change nothing', async (t) => {
     });
   }
   t.match(await call(socket, 'GET', '/v1/rollouts/spring'), {
-    json: { error: { message: /`n3xctl rollout history` lists them$/ } },
+    json: { error: { message: /`n3xctl rollout list` lists them$/ } },
   });
 });

@@ -174,7 +174,7 @@ export function nextStepsText(assessment: Assessment, clusterId: string): string
     ...(missing.length === 0
       ? []
       : [
-          `For hosts that will never return: n3xctl host remove HOST (${list(missing.map((host) => host.name))}), then restart or delete their VMs`,
+          `For hosts that will never return: n3xctl host delete HOST (${list(missing.map((host) => host.name))}), then restart or delete their VMs`,
         ]),
   ];
   return `\nDone. The cluster continues as ${clusterId}.\n\nNext:\n${steps.map((step, i) => `  ${i + 1}. ${step}\n`).join('')}`;

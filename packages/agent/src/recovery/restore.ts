@@ -138,7 +138,7 @@ function doneText(clusterId: string, state: ClusterState, name: string): string 
       ? []
       : [
           `On each of ${others.join(', ')} that still has its data: n3xctl cluster join TOKEN, with a new token for each host (n3xctl token create)`,
-          'For hosts that will never return: n3xctl host remove HOST, then restart or delete their VMs',
+          'For hosts that will never return: n3xctl host delete HOST, then restart or delete their VMs',
         ]),
   ];
   return `\nDone. The cluster continues as ${clusterId}.\n\nNext:\n${steps.map((step, i) => `  ${i + 1}. ${step}\n`).join('')}`;

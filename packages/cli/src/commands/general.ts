@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander';
 import { EVENT_KINDS, SHELLS } from '../arguments/choices.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { commandNamed } from './spellings.ts';
 import { unknownCommand } from './unknown-command.ts';
 import { verbsOf } from './verb.ts';
 
@@ -53,7 +54,7 @@ export function addGeneral(program: Command, terminal: Terminal): void {
 
 function helpOf(program: Command, words: readonly string[]): Command {
   return words.reduce((command, word) => {
-    const next = command.commands.find((one) => one.name() === word);
+    const next = commandNamed(command, word);
     if (next === undefined) throw unknownCommand(command, word);
     return next;
   }, program);

@@ -1,5 +1,6 @@
 /** The verbs `list` and `show`, the same for every kind of object that has a name. */
 
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { ApiClient } from '../client/api-client.ts';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context, StaleMark } from '../context.ts';
@@ -48,6 +49,22 @@ export function showList<Item>(
     text: () => table(answer.items, context.paint, Date.now(), context.options.output === 'wide'),
     mark: answer,
   });
+}
+
+/** For `create` of a kind whose route also replaces: throws a conflict if the object exists now. */
+export async function refuseExisting(
+  context: Context,
+  kind: string,
+  name: string,
+  one: (read: Read & { readonly params: { readonly name: string } }) => Promise<unknown>,
+): Promise<void> {
+  try {
+    await one({ deadline: context.requestDeadline(), query: context.consistency, params: { name } });
+  } catch (error) {
+    if (error instanceof N3xError && error.code === ERROR_CODES.notFound) return;
+    throw error;
+  }
+  throw new N3xError(ERROR_CODES.conflict, `${kind} ${name} exists already: "n3xctl ${kind} set" replaces it`);
 }
 
 /** The verbs `list` and `show NAME` of one kind. */

@@ -18,7 +18,7 @@ t.test('--at, --project and typos', async (t) => {
   for (const when of ['soon', '2999-01-01']) t.match(await local(`vm list --at ${when}`), { code: 2, stderr: /--at/ });
   t.equal((await local('events -q --project shop')).stdout, 'project/shop\nvm/shop.web\n');
   t.match(await local('audit verfy'), { code: 2, stderr: /did you mean verify/ });
-  await ctl(`context add lab ssh://n1${one.socket}`);
+  await ctl(`context create lab ssh://n1${one.socket}`);
   t.match(await ctl('context set --project shpo'), { code: 3, stderr: /did you mean shop/ });
   await one.host.server?.close();
   t.match(await ctl('context set --project shop'), { code: 0, stderr: /could not check/ });

@@ -2,47 +2,41 @@
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from 'commander';
 import { UsageError } from '../arguments/usage-error.ts';
-
-const REMOVE = ['delete', 'remove', 'revoke', 'leave'] as const;
-const MAKE = ['create', 'init'] as const;
-const CHANGE = ['update', 'set'] as const;
+import { commandNamed } from './spellings.ts';
 
 /** Words of other tools, and their names in n3xctl. The first that a noun has is suggested. */
 const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
-  ...['ls', 'ps', 'list'].map((word) => [word, ['list', 'history']] as const),
-  ...['info', 'inspect', 'describe', 'get', 'show'].map((word) => [word, ['show', 'status']] as const),
-  ...['rm', 'del', 'delete', 'remove', 'destroy', 'undefine', 'purge'].map((word) => [word, REMOVE] as const),
-  ...['new', 'add', 'make', 'run', 'launch', 'create'].map((word) => [word, MAKE] as const),
-  ...['change', 'modify', 'configure', 'config', 'apply', 'set', 'update'].map((word) => [word, CHANGE] as const),
+  ['ps', ['list']],
+  ['get', ['show']],
+  ...['rm', 'delete', 'remove', 'destroy', 'undefine', 'purge'].map((word) => [word, ['delete', 'leave']] as const),
+  ...['make', 'run', 'launch'].map((word) => [word, ['create']] as const),
+  ...['change', 'modify', 'configure', 'config', 'apply'].map((word) => [word, ['set']] as const),
   ...['up', 'boot', 'resume'].map((word) => [word, ['start']] as const),
   ...['down', 'kill', 'halt', 'shutdown', 'poweroff', 'suspend'].map((word) => [word, ['stop']] as const),
   ...['reboot', 'reset'].map((word) => [word, ['restart']] as const),
   ...['exec', 'shell', 'login'].map((word) => [word, ['ssh']] as const),
-  ...['move', 'mv'].map((word) => [word, ['migrate', 'move']] as const),
   ...['stop', 'cancel'].map((word) => [word, ['abort']] as const),
-  ['log', ['logs']],
   ['attach', ['console', 'attach']],
   ['unlock', ['release']],
   ...['node', 'nodes', 'server', 'servers', 'machine'].map((word) => [word, ['host']] as const),
   ...['guest', 'guests', 'domain', 'instance', 'instances'].map((word) => [word, ['vm']] as const),
   ...['disk', 'disks', 'storage'].map((word) => [word, ['volume']] as const),
+  ...['task', 'tasks', 'operation', 'operations', 'job', 'jobs'].map((word) => [word, ['work']] as const),
   ...['net', 'subnet'].map((word) => [word, ['network']] as const),
 ]);
 
 /** The name of the verb or noun of `parent` that `word` stands for in n3xctl or in another tool. */
 function meant(parent: Command, word: string): string | undefined {
-  const names = parent.commands.map((command) => command.name());
-  return [word, ...(SYNONYMS.get(word) ?? [])].find((name) => names.includes(name));
+  return [word, ...(SYNONYMS.get(word) ?? [])].map((name) => commandNamed(parent, name)?.name()).find(Boolean);
 }
 
 /** What the user probably meant. A verb without a noun is mostly one of VMs: `n3xctl ls`. */
 function suggestion(parent: Command, word: string): string | undefined {
   const direct = meant(parent, word);
-  // `n3xctl rm` does not mean a role.
-  if (direct !== undefined && (parent.parent !== null || direct !== 'revoke')) return direct;
+  if (direct !== undefined) return direct;
   if (parent.parent === null) {
     const nouns = parent.commands.filter(({ commands }) => commands.length > 0);
-    const first = nouns.filter((noun) => noun.name() === 'vm');
+    const first = nouns.filter((noun) => noun.name() === (word === 'status' ? 'cluster' : 'vm'));
     for (const noun of [...first, ...nouns]) {
       const verb = meant(noun, word);
       if (verb !== undefined) return `${noun.name()} ${verb}`;

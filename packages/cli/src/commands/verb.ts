@@ -3,15 +3,8 @@ import { type Command, Option, type OptionValues } from 'commander';
 import { vmNameIn } from '../arguments/project-name.ts';
 import { Context, type GlobalOptions } from '../context.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { type Action, acceptFlag, otherWords } from './spellings.ts';
 import { unknownCommand } from './unknown-command.ts';
-
-/** Verbs that delete or interrupt something. They first name a remote cluster. */
-const DESTRUCTIVE: ReadonlySet<string> = new Set([
-  ...['delete', 'remove', 'clean', 'recreate-volumes', 'detach', 'release', 'leave', 'revoke', 'disable', 'break'],
-  ...['stop', 'restart', 'scale', 'rollback', 'drain', 'abort', 'rekey', 'apply', 'restore', 'failover'],
-]);
-/** Verbs that show or change hosts and their pins. They always refresh the stored context. */
-const ABOUT_HOSTS: ReadonlySet<string> = new Set(['whoami', 'remove', 'leave', 'rekey']);
 
 /** What a verb does. Arguments come in the order of the command line, flags by name. */
 export type Handler<T> = (context: Context, args: readonly string[], options: T) => Promise<void>;
@@ -19,6 +12,18 @@ export type Handler<T> = (context: Context, args: readonly string[], options: T)
 /** One verb. */
 export interface Verb<T extends OptionValues> {
   readonly name: string;
+  /** The common action that it is, if it has a word of its own. The words of that action work too. */
+  readonly means?: Action;
+  /** Its name in earlier releases, if that is no word of its action. */
+  readonly formerly?: string;
+  /** Whether its noun alone runs it. */
+  readonly isDefault?: true;
+  /** It deletes or interrupts something. So it first names a remote cluster, and it takes `--yes`. */
+  readonly destructive?: true;
+  /** It starts work that outlasts the request, so it takes `--wait` and `--no-wait`. `until` ends "wait until". */
+  readonly work?: { readonly until: string; readonly waits?: true };
+  /** It shows or changes hosts or their pins, so it always refreshes the stored context. */
+  readonly aboutHosts?: true;
   /** One line for help, starting with a verb. */
   readonly description: string;
   /** Whole command lines. Help shows them, and a test runs them. */
@@ -32,24 +37,57 @@ export interface Verb<T extends OptionValues> {
 /** Adds a verb to its noun. Arguments and options go on the command that it returns. */
 export type AddVerb = <T extends OptionValues>(verb: Verb<T>) => Command;
 
+const DECLARED = new WeakMap<Command, Omit<Verb<OptionValues>, 'load'>>();
+const NOUNS = new WeakSet<Command>();
+
+/** How a command was declared. Undefined for a noun. */
+export function declarationOf(command: Command): Omit<Verb<OptionValues>, 'load'> | undefined {
+  return DECLARED.get(command);
+}
+
+/** Adds the hidden flags that follow from the rules. Only the verb that runs gets them: start-up stays short. */
+function acceptUsualFlags(verb: Command): void {
+  if (!DECLARED.has(verb)) return;
+  const has = (flags: string) => verb.options.some((option) => option.flags.endsWith(flags));
+  if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
+  if (DECLARED.get(verb)?.destructive && !has('--yes')) acceptFlag(verb, '-y, --yes');
+  // A command to run may have such a flag itself.
+  if (verb.registeredArguments.every((one) => one.name() !== 'command')) acceptFlag(verb, '--json', 'output', 'json');
+}
+
+function addWaiting(command: Command, until: string, waits: boolean): void {
+  command
+    .option('--wait', `wait until ${until}${waits ? ' (default)' : ''}`)
+    .option('--no-wait', `return once the cluster has accepted it${waits ? '' : ' (default)'}`)
+    .setOptionValueWithSource('wait', waits, 'default');
+}
+
 /** Makes the function that adds verbs to `noun`, which may be the program itself. */
 export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
-  noun.on('command:*', ([word = '']: readonly string[]) => {
-    throw unknownCommand(noun, word);
-  });
-  return ({ name, description, examples, notes, load }) => {
-    const command = noun.command(name).description(description);
+  if (!NOUNS.has(noun)) {
+    NOUNS.add(noun);
+    noun.hook('preSubcommand', (_, verb) => acceptUsualFlags(verb));
+    noun.on('command:*', ([word = '']: readonly string[]) => {
+      throw unknownCommand(noun, word);
+    });
+  }
+  return (verb) => {
+    const { name, description, examples, notes, work, load } = verb;
+    const command = noun.command(name, { isDefault: verb.isDefault === true }).description(description);
+    DECLARED.set(command, verb);
+    command.aliases([...otherWords(name, verb.means), ...(verb.formerly === undefined ? [] : [verb.formerly])]);
+    if (work !== undefined) addWaiting(command, work.until, work.waits === true);
     if (notes !== undefined) command.addHelpText('after', `\n${notes}`);
     command.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);
     return command.action(async () => {
       const run = await load();
       const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
-      if (DESTRUCTIVE.has(name) && noun.name() !== 'context') context.nameCluster();
+      if (verb.destructive) context.nameCluster();
       try {
         await run(context, await argumentsOf(command, context), command.opts());
         context.warnOfExpiry();
       } finally {
-        await context.refresh(ABOUT_HOSTS.has(name)).finally(() => context.close());
+        await context.refresh(verb.aboutHosts === true).finally(() => context.close());
       }
     });
   };
@@ -68,6 +106,9 @@ function argumentsOf(command: Command, context: Context): Promise<readonly strin
   });
   return Promise.all(texts);
 }
+
+/** The flag with which a user consents. */
+export const YES = ['-y, --yes', 'do not ask'] as const;
 
 /** An option that may be given several times. Its value is the list of what was given. */
 export function repeated(flags: string, description: string): Option {

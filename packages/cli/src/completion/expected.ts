@@ -1,6 +1,7 @@
 /** Finds out what may stand at the cursor of a command line: pure, from the command tree. */
 
 import type { Command, Option } from 'commander';
+import { commandNamed } from '../commands/spellings.ts';
 import { PAGES } from '../commands/ui/pages.ts';
 
 /** Objects whose names can be looked up. */
@@ -110,7 +111,7 @@ function placeAfter(program: Command, words: readonly string[]): Place {
       take(pending, word);
       pending = undefined;
     } else if (isLiteral || !/^-./.test(word)) {
-      const next = position === 0 && !isLiteral ? command.commands.find((one) => one.name() === word) : undefined;
+      const next = position === 0 && !isLiteral ? commandNamed(command, word) : undefined;
       if (next === undefined) position += 1;
       else command = next;
     } else if (word === '--') {

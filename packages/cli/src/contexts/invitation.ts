@@ -59,7 +59,7 @@ const UNREADABLE = 'this n3xctl cannot read the invitation: install the version 
 function whatElse(text: string): string {
   if (/^n3xl\d+\./.test(text)) return UNREADABLE;
   if (text.startsWith('n3xk_'))
-    return 'this is a key, not an invitation: use it as N3X_TOKEN, or with "n3xctl context add"';
+    return 'this is a key, not an invitation: use it as N3X_TOKEN, or with "n3xctl context create"';
   const what = /^n3x\d+\./.test(text)
     ? 'this is a join token for a host, not an invitation'
     : `an invitation starts with "${PREFIX}"`;

@@ -73,6 +73,6 @@ export function withoutContext(file: ContextFile, name: string): ContextFile {
 export function requireFreeName({ contexts }: ContextFile, name: string): void {
   if (!isContextName(name)) throw new UsageError('the name of a context has 1 to 80 of A-Z a-z 0-9 . _ @ -');
   if (contexts.every((one) => one.name !== name)) return;
-  const message = `context ${name} exists already: choose another name, or run "n3xctl context remove ${name}"`;
+  const message = `context ${name} exists already: choose another name, or run "n3xctl context delete ${name}"`;
   throw new N3xError(ERROR_CODES.conflict, message);
 }

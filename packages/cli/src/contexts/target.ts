@@ -96,7 +96,7 @@ export function chooseTarget(
     const hint =
       contexts.length > 0
         ? `choose a context: n3xctl context use ${contexts.map(({ name }) => name).join('|')}`
-        : `${error.hint}. For a cluster elsewhere: "n3xctl login" or "n3xctl context add"`;
+        : `${error.hint}. For a cluster elsewhere: "n3xctl login" or "n3xctl context create"`;
     return { type: 'none', error: new ConnectionError(error.message, { connected: false, hint }) };
   }
 }

@@ -57,6 +57,12 @@ export async function waitForVm(context: Context, wait: VmWait): Promise<VmView>
   return vm;
 }
 
+/** With `waits`, a VM that should run as it is once its guest has booted. Otherwise the VM as it is given. */
+export async function bootedIf(context: Context, waits: boolean | undefined, vm: VmView): Promise<VmView> {
+  if (!waits || vm.power !== 'running') return vm;
+  return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
+}
+
 class VmFollower {
   readonly #context: Context;
   readonly #wait: VmWait;

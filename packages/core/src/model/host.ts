@@ -113,7 +113,7 @@ export const hostSchema = z.strictObject({
   /** Absent until its first report. */
   facts: hostFactsSchema.optional(),
   membership: membershipSchema,
-  /** Set while it is leaving because of `host remove`. */
+  /** Set while it is leaving because of `host delete`. */
   removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */
   reachable: z.boolean(),

@@ -18,7 +18,7 @@ const SET_STATES = { settled: 'good', stopped: 'quiet', working: 'busy', failed:
 /** The sets of VMs. */
 export function SetsPage(): View {
   return page(
-    { title: 'Sets', command: ctl('vm sets') },
+    { title: 'Sets', command: ctl('vm sets list') },
     useListing(useRead('listSets', { query: LOCAL }, ['vmset', 'vm', 'host']), {
       label: 'Sets',
       id: (set) => set.name,

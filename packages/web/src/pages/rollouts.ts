@@ -54,7 +54,7 @@ const progress = (rollout: RolloutView) => meter(hostsThrough(rollout), rollout.
 export function RolloutsPage(): View {
   const { data, problem } = useCell(rollouts);
   return page(
-    { title: 'Rollouts', command: ctl('rollout history') },
+    { title: 'Rollouts', command: ctl('rollout list') },
     useListing(
       { data: data && { items: data.items.toReversed() }, problem },
       {

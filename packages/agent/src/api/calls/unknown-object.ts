@@ -16,12 +16,12 @@ const NAMES_MAX = 1000;
 /** Kinds that need another word, or another hint than `n3xctl KIND list`. */
 const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
   vm: { word: 'VM' },
-  vmset: { word: 'set', hint: () => '`n3xctl vm sets` shows those that do' },
+  vmset: { word: 'set', hint: () => '`n3xctl vm sets list` shows those that do' },
   secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
-  backup: { word: 'backup job', hint: () => '`n3xctl backup jobs` shows those that do' },
+  backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
-  rollout: { hint: () => '`n3xctl rollout history` lists them' },
+  rollout: { hint: () => '`n3xctl rollout list` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {
     hint: (name) => `\`n3xctl project create ${name}\` makes it, \`n3xctl project list\` shows those that do`,

@@ -21,7 +21,7 @@ function targetsFor(state: ClusterState, name: string | undefined): [BackupTarge
   if (name !== undefined) throw unknownObject(state, 'backuptarget', name);
   throw new N3xError(
     'N3X_NOT_FOUND',
-    'the cluster has no backup target: an admin adds one with `n3xctl backup target add`',
+    'the cluster has no backup target: an admin adds one with `n3xctl backup target create`',
   );
 }
 

@@ -79,7 +79,7 @@ function whoami(call: Call<'whoami'>): RouteResult<'whoami'> {
 async function inviteUser(call: Call<'inviteUser'>): Promise<RouteResult<'inviteUser'>> {
   await call.stateFor('linearizable');
   if (reachOf(call).endpoints.length === 0) {
-    const message = `nobody could use the invitation, because ${NOBODY_LISTENS}. Or use ssh: \`n3xctl context add NAME ssh://root@HOST\``;
+    const message = `nobody could use the invitation, because ${NOBODY_LISTENS}. Or use ssh: \`n3xctl context create NAME ssh://root@HOST\``;
     throw new N3xError('N3X_REFUSED', message);
   }
   const { name } = call.params;

@@ -44,6 +44,6 @@ export function maxLossNotes(state: ClusterState, spec: VmSpec): string[] {
   const problem = problemOf(state, spec);
   if (problem === undefined) return [];
   return [
-    `${problem.text}, so --max-loss cannot protect a VM there, and placement avoids it: "n3xctl volume pools" shows the pools that can`,
+    `${problem.text}, so --max-loss cannot protect a VM there, and placement avoids it: "n3xctl volume pool list" shows the pools that can`,
   ];
 }

@@ -97,7 +97,7 @@ function missingPools(state: ClusterState, { source }: VmSpec): string[] {
   const known = new Set([...state.hosts()].flatMap(poolNames));
   return [...asked]
     .filter((pool) => !known.has(pool))
-    .map((pool) => `no host has a pool ${pool}, so the VM cannot start yet: "n3xctl volume pools" lists the pools`);
+    .map((pool) => `no host has a pool ${pool}, so the VM cannot start yet: "n3xctl volume pool list" lists the pools`);
 }
 
 /** Taps that nothing connects unless the user does. */

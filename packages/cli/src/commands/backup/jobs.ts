@@ -39,7 +39,7 @@ export async function waitForJob(context: Context, first: JobView): Promise<JobV
         return now.endedAtMs === undefined ? undefined : now;
       },
       onTrouble: (text) => progress.update(text),
-      standing: () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup jobs' }),
+      standing: () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' }),
     });
     if (job.state === 'done') return job;
     throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
@@ -48,7 +48,7 @@ export async function waitForJob(context: Context, first: JobView): Promise<JobV
   }
 }
 
-/** `backup jobs`. */
+/** `backup job list`. */
 export async function list(
   context: Context,
   _: readonly string[],

@@ -13,7 +13,7 @@ type TargetFlags = { readonly keyFile: string } & Partial<
   Record<'credentialsFile' | 'caFile' | 'sshKeyFile' | 'knownHostsFile', string>
 >;
 
-/** `backup target add NAME REPOSITORY`. */
+/** `backup target create NAME REPOSITORY`. */
 export async function addTarget(
   context: Context,
   [name = '', repository = '']: readonly string[],
@@ -45,7 +45,7 @@ export async function listTargets(context: Context): Promise<void> {
   await showList(context, answer, { name: ({ name }) => name, table: targetTable });
 }
 
-/** `backup target remove NAME`. */
+/** `backup target delete NAME`. */
 export async function removeTarget(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const answer = await context.client.call('removeBackupTarget', {
@@ -74,7 +74,7 @@ function readTimes(text: string): string[] {
   return [...new Set(times)].sort();
 }
 
-/** `backup schedule add NAME`. */
+/** `backup schedule create NAME`. */
 export async function addSchedule(
   context: Context,
   [given = '']: readonly string[],
@@ -111,7 +111,7 @@ export async function listSchedules(
   await showList(context, answer, { name: ({ name }) => name, table: scheduleTable });
 }
 
-/** `backup schedule remove NAME`. */
+/** `backup schedule delete NAME`. */
 export async function removeSchedule(context: Context, [given = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);

@@ -7,7 +7,7 @@ const TARGET = ['--target <name>', 'the backup target, if there are several'] as
 const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
 const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
-const NO_WAIT = ['--no-wait', 'return once the job is accepted'] as const;
+const JOB = { until: 'the job has ended', waits: true } as const;
 const STOPPED = 'If its pool cannot take instant snapshots, as on ext4, the VM must be stopped.';
 const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
 ports. An existing VM is never changed.`;
@@ -24,11 +24,11 @@ function created(command: Command): Command {
 
 function addTargets(add: AddVerb): void {
   add({
-    name: 'add',
+    name: 'create',
     description: 'add a restic repository, and create it if it is missing',
     examples: [
-      'n3xctl backup target add offsite sftp:backup@vault.example.org:/srv/n3x --key-file /run/keys/backup',
-      'n3xctl backup target add cloud s3:s3.example.org/n3x --key-file /run/keys/backup --credentials-file /run/keys/s3',
+      'n3xctl backup target create offsite sftp:backup@vault.example.org:/srv/n3x --key-file /run/keys/backup',
+      'n3xctl backup target create cloud s3:s3.example.org/n3x --key-file /run/keys/backup --credentials-file /run/keys/s3',
     ],
     notes:
       'All files are on the hosts, and every host needs them. Keep a copy of the key elsewhere: nothing can be restored without it.',
@@ -48,18 +48,19 @@ function addTargets(add: AddVerb): void {
     load: async () => (await import('./settings.ts')).listTargets,
   });
   add({
-    name: 'remove',
+    name: 'delete',
     description: 'forget a target; its repository stays as it is',
-    examples: ['n3xctl backup target remove offsite'],
+    destructive: true,
+    examples: ['n3xctl backup target delete offsite'],
     load: async () => (await import('./settings.ts')).removeTarget,
   }).argument('<name>', 'name of the target');
 }
 
 function addSchedules(add: AddVerb): void {
   add({
-    name: 'add',
+    name: 'create',
     description: 'back up VMs of a project every day',
-    examples: ['n3xctl backup schedule add nightly --select tier=prod --at 02:30 --keep 7d,4w,12m'],
+    examples: ['n3xctl backup schedule create nightly --select tier=prod --at 02:30 --keep 7d,4w,12m'],
     notes: STOPPED,
     load: async () => (await import('./settings.ts')).addSchedule,
   })
@@ -77,9 +78,10 @@ function addSchedules(add: AddVerb): void {
     load: async () => (await import('./settings.ts')).listSchedules,
   }).option(...ALL);
   add({
-    name: 'remove',
-    description: 'remove a schedule; its backups stay',
-    examples: ['n3xctl backup schedule remove nightly'],
+    name: 'delete',
+    description: 'delete a schedule; its backups stay',
+    destructive: true,
+    examples: ['n3xctl backup schedule delete nightly'],
     load: async () => (await import('./settings.ts')).removeSchedule,
   }).argument('<name>', 'name of the schedule');
 }
@@ -89,32 +91,31 @@ function addReading(add: AddVerb): void {
     add({
       name: 'restore',
       description: 'create a VM from a backup, also from one of another cluster',
+      destructive: true,
+      work: JOB,
       examples: ['n3xctl backup restore web', 'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start'],
       notes: NEW_VM,
       load: async () => (await import('./verbs.ts')).restore,
     }).argument(...BACKUP),
-  )
-    .option(...TARGET)
-    .option(...NO_WAIT);
+  ).option(...TARGET);
   add({
     name: 'verify',
     description: 'check a repository, and read a backup or all of it',
+    work: JOB,
     examples: ['n3xctl backup verify web', 'n3xctl backup verify --target offsite'],
     load: async () => (await import('./verbs.ts')).verify,
   })
     .argument('[backup]', `${BACKUP[1]} (default: everything)`)
-    .option(...TARGET)
-    .option(...NO_WAIT);
+    .option(...TARGET);
   placed(
     add({
       name: 'test',
       description: 'boot a backup without a network until it is ready, then delete that VM',
+      work: JOB,
       examples: ['n3xctl backup test web'],
       load: async () => (await import('./verbs.ts')).test,
     }).argument(...BACKUP),
-  )
-    .option(...TARGET)
-    .option(...NO_WAIT);
+  ).option(...TARGET);
 }
 
 /** Adds the noun. */
@@ -124,17 +125,18 @@ export function addBackups(program: Command, terminal: Terminal): void {
   addTargets(verbsOf(noun.command('target').description('choose where backups go'), terminal));
   addSchedules(verbsOf(noun.command('schedule').description('make backups regularly'), terminal));
   add({
-    name: 'now',
+    name: 'create',
+    formerly: 'now',
     description: 'back up a VM with all its volumes',
-    examples: ['n3xctl backup now web'],
+    work: JOB,
+    examples: ['n3xctl backup create web'],
     notes: `${STOPPED} No retention deletes this backup.`,
     load: async () => (await import('./verbs.ts')).now,
   })
     .argument('<vm>', 'name of the VM')
     .option(...TARGET)
     .option(...QUIESCE)
-    .option('--full', 'read all data, also what has not changed')
-    .option(...NO_WAIT);
+    .option('--full', 'read all data, also what has not changed');
   add({
     name: 'list',
     description: 'list the backups in the repositories, newest first',
@@ -148,21 +150,25 @@ export function addBackups(program: Command, terminal: Terminal): void {
   add({
     name: 'delete',
     description: 'delete one backup',
+    destructive: true,
+    work: JOB,
     examples: ['n3xctl backup delete 3f9a01c2'],
     load: async () => (await import('./verbs.ts')).remove,
   })
     .argument('<id>', 'id of the backup')
-    .option(...TARGET)
-    .option(...NO_WAIT);
-  add({
-    name: 'jobs',
+    .option(...TARGET);
+  const addToJobs = verbsOf(noun.command('job').alias('jobs').description('list the jobs'), terminal);
+  addToJobs({
+    name: 'list',
+    isDefault: true,
     description: 'list the running and the recent jobs, with their results',
-    examples: ['n3xctl backup jobs -A'],
+    examples: ['n3xctl backup job list -A'],
     load: async () => (await import('./jobs.ts')).list,
   }).option(...ALL);
   add({
     name: 'cancel',
     description: 'end a job; a VM that it was restoring is deleted',
+    destructive: true,
     examples: ['n3xctl backup cancel j1042'],
     load: async () => (await import('./jobs.ts')).cancel,
   }).argument('<job>', 'name of the job');

@@ -32,7 +32,7 @@ function chosen(context: Context, [backup = '']: readonly string[], { target }: 
   return { backup, project: context.project, target };
 }
 
-/** `backup now VM`. */
+/** `backup create VM`. */
 export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
   return run(context, flags, () =>

@@ -1,8 +1,9 @@
 /** The verb that evens out the hosts. */
 import { parseWholeNumber } from '../../arguments/number.ts';
-import type { Context } from '../../context.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { planText } from '../../output/drain-text.ts';
 import { printable } from '../../output/table.ts';
+import { waitForMove } from '../../wait/move-wait.ts';
 
 /** Most VMs that one plan moves. */
 const PLAN_MAX = 64;
@@ -11,7 +12,7 @@ const PLAN_MAX = 64;
 export async function rebalance(
   context: Context,
   _args: readonly string[],
-  options: { readonly dryRun?: true; readonly max?: string },
+  options: { readonly dryRun?: true; readonly max?: string; readonly wait?: boolean },
 ): Promise<void> {
   const isDry = options.dryRun === true;
   if (!isDry) context.refuseStale();
@@ -29,8 +30,15 @@ export async function rebalance(
     deadline: context.requestDeadline(),
     body: { moves },
   });
+  const deadline = context.deadline(WAIT_TIMEOUT_MS);
+  for (const { name, epoch } of options.wait ? moves : []) {
+    const vm = await context.client.call('getVm', { deadline, params: { name }, query: {} });
+    // A VM that was left out has no move. Another one may have reached its new host already.
+    if (vm.assignment === null || (vm.assignment.epoch === epoch && vm.moving === undefined)) continue;
+    await waitForMove(context, { ...vm, assignment: { ...vm.assignment, epoch } }, deadline);
+  }
   const left = answer.left === 0 ? '' : `, ${answer.left} left out: ${printable(answer.reason ?? '')}`;
   const text = () =>
-    `${planText(plan)}\ncluster: ${answer.moved} VM${answer.moved === 1 ? '' : 's'} on the move${left}\n`;
+    `${planText(plan)}\ncluster: ${answer.moved} VM${answer.moved === 1 ? '' : 's'} ${options.wait ? 'moved' : 'on the move'}${left}\n`;
   await context.show({ plan, ...answer }, { names, text });
 }

@@ -1,5 +1,5 @@
 /** The verbs of the cluster. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { STRATEGIES } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { type AddVerb, verbsOf } from '../verb.ts';
@@ -42,10 +42,11 @@ export function addCluster(program: Command, terminal: Terminal): void {
   add({
     name: 'rebalance',
     description: 'move VMs that would run better on other hosts',
+    work: { until: 'the VMs run on their new hosts' },
     examples: ['n3xctl cluster rebalance --dry-run', 'n3xctl cluster rebalance --max 3'],
     load: async () => (await import('./rebalance.ts')).rebalance,
   })
-    .option('--dry-run', 'show the plan, and move nothing')
+    .addOption(new Option('--dry-run', 'show the plan, and move nothing').conflicts('wait'))
     .option('--max <n>', 'move at most n VMs, 1 to 64 (default: 10)');
   addBackup(add);
 }
@@ -54,6 +55,7 @@ function addMembership(add: AddVerb): void {
   add({
     name: 'init',
     description: 'create a cluster with this host as its first member',
+    means: 'create',
     examples: ['n3xctl cluster init', 'n3xctl cluster init --name home'],
     load: async () => (await import('./verbs.ts')).init,
   }).option('--name <name>', 'name of the cluster', 'n3x');
@@ -69,12 +71,16 @@ function addMembership(add: AddVerb): void {
   add({
     name: 'status',
     description: 'show the leader, the quorum, the hosts and the VMs',
+    means: 'show',
     examples: ['n3xctl cluster status', 'n3xctl cluster status --stale'],
     load: async () => (await import('./verbs.ts')).status,
   });
   add({
     name: 'leave',
     description: 'remove a host from the cluster',
+    destructive: true,
+    aboutHosts: true,
+    work: { until: 'the host has left' },
     examples: ['n3xctl cluster leave n3', 'n3xctl cluster leave'],
     load: async () => (await import('./verbs.ts')).leave,
   }).argument('[host]', 'name of the host (default: the host that answers)');

@@ -7,6 +7,7 @@ import { UsageError } from '../../arguments/usage-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { clusterText } from '../../output/cluster-text.ts';
+import { waitUntilGone } from '../../wait/gone-wait.ts';
 
 /** Longest token, in characters, that is read from standard input. */
 const TOKEN_LENGTH_MAX = 2048;
@@ -100,7 +101,11 @@ export async function set(context: Context, args: readonly string[]): Promise<vo
 }
 
 /** `cluster leave [HOST]`. */
-export async function leave(context: Context, args: readonly string[]): Promise<void> {
+export async function leave(
+  context: Context,
+  args: readonly string[],
+  { wait }: { readonly wait?: boolean },
+): Promise<void> {
   context.refuseStale();
   const host = args[0];
   if (host === undefined && context.client.via === 'tls') {
@@ -112,13 +117,16 @@ export async function leave(context: Context, args: readonly string[]): Promise<
       'n3xctl cluster leave HOST, or choose an n3xd with --socket',
     );
   }
+  const awaited =
+    wait && (host ?? (await context.client.call('getLocal', { deadline: context.requestDeadline() })).name);
   const answer = await context.client.call('leaveCluster', {
     deadline: context.requestDeadline(),
     body: host === undefined ? {} : { host },
     pinned: host === undefined,
   });
+  if (awaited) await waitUntilGone(context, 'host', awaited);
   const who = host === undefined ? 'this host' : `host ${host}`;
-  const text = () => `${who}: ${answer.changed ? 'leaves the cluster' : 'unchanged'}\n`;
+  const text = () => `${who}: ${wait ? 'has left the cluster' : answer.changed ? 'leaves the cluster' : 'unchanged'}\n`;
   await context.show(
     { ...(host === undefined ? {} : { host }), ...answer },
     { names: host === undefined ? [] : [host], text },

@@ -21,7 +21,7 @@ interface DiffOptions {
 interface ApplyOptions extends DiffOptions {
   readonly plan?: string;
   readonly yes?: true;
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 async function makePlan(context: Context, options: DiffOptions) {

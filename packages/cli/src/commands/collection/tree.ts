@@ -35,14 +35,15 @@ export function addCollections(program: Command, terminal: Terminal): void {
     add({
       name: 'apply',
       description: 'bring the cluster to your files, completely or not at all',
+      destructive: true,
+      work: { until: 'the VMs are ready' },
       examples: ['n3xctl apply -f cluster/', 'n3xctl apply -f cluster/ --prune --yes --wait'],
       notes: FORMAT,
       load: async () => (await import('./apply.ts')).apply,
     }),
   )
     .option('--plan <id>', 'refuse unless this plan of "n3xctl diff" still holds')
-    .option('-y, --yes', 'do not ask before restarts and deletions')
-    .option('--wait', 'wait until the VMs are ready');
+    .option('-y, --yes', 'do not ask before restarts and deletions');
   add({
     name: 'export',
     description: 'print networks, projects, VMs and sets as a file for "n3xctl apply"',

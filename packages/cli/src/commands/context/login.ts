@@ -112,7 +112,7 @@ export async function logout(context: Context): Promise<void> {
   if (saved === undefined) throw new UsageError('this command uses no login: choose one with --context NAME');
   const { name } = saved;
   if (saved.invitation === undefined) {
-    throw new UsageError(`context ${name} has no login: remove it with "n3xctl context remove ${name}"`);
+    throw new UsageError(`context ${name} has no login: remove it with "n3xctl context delete ${name}"`);
   }
   let isRevoked = true;
   try {

@@ -1,4 +1,4 @@
-/** `context add` and `context set`. */
+/** `context create` and `context set`. */
 
 import { resolve } from 'node:path';
 import type { Whoami } from '@n3x/core/api/user-schemas';
@@ -39,7 +39,7 @@ export function withFlags(context: Context, before: SavedContext, { url, pin, ca
   const isSsh = isSshUrl(saved.url ?? '');
   if (isSsh !== isSshUrl(before.url ?? '')) {
     throw new UsageError(
-      `--url: this context needs an ${isSsh ? 'https' : 'ssh'}:// URL: "n3xctl context add" adds another one`,
+      `--url: this context needs an ${isSsh ? 'https' : 'ssh'}:// URL: "n3xctl context create" adds another one`,
     );
   }
   if (isSsh && (pin ?? caFile) !== undefined)
@@ -72,7 +72,7 @@ async function readKey({ terminal }: Context): Promise<string> {
   return parseKeyText('standard input', await readInput(terminal, '-', 'key'));
 }
 
-/** `context add NAME URL`. It stores only a context that works. */
+/** `context create NAME URL`. It stores only a context that works. */
 export async function add(
   context: Context,
   [name = '', text = '']: readonly string[],

@@ -35,6 +35,7 @@ export function addLogin(program: Command, terminal: Terminal): void {
   add({
     name: 'whoami',
     description: 'show your name and roles, and the URLs and pins of the cluster',
+    aboutHosts: true,
     examples: ['n3xctl whoami'],
     load: async () => (await import('./whoami.ts')).whoami,
   });
@@ -44,11 +45,11 @@ export function addLogin(program: Command, terminal: Terminal): void {
 export function addContexts(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('context').description('choose between remote clusters'), terminal);
   add({
-    name: 'add',
+    name: 'create',
     description: 'add a cluster that you reach with ssh or with a key',
-    examples: ['n3xctl context add home ssh://root@n1'],
+    examples: ['n3xctl context create home ssh://root@n1'],
     notes: `An https:// URL needs a key, from N3X_TOKEN or standard input:
-  n3xctl context add ci https://n1:7443 --pin PIN < key`,
+  n3xctl context create ci https://n1:7443 --pin PIN < key`,
     load: async () => (await import('./settings.ts')).add,
   })
     .argument('<name>', 'name of the new context')
@@ -93,9 +94,9 @@ export function addContexts(program: Command, terminal: Terminal): void {
     .argument(...CONTEXT)
     .argument('<name>', 'its new name');
   add({
-    name: 'remove',
-    description: 'remove a context from this machine; its key stays valid',
-    examples: ['n3xctl context remove home'],
+    name: 'delete',
+    description: 'delete a context from this machine; its key stays valid',
+    examples: ['n3xctl context delete home'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...CONTEXT);
   add({

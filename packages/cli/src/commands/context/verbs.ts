@@ -99,7 +99,7 @@ export async function rename(context: Context, [old = '', name = '']: readonly s
   await showChange(context, after, name, `renamed from ${old}`);
 }
 
-/** `context remove NAME`. */
+/** `context delete NAME`. */
 export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
   const { env } = context.terminal;
   const id = parseKey(findContext(readContexts(env), name).key ?? '')?.id;

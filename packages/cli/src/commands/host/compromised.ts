@@ -18,7 +18,7 @@ function report(name: string, { changed, vms, leaving, revoked }: RouteResult<'r
   const { keys = 0, tokens = 0, named = [] } = revoked ?? {};
   const steps = [
     `Turn the machine off${vms === 0 ? '' : `: it had ${counted(vms, 'VM')}, which may still run there`}. Reinstall it before it joins again.`,
-    'If it was a server and you have secrets, replace their recovery key: n3xctl secret recovery-key --replace',
+    'If it was a server and you have secrets, replace their recovery key: n3xctl secret recovery-key --force',
     'Replace the secrets that it could read: n3xctl secret exposed',
     ...(keys === 0
       ? []
@@ -50,7 +50,7 @@ function clientAvoiding(context: Context, name: string): ApiClient {
   throw new UsageError(`context ${others.name} knows only host ${name}: run this as root on another server`);
 }
 
-/** `host remove NAME --compromised`. It sends no request after the removal, which may revoke the caller's key. */
+/** `host delete NAME --compromised`. It sends no request after the removal, which may revoke the caller's key. */
 export async function removeCompromised(context: Context, name: string, yes: boolean): Promise<void> {
   const warning = `This removes host ${name} permanently, with the disks of its VMs. It revokes all unused join tokens, and every key that was made or used on ${name}, perhaps also yours.`;
   await agree(context.terminal, warning, name, yes);

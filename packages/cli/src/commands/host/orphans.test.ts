@@ -38,7 +38,7 @@ t.test('what is left is shown, and cleaned only as far as is agreed', async (t) 
   const dry = await orphans('clean', 'n1', '--dry-run');
   t.match(dry.stdout, /n3x4x0/);
   t.notMatch(dry.stdout, /data.img/);
-  t.match(dry.stderr, /^1 .*--confirm.*\n$/);
+  t.match(dry.stderr, /^1 .*--force.*\n$/);
   t.same(api.seen('cleanOrphans'), [], 'nothing is cleaned');
   t.match(await orphans('clean', 'n1'), { code: 2, stderr: /nothing was changed[\s\S]*--yes/ });
   t.equal((await orphans('clean', 'n1', '--yes')).stdout, 'interface n3x4x0: cleaned\n');

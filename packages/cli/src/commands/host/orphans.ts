@@ -4,10 +4,10 @@ import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { printable, renderTable } from '../../output/table.ts';
 
-/** Flags of `host orphans clean`. */
+/** Flags of `host orphans delete`. */
 export interface CleanOptions {
   readonly dryRun?: true;
-  readonly confirm?: true;
+  readonly force?: true;
   readonly yes?: true;
 }
 
@@ -137,19 +137,19 @@ async function cleanLeft(
   await context.show(answer, { names: answer.cleaned.map((one) => one.what), text });
 }
 
-/** `host orphans clean NAME [WHAT...] [--dry-run] [--confirm] [--yes]`. */
+/** `host orphans delete NAME [WHAT...] [--dry-run] [--force] [--yes]`. */
 export async function clean(context: Context, args: readonly string[], options: CleanOptions): Promise<void> {
   context.refuseStale();
   const [name = '', ...what] = args;
   if (what.length > 0) return cleanLeft(context, name, what, options);
-  const all = options.confirm === true;
+  const all = options.force === true;
   const found = await context.client.call('listOrphans', {
     deadline: context.deadline(LOOK_TIMEOUT_MS),
     params: { name },
   });
   const goes = found.items.filter(({ ours }) => ours || all);
   const left = found.items.length - goes.length;
-  if (left > 0) context.note(`${left} more may not be from n3x, and are kept; --confirm deletes them too`);
+  if (left > 0) context.note(`${left} more may not be from n3x, and are kept; --force deletes them too`);
   const table = (items: readonly OrphanView[]) =>
     orphanTable([{ host: name, orphans: items, unmanaged: [], left: [] }]);
   if (options.dryRun === true || goes.length === 0) {

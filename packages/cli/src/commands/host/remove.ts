@@ -4,20 +4,24 @@ import { formatAge } from '../../output/age.ts';
 import { agree } from '../../output/consent.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { exposedLine } from '../../output/secret-text.ts';
+import { waitUntilGone } from '../../wait/gone-wait.ts';
 import { removeCompromised } from './compromised.ts';
 
 /** VMs named in one warning. */
 const SHOWN_VMS = 8;
 
-/** `host remove NAME [--force] [--compromised] [--yes]`. */
+/** `host delete NAME [--force] [--compromised] [--yes]`. */
 export async function remove(
   context: Context,
   args: readonly string[],
-  options: { readonly force?: true; readonly compromised?: true; readonly yes?: true },
+  options: { readonly force?: true; readonly compromised?: true; readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
-  if (options.compromised === true) return await removeCompromised(context, name, options.yes === true);
+  if (options.compromised === true) {
+    await removeCompromised(context, name, options.yes === true);
+    return options.wait ? await waitUntilGone(context, 'host', name) : undefined;
+  }
   const force = options.force === true;
   if (options.yes !== true) await agree(context.terminal, await warning(context, name, force), name, false);
   const answer = await context.client.call('removeHost', {
@@ -25,6 +29,7 @@ export async function remove(
     params: { name },
     query: force ? { force: 'true' } : {},
   });
+  if (options.wait) await waitUntilGone(context, 'host', name);
   const lost = answer.vms === 0 ? '' : `, and ${answer.vms} VM${answer.vms === 1 ? '' : 's'} lost with it`;
   const text = () => `host ${name}: removed${lost}\n${exposedLine(answer.exposedSecrets)}`;
   await context.show({ name, ...answer }, { names: [name], text });
@@ -36,7 +41,7 @@ async function warning(context: Context, name: string, force: boolean): Promise<
   const deadline = context.requestDeadline();
   const host = await context.client.call('getHost', { deadline, params: { name }, query });
   if (host.reachable && host.membership !== 'lost' && !force) {
-    throw new CommandFailure(ERROR_CODES.refused, `host ${name} is up, and "host remove" is for lost hosts`, {
+    throw new CommandFailure(ERROR_CODES.refused, `host ${name} is up, and "host delete" is for lost hosts`, {
       hint: `n3xctl cluster leave ${name}, or --force to remove it anyway`,
     });
   }

@@ -5,9 +5,12 @@ import { HOST_ROLES } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { addAnnotate } from '../annotate-verb.ts';
 import { atOption } from '../moment.ts';
-import { type AddVerb, repeated, verbsOf } from '../verb.ts';
+import { acceptFlag } from '../spellings.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
+
+const DRAINED = { until: 'the host is empty, or no more VMs can move', waits: true } as const;
 
 const HOST_FLAKE = [
   '--flake <flake>',
@@ -101,6 +104,8 @@ function addMaintenance(add: AddVerb): void {
     add({
       name: 'drain',
       description: 'move all VMs off a host, a few at a time, and place no new ones there',
+      destructive: true,
+      work: DRAINED,
       examples: ['n3xctl host drain n1', 'n3xctl host drain n1 --deadline 30m --no-wait'],
       notes: 'Each VM keeps running until its new host has built it. "n3xctl host undrain" ends the drain.',
       load: async () => (await import('./drain.ts')).drain,
@@ -111,6 +116,8 @@ function addMaintenance(add: AddVerb): void {
     add({
       name: 'evacuate',
       description: 'move all VMs off a host as fast as possible',
+      destructive: true,
+      work: DRAINED,
       examples: ['n3xctl host evacuate n1'],
       load: async () => (await import('./drain.ts')).evacuate,
     }),
@@ -125,32 +132,34 @@ function addMaintenance(add: AddVerb): void {
   add({
     name: 'rekey',
     description: 'replace the keys of a host while its VMs keep running',
+    destructive: true,
+    aboutHosts: true,
+    work: { until: 'the host has its new keys', waits: true },
     examples: ['n3xctl host rekey n1'],
     notes: 'A host that is away does it when it returns. Consoles that lead through the host end.',
     load: async () => (await import('./rekey.ts')).rekey,
-  })
-    .argument(...HOST)
-    .option('--no-wait', 'ask the host and return');
+  }).argument(...HOST);
   add({
-    name: 'remove',
-    description: 'remove a lost host, with its VMs and their data',
-    examples: ['n3xctl host remove n3', 'n3xctl host remove n3 --yes', 'n3xctl host remove n3 --compromised --yes'],
+    name: 'delete',
+    description: 'delete a lost host, with its VMs and their data',
+    destructive: true,
+    aboutHosts: true,
+    work: { until: 'the host is gone' },
+    examples: ['n3xctl host delete n3', 'n3xctl host delete n3 --yes', 'n3xctl host delete n3 --compromised --yes'],
     notes: 'For a host that is up, use "n3xctl cluster leave".',
     load: async () => (await import('./remove.ts')).remove,
   })
     .argument(...HOST)
-    .option('--force', 'remove the host even if it is up')
+    .option('--force', 'delete the host even if it is up')
     .option('--compromised', 'cut the host off, ban its key, and revoke the keys and join tokens that it may know')
-    .option('--yes', 'do not ask');
+    .option(...YES);
 }
 
 function drainFlags(command: Command, parallel: string): Command {
   return command
     .argument(...HOST)
     .option('--deadline <duration>', 'end the drain after this time, even if VMs are left, 1s to 7d')
-    .option('--parallel <n>', `how many VMs to move at the same time, 1 to 256 (${parallel})`)
-    .option('--wait', 'wait until the host is empty, or no more VMs can move (default)')
-    .option('--no-wait', 'start the drain and return; the cluster continues it');
+    .option('--parallel <n>', `how many VMs to move at the same time, 1 to 256 (${parallel})`);
 }
 
 function addOrphans(add: AddVerb, terminal: Terminal): void {
@@ -160,19 +169,22 @@ function addOrphans(add: AddVerb, terminal: Terminal): void {
     examples: ['n3xctl host orphans', 'n3xctl host orphans n1'],
     load: async () => (await import('./orphans.ts')).orphans,
   }).argument('[host]', 'name of the host (default: all reachable hosts)');
-  verbsOf(
+  const clean = verbsOf(
     orphans,
     terminal,
   )({
-    name: 'clean',
+    name: 'delete',
+    formerly: 'clean',
     description: 'delete leftovers on a host',
-    examples: ['n3xctl host orphans clean n1 --dry-run', 'n3xctl host orphans clean n1 default/v5-0 --yes'],
+    destructive: true,
+    examples: ['n3xctl host orphans delete n1 --dry-run', 'n3xctl host orphans delete n1 default/v5-0 --yes'],
     notes: 'Running microVMs are never touched.',
     load: async () => (await import('./orphans.ts')).clean,
   })
     .argument(...HOST)
     .argument('[what...]', 'only these leftovers of another cluster or host: microVMs, or volumes like default/v5-0')
     .option('--dry-run', 'show what would be deleted, and delete nothing')
-    .option('--confirm', 'also delete leftovers that n3x may not have made')
-    .option('--yes', 'do not ask');
+    .option('--force', 'also delete leftovers that n3x may not have made')
+    .option(...YES);
+  acceptFlag(clean, '--confirm', 'force');
 }

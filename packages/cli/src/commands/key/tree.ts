@@ -28,6 +28,8 @@ export function addKeys(program: Command, terminal: Terminal): void {
   add({
     name: 'revoke',
     description: 'revoke a key, login or invitation',
+    means: 'delete',
+    destructive: true,
     examples: ['n3xctl key revoke ci', 'n3xctl key revoke 0102030405060708'],
     load: async () => (await import('./verbs.ts')).revoke,
   }).argument('<key-id>', 'its id, or the name of the key of a program');

@@ -23,7 +23,7 @@ const WITHDRAW_MS = 2_000;
 export interface ClaimFlags {
   readonly slots?: string;
   readonly ttl: string;
-  readonly wait?: string;
+  readonly wait?: string | false;
   readonly reason?: string;
   readonly holder?: string;
 }
@@ -66,7 +66,7 @@ export function readClaim(name: string, holder: string, flags: ClaimFlags): Clai
   return {
     ...{ name, holder, reason: flags.reason ?? '', ttlMs },
     slots: flags.slots === undefined ? undefined : parseWholeNumber('--slots', flags.slots, 1, SLOTS_MAX),
-    waitMs: flags.wait === undefined ? 0 : parseDuration('--wait', flags.wait),
+    waitMs: flags.wait === undefined || flags.wait === false ? 0 : parseDuration('--wait', flags.wait),
   };
 }
 

@@ -43,7 +43,8 @@ N3X_LOCK_HOLDER.`,
 /** Flags of a new claim. */
 function claimFlags(command: Command, holder: string): Command {
   return command
-    .option('--wait <duration>', 'how long to wait for the lock (default: not at all)')
+    .option('--wait <duration>', 'how long to wait for the lock')
+    .option('--no-wait', 'fail immediately if the lock is held (default)')
     .option('--reason <text>', 'why you need it; others can see this')
     .option('--slots <n>', 'how many may hold the lock at the same time; the same for everyone (new locks: 1)')
     .option('--ttl <duration>', 'the claim ends if it is not renewed for this long, 1s to 7d', '30s')
@@ -79,6 +80,7 @@ Whoever holds the lock already gets the same token again. So give each script it
     add({
       name: 'release',
       description: 'release a lock',
+      destructive: true,
       examples: ['n3xctl lock release deploy --token 42'],
       load: async () => (await import('./verbs.ts')).release,
     }),
@@ -86,6 +88,7 @@ Whoever holds the lock already gets the same token again. So give each script it
   add({
     name: 'break',
     description: "end someone else's claim",
+    destructive: true,
     examples: ['n3xctl lock break deploy --reason "laptop is gone"'],
     notes: 'The holder may continue for a while before it notices.',
     load: async () => (await import('./verbs.ts')).breakLock,

@@ -47,8 +47,9 @@ export async function allow(
   await change(context, name, { addRule: parseRule('rule', words.join(' ')), ...(force && { force }) }, 'rule added');
 }
 
-/** `network acl remove NETWORK NUMBER|RULE...`. */
+/** `network acl delete NETWORK NUMBER|RULE...`. */
 export async function remove(context: Context, [name = '', ...words]: readonly string[]): Promise<void> {
+  context.refuseStale();
   const text = words.join(' ');
   const removeRule = /^\d+$/.test(text)
     ? (await read(context, name)).spec.rules?.[Number(text) - 1]

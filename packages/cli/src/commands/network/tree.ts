@@ -92,6 +92,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'delete',
     description: 'delete a network without VMs and reserved addresses',
+    destructive: true,
     examples: ['n3xctl network delete lan'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...NETWORK);
@@ -107,6 +108,7 @@ function addRules(add: AddVerb): void {
   add({
     name: 'allow',
     description: 'add a rule; the first one closes the network for all other connections',
+    means: 'create',
     examples: [
       'n3xctl network acl allow lan from=label:role=web to=label:role=db port=5432/tcp',
       'n3xctl network acl allow lan from=project:shop to=project:shop',
@@ -119,9 +121,10 @@ function addRules(add: AddVerb): void {
     .argument('<rule...>', 'from=VMS to=VMS port=PORT')
     .option('--force', 'add the rule even if it matches no VM yet');
   add({
-    name: 'remove',
-    description: 'remove a rule',
-    examples: ['n3xctl network acl remove lan 2', 'n3xctl network acl remove lan from=project:shop to=project:shop'],
+    name: 'delete',
+    description: 'delete a rule',
+    destructive: true,
+    examples: ['n3xctl network acl delete lan 2', 'n3xctl network acl delete lan from=project:shop to=project:shop'],
     load: async () => (await import('./acl.ts')).remove,
   })
     .argument(...NETWORK)

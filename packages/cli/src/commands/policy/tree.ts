@@ -9,14 +9,15 @@ const FILE = ['<file>', 'statements in the Cedar language, or - for standard inp
 /** Adds the noun. */
 export function addPolicies(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('policy').description('refine the roles with Cedar policies'), terminal);
-  add({
-    name: 'set',
-    description: 'create or replace a policy',
-    examples: ['n3xctl policy set rules rules.cedar'],
-    load: async () => (await import('./verbs.ts')).set,
-  })
-    .argument(...POLICY)
-    .argument(...FILE);
+  for (const [name, description] of [
+    ['create', 'create a policy'],
+    ['set', 'replace a policy, or create it'],
+  ] as const) {
+    const load = async () => (await import('./verbs.ts'))[name];
+    add({ name, description, examples: [`n3xctl policy ${name} rules rules.cedar`], load })
+      .argument(...POLICY)
+      .argument(...FILE);
+  }
   add({
     name: 'check',
     description: 'validate a policy without storing it',
@@ -38,6 +39,7 @@ export function addPolicies(program: Command, terminal: Terminal): void {
   add({
     name: 'delete',
     description: 'delete a policy',
+    destructive: true,
     examples: ['n3xctl policy delete rules'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...POLICY);

@@ -6,7 +6,7 @@ import { readInput } from '../../arguments/text-input.ts';
 import type { Context } from '../../context.ts';
 import { formatAge } from '../../output/age.ts';
 import { type Column, printable, renderTable } from '../../output/table.ts';
-import { readingVerbs } from '../listing.ts';
+import { readingVerbs, refuseExisting } from '../listing.ts';
 
 const START_LENGTH = 70;
 
@@ -36,6 +36,13 @@ async function send(context: Context, name: string, file: string, check: boolean
   });
   context.warn(answer.notes);
   return answer;
+}
+
+/** `policy create NAME FILE`. */
+export async function create(context: Context, args: readonly string[]): Promise<void> {
+  context.refuseStale();
+  await refuseExisting(context, 'policy', args[0] ?? '', (read) => context.client.call('getPolicy', read));
+  await set(context, args);
 }
 
 /** `policy set NAME FILE`. */

@@ -56,6 +56,7 @@ export function addProjects(program: Command, terminal: Terminal): void {
   add({
     name: 'delete',
     description: 'delete a project without VMs',
+    destructive: true,
     examples: ['n3xctl project delete shop'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...PROJECT);

@@ -19,7 +19,7 @@ export async function rolloutName(
   const found = items.filter(fits);
   const [only] = found.length === 0 && orLast ? items.slice(-1) : found;
   if (only === undefined) {
-    throw new UsageError(`no rollout is ${what}`, 'n3xctl rollout history lists the earlier ones');
+    throw new UsageError(`no rollout is ${what}`, 'n3xctl rollout list lists the earlier ones');
   }
   if (found.length <= 1) return only.name;
   throw new UsageError(`name one of the rollouts that are ${what}: ${found.map((one) => one.name).join(', ')}`);

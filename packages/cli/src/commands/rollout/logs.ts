@@ -29,7 +29,7 @@ async function lastWith(context: Context, host: string): Promise<string> {
     const { hosts } = await context.client.call('getRollout', { ...read, params: { name } });
     if (hosts.some((one) => one.host === host)) return name;
   }
-  throw new UsageError(`no rollout had host ${host}`, '`n3xctl rollout history` lists the rollouts');
+  throw new UsageError(`no rollout had host ${host}`, '`n3xctl rollout list` lists the rollouts');
 }
 
 /** `rollout logs [ROLLOUT] HOST`. */

@@ -161,7 +161,7 @@ t.test('without a name a command means the only rollout that fits', async (t) =>
   t.match(await ctl('abort'), { code: 2, stderr: /^n3xctl: name one of the rollouts that are under way: a, b\n/ });
   const over = items.map((one) => ({ ...one, state: 'done' as const, finishedAtMs: one.createdAtMs + 90_000 }));
   api.on('listRollouts', () => ({ items: over, index: 13, stale: false }));
-  t.match(await ctl('pause'), { code: 2, stderr: /^n3xctl: no rollout is under way\nhint: .*rollout history/ });
+  t.match(await ctl('pause'), { code: 2, stderr: /^n3xctl: no rollout is under way\nhint: .*rollout list/ });
   await ctl('status');
   t.match(api.seen('getRollout').at(-1)?.params, { name: 'b' }, 'the last one');
   t.match(

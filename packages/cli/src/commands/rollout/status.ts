@@ -6,7 +6,7 @@ import { changedHosts, followRollout, rolloutFailure } from '../../wait/rollout-
 import { showList } from '../listing.ts';
 import { rolloutName } from './find.ts';
 
-/** `rollout history`. */
+/** `rollout list`. */
 export async function history(context: Context): Promise<void> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   await showList(context, await context.client.call('listRollouts', read), {
@@ -19,11 +19,11 @@ export async function history(context: Context): Promise<void> {
 export async function status(
   context: Context,
   args: readonly string[],
-  options: { readonly watch?: true },
+  options: { readonly follow?: true },
 ): Promise<void> {
-  if (options.watch === true) context.refuseStale();
+  if (options.follow === true) context.refuseStale();
   const name = await rolloutName(context, args[0], { orLast: true });
-  if (options.watch === true) return await watch(context, name);
+  if (options.follow === true) return await watch(context, name);
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const rollout = await context.client.call('getRollout', { ...read, params: { name } });
   const text = () => rolloutDetails(rollout, context.paint, Date.now(), context.options.output === 'wide');

@@ -6,7 +6,7 @@ import { repeated, verbsOf } from '../verb.ts';
 
 const ROLLOUT = ['[rollout]', 'name of the rollout (default: the unfinished one)'] as const;
 
-const WAIT = ['--wait', 'wait until the rollout is over, or needs you'] as const;
+const OVER = { until: 'the rollout is over, or needs you' };
 
 /** Adds the noun. */
 export function addRollouts(program: Command, terminal: Terminal): void {
@@ -16,6 +16,7 @@ export function addRollouts(program: Command, terminal: Terminal): void {
     add({
       name: 'plan',
       description: 'build new systems on hosts, and show what would change',
+      work: { until: 'the hosts have built their systems', waits: true },
       examples: [
         'n3xctl rollout plan --flake github:me/infra',
         'n3xctl rollout plan --flake github:me/infra --select role=edge',
@@ -29,6 +30,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     add({
       name: 'start',
       description: 'start a planned rollout, or a new one with --flake',
+      work: OVER,
       examples: [
         'n3xctl rollout start',
         'n3xctl rollout start --flake github:me/infra --health unit:nginx --health http://127.0.0.1/ok --wait',
@@ -43,15 +45,16 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
       '[rollout-or-host...]',
       'the planned rollout (default: the only one), or the hosts of a new one (default: all hosts)',
     ),
-  ).option(...WAIT);
+  );
   add({
     name: 'status',
     description: 'show a rollout with its hosts, and what it waits for',
-    examples: ['n3xctl rollout status', 'n3xctl rollout status --watch'],
+    means: 'show',
+    examples: ['n3xctl rollout status', 'n3xctl rollout status --follow'],
     load: async () => (await import('./status.ts')).status,
   })
     .argument('[rollout]', 'name of the rollout (default: the unfinished one, or else the last one)')
-    .option('--watch', 'print each change until the rollout is over');
+    .option('-f, --follow', 'print each change until the rollout is over');
   add({
     name: 'logs',
     description: 'print what a rollout did on a host: the build, the switch, the checks, and the way back',
@@ -73,26 +76,27 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
   add({
     name: 'resume',
     description: 'continue a paused rollout, without the hosts that failed',
+    work: OVER,
     examples: ['n3xctl rollout resume'],
     notes: 'The next host that fails pauses it again.',
     load: async () => (await import('./verbs.ts')).resume,
-  })
-    .argument(...ROLLOUT)
-    .option(...WAIT);
+  }).argument(...ROLLOUT);
   add({
     name: 'abort',
     description: 'end a rollout, or drop a plan',
+    destructive: true,
+    work: OVER,
     examples: ['n3xctl rollout abort', 'n3xctl rollout abort r42 --rollback'],
     notes: 'Hosts that are switching finish. --rollback also works for a rollout that is over, if you name it.',
     load: async () => (await import('./verbs.ts')).abort,
   })
     .argument(...ROLLOUT)
-    .option('--rollback', 'take all its hosts back to their previous systems')
-    .option(...WAIT);
+    .option('--rollback', 'take all its hosts back to their previous systems');
   add({
-    name: 'history',
+    name: 'list',
+    formerly: 'history',
     description: 'list the rollouts, oldest first',
-    examples: ['n3xctl rollout history', 'n3xctl rollout history -o wide'],
+    examples: ['n3xctl rollout list', 'n3xctl rollout list -o wide'],
     load: async () => (await import('./status.ts')).history,
   });
 }

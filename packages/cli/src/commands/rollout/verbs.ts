@@ -14,7 +14,7 @@ type Change = RouteResult<'startRollout'>;
 
 /** Flag of all verbs after which hosts change. */
 interface Wait {
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 /** Flags of `rollout start`. */
 export interface StartOptions extends RolloutFlags, Wait {}
@@ -35,10 +35,11 @@ function isPlanned({ hosts }: RolloutDetail): boolean {
 }
 
 /** `rollout plan --flake REF [HOST...]`. A plan in which no host changes is aborted, because there is nothing to start. */
-export async function plan(context: Context, args: readonly string[], flags: RolloutFlags): Promise<void> {
+export async function plan(context: Context, args: readonly string[], { wait, ...flags }: StartOptions): Promise<void> {
   context.refuseStale();
-  const { rollout } = await create(context, args, flags, true);
-  const { name } = rollout;
+  const answer = await create(context, args, flags, true);
+  if (wait === false) return await showChange(context, answer, 'planned; its hosts are building');
+  const { name } = answer.rollout;
   const planned = await followRollout(context, name, { until: (now) => isOver(now) || isPlanned(now) });
   // Somebody else may have started it meanwhile.
   const isIdle = planned.hosts.every(({ step }) => step === 'unchanged' || step === 'failed' || step === 'skipped');

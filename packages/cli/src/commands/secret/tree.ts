@@ -1,14 +1,17 @@
 /** The verbs of secrets. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
+import { acceptFlag } from '../spellings.ts';
 import { verbsOf } from '../verb.ts';
 
 const SECRET = ['<secret>', 'name of the secret'] as const;
 const VALUE = `The value comes from standard input, byte for byte, and has at most 64 KiB. A terminal asks for one line and hides it.
 The value is never an argument, because other users can see those.`;
 
+const RESTARTED = { until: 'the VMs that use it have restarted' };
+
 function withValue(command: Command): void {
-  command
+  acceptFlag(command, '--follow <mode>', 'on-change')
     .argument(...SECRET)
     // The verb refuses them itself, without repeating them.
     .allowExcessArguments()
@@ -16,7 +19,7 @@ function withValue(command: Command): void {
     .option('--file <file>', 'read the value from a file')
     .addOption(
       new Option(
-        '--follow <mode>',
+        '--on-change <mode>',
         'whether running VMs restart for this and later versions (new secrets: restart)',
       ).choices(['restart', 'none']),
     );
@@ -27,8 +30,18 @@ export function addSecrets(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('secret').description('give passwords and keys to VMs and hosts'), terminal);
   withValue(
     add({
+      name: 'create',
+      description: 'create a secret',
+      examples: ['n3xctl secret create db-password < password.txt'],
+      notes: VALUE,
+      load: async () => (await import('./verbs.ts')).create,
+    }),
+  );
+  withValue(
+    add({
       name: 'set',
-      description: 'create a secret, or give it a new value',
+      description: 'give a secret a new value, or create it',
+      work: RESTARTED,
       examples: [
         'n3xctl secret set db-password < password.txt',
         'n3xctl secret set session-key --random --project shop',
@@ -59,6 +72,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     add({
       name: 'rotate',
       description: 'replace the value of an existing secret with a different one',
+      work: RESTARTED,
       examples: ['n3xctl secret rotate db-password < new.txt', 'n3xctl secret rotate session-key --random'],
       notes: VALUE,
       load: async () => (await import('./verbs.ts')).rotate,
@@ -83,17 +97,19 @@ export function addSecrets(program: Command, terminal: Terminal): void {
   add({
     name: 'delete',
     description: 'delete a secret that no VM uses',
+    destructive: true,
     examples: ['n3xctl secret delete db-password'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...SECRET);
-  add({
+  const recoveryKey = add({
     name: 'recovery-key',
     description: 'create the key that opens the secrets in backups, and print it once',
     examples: ['n3xctl secret recovery-key > recovery-key.txt'],
     load: async () => (await import('./verbs.ts')).recoveryKey,
   })
     .option('--recipient <recipient>', 'use your own age key: its public half, age1...')
-    .option('--replace', 'replace the present key; older backups still need the old one');
+    .option('--force', 'replace the present key; older backups still need the old one');
+  acceptFlag(recoveryKey, '--replace', 'force');
   add({
     name: 'unlock',
     description: 'open locked secrets with the recovery key',

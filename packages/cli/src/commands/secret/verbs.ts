@@ -1,11 +1,15 @@
 /** The verbs of secrets. */
 import { randomBytes } from 'node:crypto';
+import type { VmView } from '@n3x/core/api/schemas';
 import type { SecretView } from '@n3x/core/api/secret-routes';
+import type { SetView } from '@n3x/core/api/set-routes';
 import { sizeProblem } from '@n3x/core/model/secret-limits';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
-import { readingVerbs, showList } from '../listing.ts';
+import { waitForSet } from '../../wait/set-wait.ts';
+import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
+import { readingVerbs, refuseExisting, showList } from '../listing.ts';
 import type { Handler } from '../verb.ts';
 import { readPrivate } from './input.ts';
 
@@ -14,15 +18,34 @@ const ROWS = { name: ({ name }: SecretView) => name, table: secretTable };
 interface ValueFlags {
   readonly file?: string;
   readonly random?: true;
-  readonly follow?: SecretView['follow'];
+  readonly onChange?: SecretView['follow'];
+  readonly wait?: boolean;
 }
 
 function tell(context: Context, notes: readonly string[]): void {
   if (!context.structured && !context.quiet) for (const note of notes) context.note(`note: ${note}`);
 }
 
-function storing(rotate: boolean): Handler<ValueFlags> {
-  return async (context, [name = '', ...more], { file, random, follow }) => {
+/** Waits for the running VMs that use a secret. A set restarts its VMs a few at a time, so it counts as a whole. */
+async function waitForUsers(context: Context, name: string): Promise<void> {
+  const { request, whole: deadline } = waitDeadlines(context, true);
+  const read = (name: string) => ({ deadline: request, params: { name }, query: {} });
+  const users = new Map<string, VmView | SetView>();
+  for (const user of (await context.client.call('getSecret', read(name))).vms) {
+    const vm = await context.client.call('getVm', read(user));
+    if (vm.power !== 'running' || vm.deleting || vm.assignment === null) continue;
+    const set = vm.memberOf?.set;
+    if (!users.has(set ?? user)) users.set(set ?? user, set ? await context.client.call('getSet', read(set)) : vm);
+  }
+  for (const user of users.values()) {
+    await (user.kind === 'vm'
+      ? waitForVm(context, { goal: 'running', vm: user, deadline })
+      : waitForSet(context, user, deadline));
+  }
+}
+
+function storing(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
+  return async (context, [name = '', ...more], { file, random, onChange: follow, wait }) => {
     context.refuseStale();
     if (more.length > 0 || name.includes('=')) {
       throw new UsageError(
@@ -35,24 +58,30 @@ function storing(rotate: boolean): Handler<ValueFlags> {
       : await readPrivate(context.terminal, file, `Value of ${name}`);
     const problem = sizeProblem(name, value.length);
     if (problem !== undefined) throw new UsageError(problem);
-    const body = { value: value.toString('base64'), encoding: 'base64', rotate, follow } as const;
+    if (verb === 'create')
+      await refuseExisting(context, 'secret', name, (read) => context.client.call('getSecret', read));
+    const body = { value: value.toString('base64'), encoding: 'base64', rotate: verb === 'rotate', follow } as const;
     const answer = await context.client.call('setSecret', {
       deadline: context.requestDeadline(),
       params: { name },
       body,
     });
     const { changed, version, restarts } = answer;
-    const then = restarts === 0 ? '' : `; ${restarts} ${restarts === 1 ? 'VM restarts' : 'VMs restart'}`;
+    if (wait && restarts > 0) await waitForUsers(context, name);
+    const [one, several] = wait ? ['VM restarted', 'VMs restarted'] : ['VM restarts', 'VMs restart'];
+    const then = restarts === 0 ? '' : `; ${restarts} ${restarts === 1 ? one : several}`;
     const text = () => `secret ${name}: ${changed ? 'set' : 'unchanged'}, version ${version}${then}\n`;
     await context.show({ name, ...answer }, { names: [name], text });
     tell(context, answer.notes);
   };
 }
 
+/** `secret create NAME`. */
+export const create = storing('create');
 /** `secret set NAME`. */
-export const set = storing(false);
+export const set = storing('set');
 /** `secret rotate NAME`. */
-export const rotate = storing(true);
+export const rotate = storing('rotate');
 
 /** `secret show NAME`. */
 export const { show } = readingVerbs({
@@ -132,7 +161,7 @@ export async function remove(context: Context, [name = '']: readonly string[]): 
 export async function recoveryKey(
   context: Context,
   _: readonly string[],
-  flags: { readonly recipient?: string; readonly replace?: true },
+  flags: { readonly recipient?: string; readonly force?: true },
 ): Promise<void> {
   context.refuseStale();
   const deadline = context.requestDeadline();
@@ -142,7 +171,7 @@ export async function recoveryKey(
       : { identity: undefined, recipient: flags.recipient };
   const answer = await context.client.call('setRecoveryKey', {
     deadline,
-    body: { recipient, replace: flags.replace === true },
+    body: { recipient, replace: flags.force === true },
   });
   const text = () =>
     identity === undefined

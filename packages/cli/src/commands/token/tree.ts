@@ -25,6 +25,8 @@ export function addTokens(program: Command, terminal: Terminal): void {
   add({
     name: 'revoke',
     description: 'revoke a token',
+    means: 'delete',
+    destructive: true,
     examples: ['n3xctl token revoke 0102030405060708'],
     load: async () => (await import('./verbs.ts')).revoke,
   }).argument('<token-id>', 'id of the token, from "n3xctl token list"');

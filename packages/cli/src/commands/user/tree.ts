@@ -49,7 +49,8 @@ export function addUsers(program: Command, terminal: Terminal): void {
     ['delete', 'remove', 'delete a user with all keys'],
   ] as const) {
     const load = async () => (await import('./verbs.ts'))[handler];
-    add({ name, description, examples: [`n3xctl user ${name} dev`], load }).argument(...USER);
+    const harm = name === 'disable' || name === 'delete' ? ({ destructive: true } as const) : {};
+    add({ name, description, ...harm, examples: [`n3xctl user ${name} dev`], load }).argument(...USER);
   }
 }
 
@@ -76,6 +77,7 @@ export function addRoles(program: Command, terminal: Terminal): void {
     add({
       name,
       description,
+      ...(name === 'revoke' && { destructive: true }),
       examples: [`n3xctl ${name} dev member --project shop`, `n3xctl ${name} dev viewer --cluster`],
       notes: SCOPE,
       load: async () => (await import('./roles.ts'))[name],

@@ -21,7 +21,7 @@ import { findEither, showSet } from './vm-or-set.ts';
 
 /** Flags of `vm create`. */
 export interface VmCreateOptions extends VmCreateFlags, SetFlags {
-  readonly wait?: true;
+  readonly wait?: boolean;
   readonly dryRun?: true;
   readonly replicas?: string;
 }

@@ -13,7 +13,7 @@ import { findEither } from './vm-or-set.ts';
 export interface DeleteOptions {
   readonly keepVolumes?: true;
   readonly yes?: true;
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 type Found = { readonly vm: VmView } | { readonly set: SetView };

@@ -11,7 +11,7 @@ import { findEither, isSet } from './vm-or-set.ts';
 export interface FailoverFlags {
   readonly acceptLoss?: true;
   readonly to?: string;
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 /** A refusal, with the time of the newest replica and what a failover would lose. */

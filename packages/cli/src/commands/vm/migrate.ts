@@ -25,7 +25,7 @@ async function cancel(context: Context, name: string, waits: boolean): Promise<v
 export async function migrate(
   context: Context,
   args: readonly string[],
-  options: { readonly to?: string; readonly cancel?: true; readonly together?: true; readonly wait?: true },
+  options: { readonly to?: string; readonly cancel?: true; readonly together?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';

@@ -11,7 +11,7 @@ import { forEachVm } from './several.ts';
 
 /** Flags of these verbs. */
 export interface PowerOptions {
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 type Power = 'start' | 'stop' | 'restart';

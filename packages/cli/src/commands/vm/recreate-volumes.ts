@@ -1,11 +1,13 @@
 import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { vmLine } from '../../output/vm-text.ts';
+import { bootedIf } from '../../wait/vm-wait.ts';
 import type { ConsentFlags } from '../volume/verbs.ts';
 
 /** Flags of `vm recreate-volumes`. */
 export interface RecreateFlags extends ConsentFlags {
   readonly volume?: readonly string[];
+  readonly wait?: boolean;
 }
 
 /** `vm recreate-volumes NAME`. */
@@ -26,9 +28,10 @@ export async function recreate(context: Context, args: readonly string[], flags:
     query: {},
     body: names === undefined ? {} : { volumes: names },
   });
+  const vm = await bootedIf(context, flags.wait, answer.vm);
   const done = answer.changed ? 'starts over with empty volumes' : 'unchanged';
   await context.show(
-    { vm: answer.vm, changed: answer.changed, index: answer.index },
-    { names: [name], text: () => vmLine(answer.vm, done) },
+    { vm, changed: answer.changed, index: answer.index },
+    { names: [name], text: () => vmLine(vm, done) },
   );
 }

@@ -9,7 +9,7 @@ import { findEither, showSet, showVm } from './vm-or-set.ts';
 export async function rollback(
   context: Context,
   args: readonly string[],
-  options: RestoreVmFlags & { readonly to?: string; readonly wait?: true; readonly withData?: true },
+  options: RestoreVmFlags & { readonly to?: string; readonly wait?: boolean; readonly withData?: true },
 ): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';

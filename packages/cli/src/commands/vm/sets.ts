@@ -14,7 +14,7 @@ export function parseReplicas(text: string): number {
   return parseWholeNumber('--replicas', text, 0, REPLICAS_MAX);
 }
 
-/** `vm sets`. */
+/** `vm sets list`. */
 export async function sets(context: Context): Promise<void> {
   const answer = await context.client.call('listSets', {
     deadline: context.requestDeadline(),
@@ -27,7 +27,7 @@ export async function sets(context: Context): Promise<void> {
 export async function scale(
   context: Context,
   args: readonly string[],
-  options: { readonly replicas: string; readonly wait?: true },
+  options: { readonly replicas: string; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
   const deadlines = waitDeadlines(context, options.wait === true);

@@ -8,6 +8,7 @@ import {
   STRATEGIES,
   SYSTEMS,
 } from '../../arguments/choices.ts';
+import { acceptFlag } from '../spellings.ts';
 import { repeated } from '../verb.ts';
 
 /** The group of the common flags, which help shows first. */
@@ -17,7 +18,7 @@ const INLINE = ['hypervisor', 'disk', 'volume', 'net', 'forward', 'module', 'nix
 
 /** Adds the flags. Options that are added later are common ones again. */
 export function withSpecFlags(command: Command): Command {
-  common(command);
+  common(acceptFlag(command, '--publish <ports>', 'forward'));
   guest(command.optionsGroup('Guest:'));
   network(command.optionsGroup('Network:'));
   placement(command.optionsGroup('Placement:'));
@@ -74,10 +75,6 @@ function common(command: Command): void {
       ),
     )
     .addOption(repeated('--forward <ports>', 'forward a port of the host to the guest: [HOST:]GUEST[/udp]'))
-    .option('--publish <ports>', 'the same as --forward')
-    .on('option:publish', (ports: string) =>
-      command.setOptionValueWithSource('forward', [...(command.getOptionValue('forward') ?? []), ports], 'cli'),
-    )
     .addOption(repeated('--module <module>', 'NixOS module for the guest: a file, or FLAKE#ATTRIBUTE'))
     .addOption(
       repeated('--ssh-key <key>', 'public key that may log in as root: a file or the key (default: your own keys)'),

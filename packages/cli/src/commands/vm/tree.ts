@@ -8,15 +8,16 @@ import { addAnnotate } from '../annotate-verb.ts';
 import { addVmFiles } from '../backup/tree.ts';
 import { addLogins } from '../guest/tree.ts';
 import { atOption } from '../moment.ts';
-import { type AddVerb, repeated, verbsOf } from '../verb.ts';
-import { withSnapshotFlags } from '../volume/snapshot-tree.ts';
+import { acceptFlag } from '../spellings.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
+import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withRemovingChoices, withSetFlags, withSpecFlags } from './spec-flags.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
 const VM_OR_SET = ['<vm>', 'name of the VM or set'] as const;
 const VMS_OR_SETS = ['<vm...>', 'names of the VMs or sets'] as const;
 
-const wait = (goal: string): Option => new Option('--wait', `wait until ${goal}`);
+const READY = { until: 'the guests are ready with the change' };
 
 /** Adds the noun. */
 export function addVms(program: Command, terminal: Terminal): void {
@@ -33,7 +34,7 @@ export function addVms(program: Command, terminal: Terminal): void {
   vm.commandsGroup('Placement:');
   addPlacement(add);
   vm.commandsGroup('Sets of VMs:');
-  addSets(add);
+  addSets(add, verbsOf(vm.command('sets').description('list the sets of VMs'), terminal));
   vm.commandsGroup('MicroVMs from before n3x:');
   addAdoption(add);
 }
@@ -44,6 +45,7 @@ function addDaily(add: AddVerb): void {
       add({
         name: 'create',
         description: 'create a VM, or a set of VMs with --replicas',
+        work: { until: 'the guest has booted' },
         examples: [
           'n3xctl vm create web --wait',
           'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
@@ -57,7 +59,6 @@ A path given as a flake must exist at the same place on the host that builds the
       }).argument('<name>', 'name of the new VM or set'),
     ),
   )
-    .addOption(wait('the guest has booted'))
     .option('--no-start', 'create the VM, but do not start it')
     .addOption(new Option('--dry-run', 'show the host that the VM would get, and change nothing').conflicts('wait'))
     .addOption(
@@ -80,38 +81,38 @@ A path given as a flake must exist at the same place on the host that builds the
   add({
     name: 'start',
     description: 'start VMs',
+    work: { until: 'the guests have booted' },
     examples: ['n3xctl vm start web --wait', 'n3xctl vm start web db'],
     load: async () => (await import('./power.ts')).start,
-  })
-    .argument(...VMS_OR_SETS)
-    .addOption(wait('the guests have booted'));
+  }).argument(...VMS_OR_SETS);
   add({
     name: 'stop',
     description: 'shut VMs down',
+    destructive: true,
+    work: { until: 'the VMs have stopped' },
     examples: ['n3xctl vm stop web --wait', 'n3xctl vm stop web db'],
     load: async () => (await import('./power.ts')).stop,
-  })
-    .argument(...VMS_OR_SETS)
-    .addOption(wait('the VMs have stopped'));
+  }).argument(...VMS_OR_SETS);
   add({
     name: 'restart',
     description: 'shut VMs down and start them again; the VMs of a set a few at a time',
+    destructive: true,
+    work: { until: 'the guests have booted again' },
     examples: ['n3xctl vm restart web --wait'],
     load: async () => (await import('./power.ts')).restart,
-  })
-    .argument(...VMS_OR_SETS)
-    .addOption(wait('the guests have booted again'));
+  }).argument(...VMS_OR_SETS);
   add({
     name: 'delete',
     description: 'stop VMs and delete them with their volumes',
+    destructive: true,
+    work: { until: 'the VMs are gone' },
     examples: ['n3xctl vm delete web', 'n3xctl vm delete web db --yes --wait', 'n3xctl vm delete db --keep-volumes'],
     notes: 'On a terminal it asks before volumes are deleted.',
     load: async () => (await import('./delete.ts')).remove,
   })
     .argument(...VMS_OR_SETS)
     .option('--keep-volumes', 'keep the volumes: "n3xctl volume list" shows them')
-    .option('--yes', 'do not ask')
-    .addOption(wait('the VMs are gone'));
+    .option(...YES);
   addAccess(add);
 }
 
@@ -145,13 +146,14 @@ function addAccess(add: AddVerb): void {
 }
 
 function addChanges(add: AddVerb): void {
-  const ready = (): Option => wait('the guests are ready with the change');
   withRemovingChoices(
     withSetFlags(
       withSpecFlags(
         add({
           name: 'update',
           description: 'change a VM or set',
+          means: 'set',
+          work: READY,
           examples: [
             'n3xctl vm update web --memory 2G --wait',
             'n3xctl vm update web --label env=test --label old-',
@@ -171,17 +173,14 @@ An option replaces the whole setting: --label app=web leaves that label only. To
           .option('--rebuild', 'build again, for a flake that has changed'),
       ),
     ),
-  )
-    .option('--no-disposable', 'remove --disposable')
-    .addOption(ready());
+  ).option('--no-disposable', 'remove --disposable');
   add({
     name: 'edit',
     description: 'change a VM or set in your editor ($VISUAL or $EDITOR)',
+    work: READY,
     examples: ['n3xctl vm edit web'],
     load: async () => (await import('./update.ts')).edit,
-  })
-    .argument(...VM_OR_SET)
-    .addOption(ready());
+  }).argument(...VM_OR_SET);
   add({
     name: 'shape',
     description: 'give the links of a VM the delay, loss and bandwidth of a profile',
@@ -194,6 +193,8 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   add({
     name: 'rollback',
     description: 'go back to the last build that was ready, or to an older one',
+    destructive: true,
+    work: READY,
     examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3', 'n3xctl vm rollback web --with-data'],
     notes: `With --with-data, a stopped VM goes back to the data and the build of a snapshot from "n3xctl vm snapshot".
 Its present volumes are kept, detached.`,
@@ -203,8 +204,7 @@ Its present volumes are kept, detached.`,
     .option('--to <generation>', 'generation of the VM or revision of the set, from "n3xctl vm history"')
     .addOption(new Option('--with-data', 'also restore all volumes from your newest snapshot of them').conflicts('to'))
     .addOption(new Option('--snapshot <snapshot>', 'with --with-data: use this snapshot').conflicts('to'))
-    .addOption(new Option('--keep-build', 'with --with-data: restore only the volumes').conflicts('to'))
-    .addOption(ready());
+    .addOption(new Option('--keep-build', 'with --with-data: restore only the volumes').conflicts('to'));
   add({
     name: 'history',
     description: 'list the builds of a VM or the revisions of a set',
@@ -214,31 +214,35 @@ Its present volumes are kept, detached.`,
   add({
     name: 'recreate-volumes',
     description: 'start over with empty volumes; the old ones are kept',
+    destructive: true,
+    work: { until: 'the guest has booted' },
     examples: ['n3xctl vm recreate-volumes db', 'n3xctl vm recreate-volumes db --volume data --yes'],
     load: async () => (await import('./recreate-volumes.ts')).recreate,
   })
     .argument(...VM)
     .addOption(repeated('--volume <name>', 'only this volume'))
-    .option('--yes', 'do not ask');
+    .option(...YES);
 }
 
 function addData(add: AddVerb): void {
-  withSnapshotFlags(
-    add({
-      name: 'snapshot',
-      description: 'take a snapshot of all volumes of a VM at one moment',
-      examples: ['n3xctl vm snapshot web --all-volumes', 'n3xctl vm snapshot web before-upgrade --quiesce'],
-      notes: `A running guest is paused for a moment. Its memory is not saved.
-"n3xctl vm rollback --with-data" goes back to the snapshot, and "n3xctl volume snapshot list" shows it.`,
-      load: async () => (await import('../volume/snapshots.ts')).createOfVm,
-    })
-      .argument(...VM)
-      .argument('[name]', 'name of the snapshot (default: its id)')
-      .option('--all-volumes', 'take all volumes (the default)'),
-  );
   add({
+    name: 'snapshot',
+    description: 'take a snapshot of all volumes of a VM at one moment',
+    work: SNAPSHOT_TAKEN,
+    examples: ['n3xctl vm snapshot web --all-volumes', 'n3xctl vm snapshot web before-upgrade --quiesce'],
+    notes: `A running guest is paused for a moment. Its memory is not saved.
+"n3xctl vm rollback --with-data" goes back to the snapshot, and "n3xctl volume snapshot list" shows it.`,
+    load: async () => (await import('../volume/snapshots.ts')).createOfVm,
+  })
+    .argument(...VM)
+    .argument('[name]', 'name of the snapshot (default: its id)')
+    .option('--all-volumes', 'take all volumes (the default)')
+    .option(...QUIESCE);
+  const failover = add({
     name: 'failover',
     description: 'continue a VM whose host is lost on another host, from its newest replica',
+    destructive: true,
+    work: { until: 'the guest has booted' },
     examples: ['n3xctl vm failover web', 'n3xctl vm failover web --accept-loss --to n2 --wait'],
     notes: `It says what would be lost. Unless that is within the VM's --max-loss, nothing changes without --accept-loss.
 The old host must have lost its lease, or have been removed. Its volumes are kept, detached.`,
@@ -246,8 +250,8 @@ The old host must have lost its lease, or have been removed. Its volumes are kep
   })
     .argument(...VM)
     .option('--accept-loss', 'continue without what was written after the replica')
-    .option('--to <host>', 'the new host (default: a host with the replica)')
-    .addOption(wait('the guest has booted'));
+    .option('--to <host>', 'the new host (default: a host with the replica)');
+  acceptFlag(failover, '-y, --yes', 'accept-loss');
 }
 
 function addPlacement(add: AddVerb): void {
@@ -266,18 +270,20 @@ function addPlacement(add: AddVerb): void {
   add({
     name: 'migrate',
     description: 'move a VM to another host',
+    means: 'move',
+    work: { until: 'the VM runs on its new host' },
     examples: ['n3xctl vm migrate web --wait', 'n3xctl vm migrate web --to n2', 'n3xctl vm migrate web --cancel'],
     notes: 'The new host builds the guest while the VM keeps running. Then the VM stops here and starts there.',
     load: async () => (await import('./migrate.ts')).migrate,
   })
     .argument(...VM)
     .option('--to <host>', 'the new host (default: the best one)')
-    .addOption(wait('the VM runs on its new host'))
     .option('--together', 'also move the VMs that this one must stay near (--near)')
     .addOption(new Option('--cancel', 'cancel a move; the VM stays on its host').conflicts(['to', 'together']));
   add({
     name: 'place',
     description: 'assign a pending VM to a host',
+    work: { until: 'the guest has booted' },
     examples: ['n3xctl vm place web --host n1'],
     load: async () => (await import('./place.ts')).place,
   })
@@ -285,23 +291,25 @@ function addPlacement(add: AddVerb): void {
     .requiredOption('--host <host>', 'name of the host');
 }
 
-function addSets(add: AddVerb): void {
-  add({
-    name: 'sets',
+function addSets(add: AddVerb, addToSets: AddVerb): void {
+  addToSets({
+    name: 'list',
+    isDefault: true,
     description: 'list the sets of VMs',
-    examples: ['n3xctl vm sets'],
+    examples: ['n3xctl vm sets list'],
     load: async () => (await import('./sets.ts')).sets,
   });
   add({
     name: 'scale',
     description: 'change the number of VMs in a set',
+    destructive: true,
+    work: { until: 'all VMs are ready' },
     examples: ['n3xctl vm scale web --replicas 5 --wait'],
     notes: 'With fewer VMs, those with the highest numbers are deleted.',
     load: async () => (await import('./sets.ts')).scale,
   })
     .argument('<set>', 'name of the set')
-    .requiredOption('--replicas <n>', 'number of VMs, 0 to 256')
-    .addOption(wait('all VMs are ready'));
+    .requiredOption('--replicas <n>', 'number of VMs, 0 to 256');
 }
 
 function addAdoption(add: AddVerb): void {
@@ -322,6 +330,7 @@ MicroVMs in the NixOS configuration of the host cannot be adopted.`,
   add({
     name: 'release',
     description: 'stop managing a VM; its process keeps running',
+    destructive: true,
     examples: ['n3xctl vm release web'],
     load: async () => (await import('./adopt.ts')).release,
   }).argument(...VM);

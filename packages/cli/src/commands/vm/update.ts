@@ -15,7 +15,7 @@ import { findEither, showSet, showVm } from './vm-or-set.ts';
 /** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmChangeFlags, SetFlags {
   readonly rebuild?: true;
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 /** Times that a change is made again on what somebody else has changed meanwhile. */
@@ -112,7 +112,7 @@ export async function update(context: Context, args: readonly string[], options:
 export async function edit(
   context: Context,
   args: readonly string[],
-  options: { readonly wait?: true },
+  options: { readonly wait?: boolean },
 ): Promise<void> {
   const name = args[0] ?? '';
   const { editSpec } = await import('./edit-spec.ts');

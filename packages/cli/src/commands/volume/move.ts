@@ -9,7 +9,7 @@ import { waitForVolume } from '../../wait/volume-wait.ts';
 export interface MoveFlags {
   readonly to?: string;
   readonly cancel?: true;
-  readonly wait?: true;
+  readonly wait?: boolean;
 }
 
 async function show(context: Context, answer: RouteResult<'moveVolume'>, ref: string, done: string): Promise<void> {

@@ -66,7 +66,7 @@ async function measuredHosts(context: Context, host: string | undefined): Promis
   }
 }
 
-/** `volume pools`. */
+/** `volume pool list`. */
 export async function pools(
   context: Context,
   _args: readonly string[],

@@ -1,21 +1,15 @@
 /** The verbs of snapshots. */
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import { verbsOf, YES } from '../verb.ts';
 
 /** The argument that names a volume. */
 export const VOLUME = ['<volume>', 'VM/NAME, VM-NAME, the uid of the volume, or its name if it is unique'] as const;
 
-/** Adds `--wait`, which is the default, and `--no-wait`. */
-export function withWaiting(command: Command, goal: string): Command {
-  return command.addOption(new Option('--wait').hideHelp()).option('--no-wait', `do not wait until ${goal}`);
-}
-
-/** Adds the flags of the verbs that take a snapshot. */
-export function withSnapshotFlags(command: Command): Command {
-  command.option('--quiesce', 'ask the guest to flush and freeze its file systems first');
-  return withWaiting(command, 'the host has taken the snapshot');
-}
+/** The work of the verbs that take a snapshot. */
+export const SNAPSHOT_TAKEN = { until: 'the host has taken the snapshot', waits: true } as const;
+/** Their flag for a consistent snapshot. */
+export const QUIESCE = ['--quiesce', 'ask the guest to flush and freeze its file systems first'] as const;
 
 function withSnapshot(command: Command): Command {
   return command
@@ -27,29 +21,29 @@ function withSnapshot(command: Command): Command {
 /** Adds `snapshot` and its verbs to the noun `volume`. */
 export function addSnapshots(volume: Command, terminal: Terminal): void {
   const add = verbsOf(volume.command('snapshot').description('take, list, restore and delete snapshots'), terminal);
-  withSnapshotFlags(
-    add({
-      name: 'create',
-      description: 'take a snapshot of a volume',
-      examples: ['n3xctl volume snapshot create web-data before-upgrade'],
-      notes: `A snapshot of a running VM has what a power cut would have left. "n3xctl volume pools" shows where that works.
+  add({
+    name: 'create',
+    description: 'take a snapshot of a volume',
+    work: SNAPSHOT_TAKEN,
+    examples: ['n3xctl volume snapshot create web-data before-upgrade'],
+    notes: `A snapshot of a running VM has what a power cut would have left. "n3xctl volume pool list" shows where that works.
 "n3xctl vm snapshot" takes all volumes of a VM at one moment.`,
-      load: async () => (await import('./snapshots.ts')).create,
-    })
-      .argument(...VOLUME)
-      .argument('[name]', 'name of the snapshot (default: its id)'),
-  );
+    load: async () => (await import('./snapshots.ts')).create,
+  })
+    .argument(...VOLUME)
+    .argument('[name]', 'name of the snapshot (default: its id)')
+    .option(...QUIESCE);
   add({
     name: 'list',
     description: 'list the snapshots of the project, or of one volume',
-    examples: ['n3xctl volume snapshot list', 'n3xctl volume snapshot list web-data --all --watch'],
+    examples: ['n3xctl volume snapshot list', 'n3xctl volume snapshot list web-data --all --follow'],
     load: async () => (await import('./snapshots.ts')).list,
   })
     .argument('[volume]', VOLUME[1])
     .option('--vm <vm>', 'only the snapshots of this VM')
     .option('--all', 'also list replicas, and the snapshots for moves and backups')
     .option('-A, --all-projects', 'list the snapshots of all projects, also when one is selected')
-    .option('--watch', 'keep printing each change');
+    .option('-f, --follow', 'keep printing each change');
   withSnapshot(
     add({
       name: 'show',
@@ -58,28 +52,28 @@ export function addSnapshots(volume: Command, terminal: Terminal): void {
       load: async () => (await import('./snapshots.ts')).show,
     }),
   );
-  withWaiting(
-    withSnapshot(
-      add({
-        name: 'restore',
-        description: 'put a volume back to a snapshot, or make a new volume from one',
-        examples: [
-          'n3xctl volume snapshot restore web-data before-upgrade',
-          'n3xctl volume snapshot restore web-data before-upgrade --as old-data',
-        ],
-        notes: 'Nothing is overwritten: the present volume is kept, detached. Without --as, its VM must be stopped.',
-        load: async () => (await import('./restore.ts')).restore,
-      }),
-    ).option('--as <new>', 'make a new, detached volume with this name, and leave the VM as it is'),
-    'the host has made the volume',
-  );
+  withSnapshot(
+    add({
+      name: 'restore',
+      description: 'put a volume back to a snapshot, or make a new volume from one',
+      destructive: true,
+      work: { until: 'the host has made the volume', waits: true },
+      examples: [
+        'n3xctl volume snapshot restore web-data before-upgrade',
+        'n3xctl volume snapshot restore web-data before-upgrade --as old-data',
+      ],
+      notes: 'Nothing is overwritten: the present volume is kept, detached. Without --as, its VM must be stopped.',
+      load: async () => (await import('./restore.ts')).restore,
+    }),
+  ).option('--as <new>', 'make a new, detached volume with this name, and leave the VM as it is');
   withSnapshot(
     add({
       name: 'delete',
       description: 'delete a snapshot',
+      destructive: true,
       examples: ['n3xctl volume snapshot delete web-data before-upgrade', 'n3xctl volume snapshot delete s1042 --yes'],
       notes: 'A snapshot of several volumes is deleted for all of them. On a terminal it asks first.',
       load: async () => (await import('./snapshots.ts')).remove,
     }),
-  ).option('--yes', 'do not ask');
+  ).option(...YES);
 }

@@ -1,4 +1,4 @@
-/** `volume snapshot list --watch`. */
+/** `volume snapshot list --follow`. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';

@@ -122,7 +122,7 @@ t.test('a project has its own volumes and snapshots, and a watch prints their ch
     t.equal((await ctl(`volume show ${ref} --project shop -q`)).stdout, `${own}\n`, ref);
   t.equal((await ctl('volume list --project shop -q')).stdout, `${own}\n`);
   const interrupt = new AbortController();
-  const watching = startCli(words('volume snapshot list --project shop --watch'), { interrupted: interrupt.signal });
+  const watching = startCli(words('volume snapshot list --project shop --follow'), { interrupted: interrupt.signal });
   const printed = async (text: string) => {
     while (!watching.output().stdout.includes(text)) await sleep(10);
   };
@@ -151,10 +151,10 @@ t.test('settings, growth and pools', async (t) => {
   t.match((await answered('volume grow web-data +36M', grown)).stdout, 'grown from 64M to 100M');
   t.match((await ctl('vm show web')).stdout, /Volume data: +100M/);
   t.match(
-    (await ctl('volume pools --host n1')).stdout,
+    (await ctl('volume pool list --host n1')).stdout,
     /\nn1 +default +xfs +1G +100M +924M +512M +instant +changes +-\n$/,
   );
-  t.match((await ctl('volume pools')).stdout, /SIZE +ASSIGNED +UNASSIGNED +FREE /);
+  t.match((await ctl('volume pool list')).stdout, /SIZE +ASSIGNED +UNASSIGNED +FREE /);
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
   t.match((await ctl('host show n1')).stdout, /100M assigned, 0M reserved, 924M unassigned of 1G/);
   t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
@@ -192,8 +192,8 @@ t.test('a failover says what it would lose, and waits for consent', async (t) =>
   t.match((await ctl('volume list')).stdout, /\d+s old on n2 \(problem\)/);
   t.match((await ctl('vm failover web --accept-loss')).stderr, /its host n1 is up/);
   lab.must({ type: 'hostReachable', hostId: 1, reachable: false });
-  t.match((await ctl('host remove n1')).stderr, /"n3xctl vm failover" continues them: web/);
-  t.match((await ctl('host remove n2 --force')).stderr, /lose the replica on it: web/);
+  t.match((await ctl('host delete n1')).stderr, /"n3xctl vm failover" continues them: web/);
+  t.match((await ctl('host delete n2 --force')).stderr, /lose the replica on it: web/);
   lab.must({ type: 'vmFailover', ...data.placed('web'), term: 1 });
   const asked = await ctl('vm failover web');
   t.match(

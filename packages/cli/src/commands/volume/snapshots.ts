@@ -61,7 +61,7 @@ export interface ListFlags {
   readonly vm?: string;
   readonly all?: true;
   readonly allProjects?: true;
-  readonly watch?: true;
+  readonly follow?: true;
 }
 
 /** `volume snapshot list [VOLUME]`. */
@@ -76,7 +76,7 @@ export async function list(context: Context, [volume]: readonly string[], flags:
     );
     return { ...answer, items };
   };
-  if (flags.watch === true) return await (await import('./snapshot-watch.ts')).watchSnapshots(context, read);
+  if (flags.follow === true) return await (await import('./snapshot-watch.ts')).watchSnapshots(context, read);
   await showList(context, await read(), { name: ({ id }) => id, table: snapshotTable });
 }
 

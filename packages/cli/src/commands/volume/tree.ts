@@ -1,8 +1,8 @@
 /** The verbs of volumes. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf } from '../verb.ts';
-import { addSnapshots, VOLUME, withWaiting } from './snapshot-tree.ts';
+import { type AddVerb, verbsOf, YES } from '../verb.ts';
+import { addSnapshots, VOLUME } from './snapshot-tree.ts';
 
 /** Adds the noun. */
 export function addVolumes(program: Command, terminal: Terminal): void {
@@ -30,40 +30,41 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     .argument('<new>', 'NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, keep');
   addAttach(add);
   addSettings(add);
+  addPools(verbsOf(volume.command('pool').alias('pools').description('list the pools of the hosts'), terminal));
   addSnapshots(volume, terminal);
   add({
     name: 'move',
     description: 'move a detached volume to another host',
+    work: { until: 'the volume has moved' },
     examples: ['n3xctl volume move v5-0 --to n2 --wait', 'n3xctl volume move v5-0 --cancel'],
     notes: 'The volumes of a VM move with it: "n3xctl vm migrate".',
     load: async () => (await import('./move.ts')).move,
   })
     .argument(...VOLUME)
     .option('--to <host>', 'the new host')
-    .option('--wait', 'wait until the volume has moved')
     .addOption(new Option('--cancel', 'cancel a move; the volume stays on its host').conflicts('to'));
   add({
     name: 'delete',
     description: 'delete a detached volume and its data',
+    destructive: true,
+    work: { until: 'its host has deleted the data' },
     examples: ['n3xctl volume delete v5-0'],
     load: async () => (await import('./verbs.ts')).remove,
   })
     .argument(...VOLUME)
-    .option('--yes', 'do not ask');
+    .option(...YES);
 }
 
 function addSettings(add: AddVerb): void {
-  withWaiting(
-    add({
-      name: 'grow',
-      description: 'make a volume larger',
-      examples: ['n3xctl volume grow web-data 50G', 'n3xctl volume grow web-data +10G'],
-      load: async () => (await import('./settings.ts')).grow,
-    })
-      .argument(...VOLUME)
-      .argument('<size>', 'the new size, or +SIZE to add that much'),
-    'the host has enlarged the image',
-  );
+  add({
+    name: 'grow',
+    description: 'make a volume larger',
+    work: { until: 'the host has enlarged the image', waits: true },
+    examples: ['n3xctl volume grow web-data 50G', 'n3xctl volume grow web-data +10G'],
+    load: async () => (await import('./settings.ts')).grow,
+  })
+    .argument(...VOLUME)
+    .argument('<size>', 'the new size, or +SIZE to add that much');
   add({
     name: 'set',
     description: 'change the replicas or the scheduled snapshots of a volume',
@@ -83,10 +84,14 @@ The value "default" removes a setting. A replica always has all volumes of the V
   })
     .argument(...VOLUME)
     .argument('<setting...>', 'KEY=VALUE');
+}
+
+function addPools(add: AddVerb): void {
   add({
-    name: 'pools',
+    name: 'list',
+    isDefault: true,
     description: 'list the pools of all hosts, and what each can do',
-    examples: ['n3xctl volume pools', 'n3xctl volume pools --host n1 -o wide'],
+    examples: ['n3xctl volume pool list', 'n3xctl volume pool list --host n1 -o wide'],
     notes:
       'ASSIGNED adds up the sizes of volumes and replicas. Snapshots and other files can fill the disk before that.',
     load: async () => (await import('./settings.ts')).pools,
@@ -107,6 +112,7 @@ function addAttach(add: AddVerb): void {
   add({
     name: 'detach',
     description: 'detach a volume from its stopped VM, and keep its data',
+    destructive: true,
     examples: ['n3xctl volume detach db.data'],
     load: async () => (await import('./attach.ts')).detach,
   }).argument(...VOLUME);

@@ -3,6 +3,7 @@ import type { VolumeView } from '@n3x/core/api/volume-routes';
 import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { volumeDetails, volumeTable } from '../../output/volume-text.ts';
+import { waitUntilGone } from '../../wait/gone-wait.ts';
 import { showList } from '../listing.ts';
 import { findStale } from '../stale-lookup.ts';
 import { projectOfVolume, volumeAmong } from './reference.ts';
@@ -59,7 +60,11 @@ function dataText(volume: VolumeView): string {
 }
 
 /** `volume delete VOLUME`. */
-export async function remove(context: Context, args: readonly string[], flags: ConsentFlags): Promise<void> {
+export async function remove(
+  context: Context,
+  args: readonly string[],
+  flags: ConsentFlags & { readonly wait?: boolean },
+): Promise<void> {
   context.refuseStale();
   const ref = args[0] ?? '';
   const query = { consistency: 'linearizable' } as const;
@@ -72,6 +77,7 @@ export async function remove(context: Context, args: readonly string[], flags: C
   if (volume.vm === null) await agree(context.terminal, `Deleting ${dataText(volume)}.`, uid, flags.yes === true);
   const deadline = context.requestDeadline();
   const answer = await context.client.call('deleteVolume', { deadline, params: { ref: uid } });
-  const text = () => `volume ${uid}: ${answer.changed ? 'delete requested' : 'unchanged'}\n`;
+  if (flags.wait) await waitUntilGone(context, 'volume', uid);
+  const text = () => `volume ${uid}: ${flags.wait ? 'deleted' : answer.changed ? 'delete requested' : 'unchanged'}\n`;
   await context.show({ uid, ...answer }, { names: [uid], text });
 }

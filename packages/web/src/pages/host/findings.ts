@@ -100,7 +100,7 @@ export function Leftovers({ name }: { name: string }): View {
             { head: 'What', look: 'prose', cell: (one) => [code(one.what), box('dim', one.why)] },
           ],
         }),
-        items.length > 0 && box('remark', command(ctl('host orphans clean', name))),
+        items.length > 0 && box('remark', command(ctl('host orphans delete', name))),
       ]),
     ),
   ];

@@ -1,0 +1,48 @@
+/** The words that n3xctl accepts beside the preferred ones. Help and completion leave them out. */
+import { EventEmitter } from 'node:events';
+import { type Command, Option } from 'commander';
+
+/** The word for each common action, and the other words that work wherever it does. */
+export const WORDS = {
+  create: ['add', 'new'],
+  list: ['ls'],
+  show: ['status', 'info', 'inspect', 'describe'],
+  set: ['update'],
+  delete: ['remove', 'rm', 'del'],
+  move: ['migrate', 'mv'],
+  copy: ['cp'],
+  logs: ['log'],
+} as const;
+/** A common action. */
+export type Action = keyof typeof WORDS;
+
+const GROUPS = new Map<string, readonly string[]>(Object.entries(WORDS));
+
+/** All other words for a verb with this name. */
+export function otherWords(name: string, action: string = name): string[] {
+  return [action, ...(GROUPS.get(action) ?? [])].filter((word) => word !== name);
+}
+
+/** The command below `parent` that a word stands for. */
+export function commandNamed(parent: Command, word: string): Command | undefined {
+  return parent.commands.find((one) => one.name() === word || one.aliases().includes(word));
+}
+
+/** Accepts a hidden flag in place of the flag `--now`, which may belong to a command above. Without `now` it has no effect. */
+export function acceptFlag(command: Command, flags: string, now?: string, value?: string): Command {
+  const option = new Option(flags).hideHelp();
+  const event = `option:${option.name()}`;
+  // Handlers must see only the preferred flag, so the hidden one stores no value of its own.
+  events(command.addOption(option)).removeAllListeners(event);
+  return command.on(event, (given?: string) => {
+    for (let at: Command | null = command; at !== null && now !== undefined; at = at.parent) {
+      if (events(at).emit(`option:${now}`, value ?? given)) return;
+    }
+  });
+}
+
+/** Commander's types hide that a command emits events. */
+function events(command: Command): EventEmitter {
+  if (command instanceof EventEmitter) return command;
+  throw new TypeError('a command of commander emits no events');
+}
