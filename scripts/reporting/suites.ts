@@ -35,6 +35,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   scripts: ['gate', 'light'],
   tests: ['system', 'light'],
   'tests/architecture': ['gate', 'light'],
+  'tests/bench': ['gate', 'light'],
   'tests/compatibility': ['gate', 'heavy'],
   'tests/e2e': ['system', 'heavy'],
   'tests/e2e/gate': ['gate', 'heavy'],

@@ -1,10 +1,13 @@
 /**
  * The benchmarks, by hand: `npm run bench`. Prints a table to standard error and JSON to standard output.
  * Three hosts on this machine, real processes, disks and sockets; `--only NAME` runs one part.
+ * `--write` also puts each result into docs/measurements.md.
  */
-import { readFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
+import { execFileSync } from 'node:child_process';
+import { availableParallelism, cpus } from 'node:os';
 import { parseArgs } from 'node:util';
+import { describeError } from '@n3x/core/base/errors';
+import { ROOT } from '../architecture/sources.ts';
 import { Cluster } from '../e2e/cluster.ts';
 import { benchAccess } from './access.ts';
 import { benchApply } from './apply.ts';
@@ -12,19 +15,25 @@ import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCreate } from './create.ts';
 import { benchFailover } from './failover.ts';
+import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
+import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
 import { benchList } from './list.ts';
+import { machineText, restingLoad } from './machine.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
 import { benchNames } from './names.ts';
 import { benchNetworks } from './networks.ts';
+import { FILES, LOAD_MAX, record } from './page.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchReplicas } from './replicas.ts';
+import { isPart, type Part, SECTIONS } from './sections.ts';
 import { benchSimulator } from './simulator.ts';
 import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
+import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTraces } from './traces.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
@@ -39,7 +48,7 @@ function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise
   };
 }
 
-const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
+const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   access: benchAccess,
   apply: onCluster(benchApply),
   memory: onCluster(benchMemory),
@@ -47,6 +56,8 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   commits: benchCommits,
   copying: benchCopying,
   failover: benchFailover,
+  faults: benchFaults,
+  forecasts: benchForecasts,
   idle: benchIdle,
   list: onCluster(benchList),
   metrics: benchMetrics,
@@ -61,22 +72,62 @@ const PARTS: Readonly<Record<string, () => Promise<Figure[]>>> = {
   traces: benchTraces,
 };
 
-const { values } = parseArgs({ options: { only: { type: 'string', multiple: true } } });
-const wanted = values.only ?? Object.keys(PARTS);
-const figures: Figure[] = [];
-for (const name of wanted) {
-  const part = PARTS[name];
-  if (part === undefined) throw new Error(`unknown benchmark "${name}": choose ${Object.keys(PARTS).join(', ')}`);
-  process.stderr.write(`${name}...\n`);
-  figures.push(...(await part()));
+/** Ends the program before anything is measured. */
+function refuse(message: string): never {
+  process.stderr.write(`bench: ${message}\n`);
+  process.exit(2);
 }
-const cpu = /model name\s*: (.*)/.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1] ?? 'unknown';
-const width = Math.max(...figures.map((figure) => figure.name.length));
-for (const { name, value, unit, aim } of figures) {
-  process.stderr.write(
-    `${name.padEnd(width)}  ${String(value).padStart(10)} ${unit.padEnd(4)} ${aim === undefined ? '' : `aim: ${aim}`}\n`,
-  );
+
+const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim();
+const needsEtcd = (part: Part) => 'needsEtcd' in SECTIONS[part];
+
+/** Runs a part, and prints its figures. */
+async function measure(part: Part): Promise<Figure[]> {
+  process.stderr.write(`${part}...\n`);
+  const figures = await PARTS[part]();
+  const width = Math.max(...figures.map((figure) => figure.name.length));
+  for (const { name, value, unit, aim } of figures) {
+    process.stderr.write(
+      `${name.padEnd(width)}  ${String(value).padStart(10)} ${unit.padEnd(4)} ${aim === undefined ? '' : `aim: ${aim}`}\n`,
+    );
+  }
+  return figures;
 }
-process.stdout.write(
-  `${JSON.stringify({ machine: { cpu, cores: availableParallelism(), node: process.version }, figures }, null, 2)}\n`,
+
+/** Runs a part on a quiet machine, and writes its section. */
+async function measureAndRecord(part: Part): Promise<Figure[]> {
+  const commit = git('rev-parse', '--short=8', 'HEAD');
+  const before = await restingLoad();
+  if (before > LOAD_MAX) refuse(`the load before ${part} is ${before}, above ${LOAD_MAX}: stop other programs`);
+  const began = performance.now();
+  const figures = await measure(part);
+  const seconds = Math.round((performance.now() - began) / 1_000);
+  const machine = machineText() + (needsEtcd(part) ? `, etcd ${etcdVersion()}` : '');
+  record(ROOT, part, { commit, machine, load: Math.max(before, await restingLoad()), seconds, figures });
+  process.stderr.write(`${part} took ${seconds} s, and is in ${FILES.page}\n`);
+  return figures;
+}
+
+const { values } = parseArgs({ options: { only: { type: 'string', multiple: true }, write: { type: 'boolean' } } });
+const wanted = (values.only ?? Object.keys(PARTS)).map((name) =>
+  isPart(name) ? name : refuse(`there is no part "${name}": choose from ${Object.keys(PARTS).join(', ')}`),
 );
+if (values.write) {
+  const changed = git('diff', '--name-only', 'HEAD', '--', 'packages', 'scripts', 'tests', `:!${FILES.data}`);
+  if (changed !== '') refuse(`the page names a commit, so commit ${changed.split('\n', 1)} first`);
+  const shortened = Object.keys(process.env).find((name) => /^(N3X_)?BENCH_/.test(name));
+  if (shortened !== undefined) refuse(`the page describes whole runs, so unset ${shortened}`);
+  if (wanted.some(needsEtcd) && etcdVersion() === undefined) refuse("etcd is not on PATH: Debian's etcd-server has it");
+}
+const figures: Figure[] = [];
+for (const part of wanted) {
+  try {
+    figures.push(...(await (values.write ? measureAndRecord : measure)(part)));
+  } catch (error) {
+    // The other parts are still worth their time.
+    process.stderr.write(`bench: ${part} has failed: ${describeError(error)}\n`);
+    process.exitCode = 1;
+  }
+}
+const machine = { cpu: cpus()[0]?.model, cores: availableParallelism(), node: process.version };
+process.stdout.write(`${JSON.stringify({ machine, figures }, null, 2)}\n`);

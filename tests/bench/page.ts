@@ -1,0 +1,88 @@
+/** Writes docs/measurements.md from the results in measurements.json. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Figure } from './figure.ts';
+import { type Part, SECTIONS, type Section } from './sections.ts';
+
+/** One run of a part. */
+export interface Result {
+  readonly commit: string;
+  readonly machine: string;
+  /** The cores that other programs kept busy. */
+  readonly load: string;
+  /** How long the run took. */
+  readonly seconds?: number;
+  readonly figures: readonly Figure[];
+}
+
+/** The last result of each part. */
+export type Results = Readonly<Partial<Record<string, Result>>>;
+
+/** The page and its data, from the root of the repository. */
+export const FILES = { page: 'docs/measurements.md', data: 'tests/bench/measurements.json' } as const;
+/** The highest load at which a result is written. */
+export const LOAD_MAX = 0.25;
+
+const HEAD = `# Measurements
+
+<!-- Generated from ${FILES.data} and tests/bench/sections.ts. -->
+
+\`npm run bench -- --write\` measures all parts and writes this page. With \`--only PART\` it replaces one section. It needs
+root on Debian, and \`etcd\` on \`PATH\`. Without \`--write\` it only prints. \`${FILES.data}\` has more figures.
+
+*Load* is the number of cores that other programs kept busy. The command writes nothing if the load before or after a part
+is above ${LOAD_MAX}. In a section with a higher load, compare figures only with each other.
+`;
+
+function valueText({ value, unit, aim }: Figure): string {
+  const number = value.toLocaleString('en-US');
+  const text = /^1?\/s$/.test(unit) ? `${number}/s` : `${number} ${unit}`.trim();
+  return aim === undefined ? text : `${text} (aim: ${aim})`;
+}
+
+/** A figure whose name continues the name before it, such as "writes, p99", joins that row. */
+function rowsOf(figures: readonly Figure[]): string[] {
+  const rows: { name: string; values: string[] }[] = [];
+  for (const figure of figures) {
+    const row = rows.at(-1);
+    const detail = row && figure.name.startsWith(row.name) && /^[,:] (.+)/.exec(figure.name.slice(row.name.length));
+    if (detail) row.values.push(`${detail[1]}: ${valueText(figure)}`);
+    else rows.push({ name: figure.name, values: [valueText(figure)] });
+  }
+  return rows.map(({ name, values }) => `| ${name} | ${values.join('; ')} |`);
+}
+
+function sectionText(part: string, { title, about, hidden }: Section, result: Result | undefined): string {
+  const command = `\`npm run bench -- --only ${part}\``;
+  if (result === undefined) return `## ${title}\n\n${about}\n\n${command} has no recorded result.\n`;
+  const { commit, machine, load, figures } = result;
+  const rows = rowsOf(figures.filter(({ name }) => hidden?.test(name) !== true));
+  const table = ['| | |', '|---|---|', ...rows].join('\n');
+  return `## ${title}\n\n${about}\n\n${table}\n\n${command} · ${machine} · load ${load} · commit ${commit}\n`;
+}
+
+/** The whole page. */
+export function pageOf(results: Results): string {
+  const sections = Object.entries(SECTIONS).map(([part, section]) => sectionText(part, section, results[part]));
+  return [HEAD, ...sections].join('\n');
+}
+
+/** The results in the repository at `root`. */
+export function readResults(root: string): Results {
+  return JSON.parse(readFileSync(join(root, FILES.data), 'utf8'));
+}
+
+/** Replaces the result of one part in both files. Throws, and writes nothing, if it is not fit for the page. */
+export function record(root: string, part: Part, result: Omit<Result, 'load'> & { readonly load: number }): void {
+  if (!(result.load <= LOAD_MAX))
+    throw new Error(`the load was ${result.load}, above ${LOAD_MAX}: stop other programs`);
+  const broken = result.figures.find(({ value }) => !Number.isFinite(value));
+  if (broken !== undefined || result.figures.length === 0) throw new Error(`no value for ${broken?.name ?? part}`);
+  const results = { ...readResults(root), [part]: { ...result, load: String(result.load) } };
+  // One line for each figure.
+  const json = JSON.stringify(results, null, 2).replace(/\{\s+"name"[\s\S]*?\n {6}\}/g, (one) =>
+    one.replace(/\n\s+/g, ' '),
+  );
+  writeFileSync(join(root, FILES.data), `${json}\n`);
+  writeFileSync(join(root, FILES.page), pageOf(results));
+}

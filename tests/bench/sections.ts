@@ -1,0 +1,113 @@
+/** The parts of the benchmarks, as docs/measurements.md describes them, and in its order. */
+
+/** The section of one part. */
+export interface Section {
+  readonly title: string;
+  /** What is measured. It has no result. */
+  readonly about: string;
+  /** Figures that only the data file has. */
+  readonly hidden?: RegExp;
+  /** Set if the part compares n3x with etcd. */
+  readonly needsEtcd?: true;
+}
+
+/** All sections, by the name of their part. */
+export const SECTIONS = {
+  faults: {
+    title: 'Failover of VMs',
+    about: 'Rounds of [the fault test with real processes](lab.md#the-fault-test-with-real-processes), with three VMs.',
+  },
+  standby: {
+    title: 'Failover to a standby host',
+    about: "One power cut in a lab of three containers. The VM's flake takes a minute to build, and is gone.",
+  },
+  failover: {
+    title: 'Loss of the leader, compared with etcd',
+    about: 'The leader of three members is killed five times, during 200 writes per second.',
+    hidden: /waited over/,
+    needsEtcd: true,
+  },
+  commits: {
+    title: 'Writes and reads, compared with etcd',
+    about: 'Three members on one machine, values of 256 bytes, every commit synced. Medians of three.',
+    hidden: /at (16|256) in flight(?!, failed)|processor time/,
+    needsEtcd: true,
+  },
+  create: {
+    title: 'Creating a VM',
+    about: 'The tiny guest, whose runner or template Nix has built before. Medians of seven.',
+    hidden: /in times of/,
+  },
+  apply: { title: 'Applying a file', about: 'The largest collection of stopped VMs. Medians of five.' },
+  list: {
+    title: 'n3xctl',
+    about: 'The installed n3xctl, in a cluster with 10,000 VMs. Medians of seven.',
+    hidden: / -q|^cat /,
+  },
+  memory: {
+    title: 'Memory',
+    about:
+      "A cluster of three, after a minute without work. Resident memory includes Node's program file, which all Node processes share. Linux counts more of that file if it has read it as a whole, as for a backup.",
+    hidden: /to an empty|n[23]'s own/,
+  },
+  idle: {
+    title: 'Idle hosts',
+    about: 'The cost of idle hosts for their leader. Simulated hosts have no sockets, encryption or disks.',
+    hidden: /^10 simulated|received|messages/,
+  },
+  placement: {
+    title: 'Placement',
+    about: 'Passes over 1,000 pending VMs on one core, in placements per second of processor time. Medians of five.',
+    hidden: /^1000 hosts| (0|10000) VMs placed/,
+  },
+  placing: {
+    title: 'Placement through Raft',
+    about: 'Three n3xd with builds that never end, seen by a client that watches a follower.',
+    // The writes are only its yardstick here. `commits` measures them.
+    hidden: /^1000 plain writes|per second/,
+  },
+  access: {
+    title: 'Permissions',
+    about: 'A member of one project reads and annotates a VM, compared with root on the socket. Short rounds.',
+    hidden: /(reads|writes), (?!member over TLS, against root)|invitations/,
+  },
+  networks: {
+    title: 'Networks of VMs',
+    about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
+  },
+  names: { title: 'Names of VMs', about: 'DNS in a lab of three containers. Medians of seven.' },
+  copying: {
+    title: 'Copies of volumes',
+    about:
+      'An image goes between two processes over loopback. rsync does not encrypt. The ping uses the connection of the heartbeats.',
+    hidden: /by chunks|^cp |^rsync |p50|^resident/,
+  },
+  replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
+  snapshots: {
+    title: 'Snapshots',
+    about: 'Fragmented images in loop files, compared with `cp --reflink=always` and `sync`.',
+    hidden: /of 10000? fragments|relative to that/,
+  },
+  metrics: {
+    title: 'Metrics',
+    about: "Scrapes of a leader with 200 VMs, in processor time of the loop's thread. Medians of 15.",
+    hidden: /longest turn, median|, (with|and) |^prom-client/,
+  },
+  traces: { title: 'Traces', about: 'Three clusters take turns at the same writes.', hidden: /per write|off: against/ },
+  forecasts: {
+    title: 'Forecasts',
+    about:
+      '`whatif host X dies` in 200 simulated clusters of 2 to 7 hosts, compared with that loss. `n3x-sim forecasts` prints each miss.',
+  },
+  simulator: {
+    title: 'Simulator',
+    about: 'One thread with all checkers.',
+    hidden: /least|most|wall clock|processor time|at (50|75) %/,
+  },
+} as const satisfies Record<string, Section>;
+
+/** The name of a part. */
+export type Part = keyof typeof SECTIONS;
+
+/** Whether a name is a part. */
+export const isPart = (name: string): name is Part => Object.hasOwn(SECTIONS, name);
