@@ -48,6 +48,7 @@ t.test('the search puts the right page first', async (t) => {
   const wanted = {
     'restore a VM': 'docs/operations/backups.md',
     'how do I restore VMs?': 'docs/operations/backups.md',
+    experimental: 'docs/status.md',
     snapshot: 'docs/operations/snapshots.md',
     snapsh: 'docs/operations/snapshots.md',
     failover: 'docs/operations/failover.md',

@@ -39,7 +39,7 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    ...{ name: 'illness-by-the-wall-clock', summary: 'how long a guest is ill is told by the wall clock', ...COMMON },
+    ...{ name: 'illness-by-the-wall-clock', summary: 'the wall clock tells how long a guest is unhealthy', ...COMMON },
     rewrites: [
       {
         find: 'this.#agent.observed(input.vms, this.#nowMs);',

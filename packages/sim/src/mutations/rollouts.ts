@@ -184,7 +184,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    ...{ name: 'rollout-slot-freed-early', summary: 'a host gives its slot back before it is through', ...COMMON },
+    ...{ name: 'rollout-slot-freed-early', summary: 'a host gives its slot back before it has finished', ...COMMON },
     workload: 'slots',
     rewrites: [
       {
