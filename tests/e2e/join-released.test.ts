@@ -6,7 +6,7 @@ import { ReleasedBuild } from './released.ts';
 const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
 const [old, fresh] = [cluster.host(0), cluster.host(1)];
-old.program = (await ReleasedBuild.unpack(cluster.directory)).n3xd;
+old.program = (await ReleasedBuild.unpack('66b8f75', cluster.directory)).n3xd;
 
 await t.test('the released build accepts what this one says about its host', async (t) => {
   await Promise.all([old.start(), fresh.start()]);

@@ -1,7 +1,7 @@
-/** Every verb of the released n3xctl that changes or shows the cluster, in an order in which each one succeeds. */
-import { join } from 'node:path';
+/** Verbs of the released builds that change or show the cluster, in an order in which each one succeeds. */
+import { mkdir, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import type { Host } from './cluster.ts';
-import type { ReleasedBuild } from './released.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
@@ -9,23 +9,31 @@ const WAIT = ['--wait', '--timeout', '150s'];
 
 /** Parameters of {@link useVerbs}. */
 export interface VerbsOptions {
-  readonly released: ReleasedBuild;
+  /** Runs an n3xctl against `host`. */
+  readonly n3xctl: Host['ctl'];
   /** The host that answers. */
   readonly host: Host;
   /** Another host, without VMs that matter. */
   readonly other: Host;
-  /** A directory for files. */
+  /** A directory for files, which is created. */
   readonly directory: string;
 }
 
-/** Uses the verbs. Returns the failed commands with their errors. */
-export async function useVerbs({ released, host, other, directory }: VerbsOptions): Promise<readonly string[]> {
+/** A function that runs a command and returns its output, and the list of the commands that have failed. */
+function recorded(n3xctl: Host['ctl']) {
   const failures: string[] = [];
   const run = async (...args: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await released.ctl(host, args, { timeoutMs: BOOT_MS });
+    const { code, stdout, stderr } = await n3xctl(args, { timeoutMs: BOOT_MS });
     if (code !== 0) failures.push(`n3xctl ${args.join(' ')}: exit ${code}: ${stderr}`);
     return stdout.trim();
   };
+  return { run, failures };
+}
+
+/** Uses every verb of 66b8f75. Returns the failed commands with their errors. */
+export async function useVerbs({ n3xctl, host, other, directory }: VerbsOptions): Promise<readonly string[]> {
+  const { run, failures } = recorded(n3xctl);
+  await mkdir(directory, { recursive: true });
   const json = async <T>(...args: string[]): Promise<T> => JSON.parse((await run(...args, '-o', 'json')) || '{}') as T;
 
   const clusterAndHosts = async (): Promise<void> => {
@@ -106,4 +114,36 @@ export async function useVerbs({ released, host, other, directory }: VerbsOption
 
   await Promise.all([clusterAndHosts(), objects(), vms(), sets()]);
   return failures;
+}
+
+/** Uses those verbs, and then the main ones that b6bebde5 has added. Each run has its own names. */
+export async function useLaterVerbs(options: VerbsOptions): Promise<readonly string[]> {
+  const earlier = await useVerbs(options);
+  const { run, failures } = recorded(options.n3xctl);
+  const { directory, host } = options;
+  const name = basename(directory);
+  await writeFile(join(directory, 'key'), 'protects nothing', { mode: 0o600 });
+  const lines = [
+    `secret set ${name} --random`,
+    `secret get ${name}`,
+    'secret list',
+    `user create ${name}`,
+    'user list',
+    `vm create ${name} --memory 96M --ready process --host ${host.name} --volume data:8M ${WAIT.join(' ')}`,
+    `vm stop ${name} ${WAIT.join(' ')}`,
+    `vm snapshot ${name} first --all-volumes`,
+    'volume snapshot list',
+    'volume pools',
+    `backup target add ${name} ${directory}/repository --key-file ${directory}/key --timeout 150s`,
+    `backup now ${name} --target ${name} --timeout 150s`,
+    'backup jobs',
+    `vm export ${name} ${directory}/vm.tar --timeout 150s`,
+    `vm delete ${name} ${WAIT.join(' ')}`,
+    'rollout history',
+    'top --once',
+    'audit',
+    'audit verify',
+  ];
+  for (const line of lines) await run(...line.split(' '));
+  return [...earlier, ...failures];
 }

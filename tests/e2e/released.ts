@@ -1,5 +1,5 @@
 /**
- * n3xd and n3xctl of the released build, from `tests/compatibility/66b8f75/programs.tgz`. They need neither a network nor
+ * n3xd and n3xctl of a released build, from `tests/compatibility/COMMIT/programs.tgz`. They need neither a network nor
  * Git's history.
  */
 import { mkdir, symlink } from 'node:fs/promises';
@@ -8,9 +8,11 @@ import { type Host, type Run, run } from './cluster.ts';
 import { Session } from './session.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-const ARCHIVE = join(ROOT, 'tests/compatibility/66b8f75/programs.tgz');
 
-/** The programs of the released build. */
+/** A released build whose programs are kept. */
+export type Release = '66b8f75' | 'b6bebde5';
+
+/** The programs of a released build. */
 export class ReleasedBuild {
   /** Path of its n3xd, for {@link Host.program}. */
   readonly n3xd: string;
@@ -22,10 +24,11 @@ export class ReleasedBuild {
   }
 
   /** Unpacks it into a new folder of `parent`. */
-  static async unpack(parent: string): Promise<ReleasedBuild> {
+  static async unpack(release: Release, parent: string): Promise<ReleasedBuild> {
     const directory = join(parent, 'released');
     await mkdir(directory);
-    const unpacked = await run('tar', ['-xzf', ARCHIVE, '-C', directory]);
+    const archive = join(ROOT, 'tests/compatibility', release, 'programs.tgz');
+    const unpacked = await run('tar', ['-xzf', archive, '-C', directory]);
     if (unpacked.code !== 0) throw new Error(`tar: ${unpacked.stderr}`);
     // The archive lacks the database, which is native code.
     await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));

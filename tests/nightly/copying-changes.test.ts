@@ -24,7 +24,7 @@ const poolOf = (host: Host): string => join(disk.path, host.name);
 for (const host of cluster.hosts) {
   await host.configure(`[[pools]]\nname = "default"\npath = "${poolOf(host)}"\nreserve = "1M"\ncapacity = "200M"\n`);
 }
-const released = await ReleasedBuild.unpack(cluster.directory);
+const released = await ReleasedBuild.unpack('66b8f75', cluster.directory);
 for (const host of cluster.hosts) host.program = released.n3xd;
 
 const ok = (...args: string[]) => newer.json(args, { timeoutMs: BOOT_MS });

@@ -1,0 +1,38 @@
+/** What `b6bebde5/used.tgz` holds, for the script that makes it and the tests that open it. */
+import { execFileSync } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Host } from '../e2e/cluster.ts';
+
+/** The values of the secrets, by the words that name them to n3xctl. */
+export const SECRETS: Readonly<Record<string, Buffer>> = {
+  pw: Buffer.from('the second version\n'),
+  'token --project shop': Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)),
+};
+
+/** SHA-256 of images, by the names of their volumes. */
+export type Digests = Readonly<Record<string, string>>;
+
+/** The content of `written.json`. */
+export interface Written {
+  readonly clusterId: string;
+  /** After each boot of the VM `db`, it got the snapshot `boot-N` and a backup. The export is from the last one. */
+  readonly boots: readonly { readonly backup: string; readonly images: Digests }[];
+}
+
+/** Unpacks the archive into a directory. */
+export async function unpackUsedHost(directory: string): Promise<Written> {
+  execFileSync('tar', ['-xzf', join(import.meta.dirname, 'b6bebde5/used.tgz'), '-C', directory]);
+  return JSON.parse(await readFile(join(directory, 'written.json'), 'utf8')) as Written;
+}
+
+/** The digests of the volumes that a VM has now. */
+export async function digestsOf(host: Host, vm: string): Promise<Digests> {
+  const { items } = await host.json<{ items: { uid: string; name: string; vm?: string }[] }>(['volume', 'list']);
+  const digests: Record<string, string> = {};
+  for (const { uid, name } of items.filter((volume) => volume.vm === vm)) {
+    digests[name] = hash('sha256', await readFile(join(host.stateDirectory, '.volumes', uid, 'volume.img')));
+  }
+  return digests;
+}
