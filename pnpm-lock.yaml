@@ -9,29 +9,13 @@ packageExtensionsChecksum: sha256-9+Tagb4dniH28n1rWqDHwNjYT1xTydOBqCpDfY3MGSE=
 importers:
 
   .:
-    dependencies:
-      '@cedar-policy/cedar-wasm':
-        specifier: 4.13.0
-        version: 4.13.0
-      commander:
-        specifier: ^15.1.0
-        version: 15.1.0
-      level:
-        specifier: ^10.0.0
-        version: 10.0.0
-      msgpackr:
-        specifier: ^2.1.3
-        version: 2.1.3
-      smol-toml:
-        specifier: ^1.9.1
-        version: 1.9.1
-      zod:
-        specifier: ^4.6.7
-        version: 4.6.7
     devDependencies:
       '@biomejs/biome':
         specifier: 2.6.8
         version: 2.6.8
+      '@cedar-policy/cedar-wasm':
+        specifier: 4.13.0
+        version: 4.13.0
       '@n3x/agent':
         specifier: '*'
         version: link:packages/agent
@@ -53,6 +37,9 @@ importers:
       axe-core:
         specifier: ^4.10.0
         version: 4.14.1
+      commander:
+        specifier: ^15.1.0
+        version: 15.1.0
       dependency-cruiser:
         specifier: ^18.7.2
         version: 18.7.2
@@ -62,9 +49,15 @@ importers:
       fast-check:
         specifier: ^4.10.2
         version: 4.10.2
+      level:
+        specifier: ^10.0.0
+        version: 10.0.0
       marked:
         specifier: ^18.4.4
         version: 18.4.4
+      msgpackr:
+        specifier: ^2.1.3
+        version: 2.1.3
       node:
         specifier: '24'
         version: 24.21.0
@@ -74,6 +67,9 @@ importers:
       prom-client:
         specifier: ^15.1.3
         version: 15.1.3
+      smol-toml:
+        specifier: ^1.9.1
+        version: 1.9.1
       tap:
         specifier: ^21.8.0
         version: 21.8.0(@types/node@24.19.2)(react-dom@18.3.1(react@18.3.1))(react@18.3.1)(supports-color@10.2.2)(typescript@7.0.2)
@@ -83,6 +79,9 @@ importers:
       yaml:
         specifier: ^2.9.1
         version: 2.9.1
+      zod:
+        specifier: ^4.6.7
+        version: 4.6.7
 
   packages/agent:
     dependencies:

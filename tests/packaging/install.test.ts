@@ -1,37 +1,53 @@
-/** What npm packs is all that n3xctl, n3xd and n3x-sim need beside the packages that it names. */
+/** `npm install -g` of the tarball needs no network, warns of nothing, and brings all that a user needs. */
 
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, realpath, rm, symlink } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
 import { Cluster, until } from '../e2e/cluster.ts';
 import { Session } from '../e2e/session.ts';
+import { pack, usersEnvironment } from './npm-package.ts';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
 const run = promisify(execFile);
 
 const directory = await mkdtemp(join(tmpdir(), 'n3x-install-'));
 t.teardown(() => rm(directory, { recursive: true }));
-const modules = join(directory, 'node_modules');
-const installed = join(modules, 'n3x');
-const { dependencies, bin } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as {
-  dependencies: Record<string, string>;
-  bin: Record<string, string>;
-};
+const prefix = join(directory, 'prefix');
+const installed = join(prefix, 'lib/node_modules/n3x');
+const manifest = await readFile(join(ROOT, 'package.json'), 'utf8');
+const { version, bin } = JSON.parse(manifest) as { version: string; bin: Record<string, string> };
 
-t.before(async () => {
-  const packed = await run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', directory], {
-    cwd: ROOT,
-  });
-  const [{ filename }] = JSON.parse(packed.stdout) as [{ filename: string }];
-  await mkdir(installed, { recursive: true });
-  await run('tar', ['-xzf', join(directory, filename), '-C', installed, '--strip-components=1']);
-  for (const name of Object.keys(dependencies)) {
-    await mkdir(dirname(join(modules, name)), { recursive: true });
-    await symlink(await realpath(join(ROOT, 'node_modules', name)), join(modules, name));
+await t.test('npm packs and installs it', async (t) => {
+  const { tarball, sources } = await pack(directory);
+  t.equal(await readFile(join(sources, 'package.json'), 'utf8'), manifest, 'packing leaves the manifest as it was');
+  t.notOk(existsSync(join(sources, 'packages/node_modules')));
+  await rm(sources, { recursive: true });
+  const env = usersEnvironment();
+  const { stderr } = await run('npm', ['install', '-g', '--offline', '--prefix', prefix, tarball], { env });
+  t.equal(stderr, '', 'without a warning');
+  for (const name of ['n3xctl', 'n3xd']) {
+    t.same(await run(join(prefix, 'bin', name), ['--version'], { env }), { stdout: `${version}\n`, stderr: '' }, name);
+  }
+});
+
+t.test('it brings the units, the alerts and the dashboards', async (t) => {
+  for (const folder of ['packages/agent/systemd', 'packages/agent/monitoring']) {
+    const files = (root: string) => readdir(join(root, folder), { recursive: true });
+    t.same(await files(installed), await files(ROOT), folder);
+  }
+});
+
+t.test('its units are those of service.nix', async (t) => {
+  const parameters = 'n3x = "/usr/local"; path = [ "/usr/local" "/nix/var/nix/profiles/default" "/usr" ];';
+  const expression = `(import ${installed}/nix/service.nix { ${parameters} }).files`;
+  const { stdout } = await run('nix-instantiate', ['--eval', '--strict', '--json', '-E', expression]);
+  for (const [name, text] of Object.entries(JSON.parse(stdout) as Record<string, string>)) {
+    t.equal(await readFile(join(installed, 'packages/agent/systemd', name), 'utf8'), text, name);
   }
 });
 
@@ -41,7 +57,6 @@ function program(name: string, args: readonly string[]) {
 
 t.test('the programs start', async (t) => {
   t.match((await program('n3xctl', ['--help'])).stdout, /Usage: n3xctl/);
-  t.match((await program('n3xd', ['--version'])).stdout, /^\d+\.\d+\.\d+$/m);
   t.match((await program('n3x-sim', ['list'])).stdout, /planted bugs/);
 });
 
@@ -95,9 +110,10 @@ t.test('the simulator plants bugs in the sources that came along', async (t) => 
   t.match(JSON.parse(stdout), [{ name: 'apply-twice', seeds: [Number] }]);
 });
 
-t.test('npm can read every manifest', async (t) => {
-  for (const name of ['agent', 'cli', 'core', 'sim']) {
-    const path = join(ROOT, 'packages', name, 'package.json');
-    t.notMatch(await readFile(path, 'utf8'), /"(workspace|link|catalog):/, dirname(path));
+t.test('npm can read every manifest, and all have one version', async (t) => {
+  for (const name of await readdir(join(ROOT, 'packages'))) {
+    const text = await readFile(join(ROOT, 'packages', name, 'package.json'), 'utf8');
+    t.notMatch(text, /"(workspace|link|catalog):/, name);
+    t.equal(JSON.parse(text).version, version, name);
   }
 });
