@@ -242,6 +242,29 @@ t.test('clients cannot speak as hosts, and agents cannot speak for anyone', asyn
   }
 });
 
+t.test('a host that is not trusted has no rights, and only learns whether it is still a member', async (t) => {
+  const lab = await guarded(t);
+  lab.vm('shop.web', PLAIN, 1);
+  const from = (hostId: number, path: string, headers = ''): Promise<string> => {
+    const [near, far] = tunnelPair();
+    lab.one.host.server?.accept(far, { via: 'tunnel', hostId });
+    near.write(`GET ${path} HTTP/1.1\r\nhost: n3x\r\nconnection: close\r\n${headers}\r\n`);
+    return text(near);
+  };
+  t.match(await from(2, '/v1/hosts/n1'), /^HTTP\/1.1 200 /, 'a server may ask');
+  lab.must({ type: 'hostSet', name: 'n2', role: 'agent' });
+  lab.user('ops', ADMIN);
+  const asAdmin = `n3x-caller: ${JSON.stringify({ identity: { user: 'ops' }, via: 'socket' })}\r\n`;
+  for (const path of ['/v1/hosts/n1', '/v1/hosts/n2', '/v1/vms']) {
+    for (const headers of ['', asAdmin]) t.match(await from(2, path, headers), /^HTTP\/1.1 403 /, path);
+  }
+  // To a host that is leaving, 404 means that it has left, and every other status that it has not.
+  for (const name of ['n1', 'n3']) t.match(await from(3, `/v1/hosts/${name}`), /^HTTP\/1.1 404 /, 'a former member');
+  t.match(await from(3, '/v1/vms'), /^HTTP\/1.1 403 /);
+  lab.cluster.state = null;
+  t.match(await from(2, '/v1/version'), /N3X_NOT_INITIALISED/, 'a host without a state trusts nobody');
+});
+
 t.test('a console that fails ends both connections, and nothing after it is a request', async (t) => {
   const lab = await guarded(t);
   const ops = lab.user('ops', MEMBER);
