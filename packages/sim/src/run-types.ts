@@ -39,6 +39,8 @@ export interface RunResult {
   readonly verdict: 'passed' | 'violated';
   /** The violated rule, and the evidence. */
   readonly violation?: { readonly rule: string; readonly message: string; readonly atMs: number };
+  /** The code, or else the class, of the error that ended a daemon, if that is the violation. */
+  readonly crashedBy?: string;
   /** Digest of the trace. It is always the same for the same options. */
   readonly digest: string;
   readonly virtualMs: number;

@@ -448,9 +448,8 @@ class Run {
     return {
       seed: this.#options.seed,
       verdict: violation === undefined ? 'passed' : 'violated',
-      ...(violation === undefined
-        ? {}
-        : { violation: { rule: violation.rule, message: violation.message, atMs: timeline.nowMs } }),
+      ...(violation && { violation: { rule: violation.rule, message: violation.message, atMs: timeline.nowMs } }),
+      ...(violation?.crashedBy === undefined ? {} : { crashedBy: violation.crashedBy }),
       digest: this.#trace.digest(),
       virtualMs: timeline.nowMs,
       ...(this.#convergedAfterMs === undefined ? {} : { convergedAfterMs: this.#convergedAfterMs }),

@@ -17,6 +17,11 @@ export function isFull(error: unknown): boolean {
   return hasCode(error, 'ENOSPC', 'EDQUOT');
 }
 
+/** Whether an error, or one of its causes, says that this process lacks a right. */
+export function isDenied(error: unknown): boolean {
+  return hasCode(error, 'EACCES', 'EPERM') || (error instanceof Error && isDenied(error.cause));
+}
+
 /** Whether an error means that a file does not exist. */
 export function isMissing(error: unknown): boolean {
   return hasCode(error, 'ENOENT', 'ENOTDIR');

@@ -23,8 +23,11 @@ export interface LoadedConfig {
 /** Result of checking a file. */
 export type ConfigCheck =
   | { readonly ok: true; readonly loaded: LoadedConfig }
-  /** One line each: `file:line:column: key: what is wrong`. Never empty. */
-  | { readonly ok: false; readonly problems: readonly string[] };
+  /**
+   * `problems` has one line each: `file:line:column: key: what is wrong`, and is never empty. `line` is where the first
+   * one is. It is undefined for a file that cannot be read.
+   */
+  | { readonly ok: false; readonly problems: readonly string[]; readonly line?: number | undefined };
 
 /** Which keys differ between two configurations. */
 export interface ReloadPlan {
@@ -69,6 +72,7 @@ export function readConfig(
     const what = (error.message.split('\n')[0] ?? '').replace(/^Invalid TOML document: /, '');
     return {
       ok: false,
+      line: error.line,
       problems: [`${label}:${error.line}:${error.column}: not valid TOML: ${what}${tomlHint(text, error.line)}`],
     };
   }
@@ -81,18 +85,17 @@ export function readConfig(
     const issues = describeIssues(parsed.error, fileSchema, table);
     const placed = issues.map((issue) => ({ place: locateKey(text, issue.steps), issue }));
     placed.sort((a, b) => a.place.line - b.place.line || a.place.column - b.place.column);
-    return { ok: false, problems: placed.map(({ issue }) => `${at(issue.steps)}: ${keyProblem(issue)}`) };
+    const problems = placed.map(({ issue }) => `${at(issue.steps)}: ${keyProblem(issue)}`);
+    return { ok: false, problems, line: placed[0]?.place.line };
   }
   const config = toAgentConfig(parsed.data, origin);
   const paths = [config.api.socket, ...config.api.sockets.map(({ path }) => path)];
   for (const index of paths.keys()) {
     const problem = socketProblem(paths, index);
     if (problem === undefined) continue;
-    const where =
-      index === 0
-        ? `${at(['api', 'socket'])}: api.socket`
-        : `${at(['api', 'sockets', index - 1, 'path'])}: api.sockets[${index - 1}].path`;
-    return { ok: false, problems: [`${where}: ${problem}`] };
+    const steps = index === 0 ? ['api', 'socket'] : ['api', 'sockets', index - 1, 'path'];
+    const key = index === 0 ? 'api.socket' : `api.sockets[${index - 1}].path`;
+    return { ok: false, problems: [`${at(steps)}: ${key}: ${problem}`], line: locateKey(text, steps).line };
   }
   return { ok: true, loaded: { config, values: parsed.data } };
 }
@@ -173,10 +176,10 @@ function valueAt(values: ConfigFile, key: string): unknown {
   return value;
 }
 
-function keyProblem(issue: Issue): string {
-  const near = /, did you mean "([^"]*)"\?$/.exec(issue.message);
-  if (!issue.message.startsWith('unknown field')) return `${issue.path}: ${issue.message}`;
-  return `${issue.path}: unknown key${near === null ? ' (docs/configuration.md lists all)' : near[0]}`;
+function keyProblem({ path, message, unknownField }: Issue): string {
+  if (unknownField === undefined) return `${path}: ${message}`;
+  const { near } = unknownField;
+  return `${path}: unknown key${near === undefined ? ' (docs/configuration.md lists all)' : `, did you mean "${near}"?`}`;
 }
 
 async function readText(path: string): Promise<string> {

@@ -9,13 +9,10 @@ import { checkConfig, type LoadedConfig, readConfig } from './load.ts';
 export async function salvageConfig(file: string): Promise<LoadedConfig & { readonly dropped: readonly string[] }> {
   const origin = { file, base: process.cwd(), hostname: hostname() };
   let result = await checkConfig(file);
-  const wrongLine = (problems: readonly string[]) =>
-    Number(/^:(\d+):/.exec(problems[0]?.slice(file.length) ?? '')?.[1]);
-  const lines =
-    result.ok || Number.isNaN(wrongLine(result.problems)) ? [] : decodeText(await readFile(file)).split('\n');
+  const lines = result.ok || result.line === undefined ? [] : decodeText(await readFile(file)).split('\n');
   const dropped: string[] = [];
   while (!result.ok && lines.length > 0 && dropped.length < 64) {
-    dropped.push(...lines.splice(Math.min(wrongLine(result.problems), lines.length) - 1, 1));
+    dropped.push(...lines.splice(Math.min(result.line ?? 1, lines.length) - 1, 1));
     result = readConfig(lines.join('\n'), origin);
   }
   if (result.ok) return { ...result.loaded, dropped };

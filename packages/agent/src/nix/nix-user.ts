@@ -22,7 +22,11 @@ export async function findNixUser(name: string | undefined, database = '/etc/pas
     new DriverFailure('HostError', `nix.user is ${name}, but ${why}`, true);
   const line = (await readFile(database, 'utf8')).split('\n').find((entry) => entry.startsWith(`${name}:`));
   if (line === undefined) throw refuse('this host has no such user: create it, or change nix.user');
-  if (own.uid !== 0) throw refuse(`n3xd runs as ${own.username}, and only root can work as another user`);
+  if (own.uid !== 0) {
+    throw Object.assign(refuse(`n3xd runs as ${own.username}, and only root can work as another user`), {
+      code: 'EPERM',
+    });
+  }
   const [, , uid, gid, , home = '/'] = line.split(':');
   return { name, uid: Number(uid), gid: Number(gid), home };
 }

@@ -8,21 +8,32 @@ export function errorText(error: unknown): string {
   return [...new Set(texts)].join('; ');
 }
 
-const ANOTHER_HOST = 'another host answers';
+/** noise has no code for an address that another machine now has. */
+const OTHER_KEY = /Payload identity key \S+ does not match expected remote identity key \S+/;
 
-/** Whether an error text says that another machine now has each address. */
-export function isTakenOver(text: string): boolean {
-  return text.split('; ').every((part) => part.endsWith(ANOTHER_HOST));
+/** The failure of one of several addresses. */
+export class AddressError extends Error {
+  /** Whether another machine has answered there. */
+  readonly hasOtherKey: boolean;
+
+  constructor(address: string, why: unknown) {
+    super(`${address}: ${errorText(why)}`);
+    this.hasOtherKey = otherKeys(why) !== 'none';
+  }
 }
 
-/** Whether an error text says that another key has answered at some address. */
-export function hasOtherKey(text: string): boolean {
-  return text.includes(ANOTHER_HOST);
+/** At how many of the dialled addresses another key has answered. */
+export function otherKeys(error: unknown): 'none' | 'some' | 'all' {
+  const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
+  const others = failures.filter((one) =>
+    one instanceof AddressError ? one.hasOtherKey : OTHER_KEY.test(describeError(one)),
+  );
+  if (others.length === 0) return 'none';
+  return others.length === failures.length ? 'all' : 'some';
 }
 
-/** Translates noise's error for an address that another machine now has. */
 function plain(text: string): string {
-  return text.replace(/Payload identity key \S+ does not match expected remote identity key \S+/, ANOTHER_HOST);
+  return text.replace(OTHER_KEY, 'another host answers');
 }
 
 /** A thrown value as an `Error`. */

@@ -8,7 +8,7 @@ import type { Connection } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG } from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { errorText, hasOtherKey, isTakenOver } from './error-text.ts';
+import { errorText, otherKeys } from './error-text.ts';
 import { FrameStream } from './frame-stream.ts';
 import type { Log, PeerNode } from './node.ts';
 import type { TransportTuning } from './tuning.ts';
@@ -188,13 +188,14 @@ export class PeerLink {
     let pause = tuning.backoffFirstMs;
     while (!this.#closed) {
       const sessions = this.#sessions;
-      const problem = await this.#session();
+      const ended = await this.#session();
       if (this.#closed) return;
       if (this.#sessions > sessions) pause = tuning.backoffFirstMs;
-      this.#report(problem);
-      if (hasOtherKey(problem)) this.#options.onOtherKey();
+      this.#report(errorText(ended));
+      const strangers = otherKeys(ended);
+      if (strangers !== 'none') this.#options.onOtherKey();
       // Both hosts may have new keys. If their first exchange fails, a long pause would cost them their leases.
-      const isHopeless = isTakenOver(problem) && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
+      const isHopeless = strangers === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
       await this.#sleep((isHopeless ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
       pause = Math.min(pause * 2, tuning.backoffLastMs);
     }
@@ -208,8 +209,8 @@ export class PeerLink {
     this.#options.log(level, 'transport.peerUnavailable', { peer: id, peerId, problem });
   }
 
-  /** Connects, and waits until the stream ends. Resolves with the reason in words. */
-  async #session(): Promise<string> {
+  /** Connects, and waits until the stream ends. Resolves with the reason: a text, or the error of the connection. */
+  async #session(): Promise<unknown> {
     const { node, peer, tuning } = this.#options;
     const attempt = new AbortController();
     this.#attempt = attempt;
@@ -240,7 +241,7 @@ export class PeerLink {
         if (attempt.signal.aborted && !this.#closed) connection.abort(new Error('the peer does not answer'));
       }
     } catch (error) {
-      return errorText(error);
+      return error;
     } finally {
       clearTimeout(timer);
       this.#frames = undefined;

@@ -5,7 +5,7 @@
  */
 import type { Connection, Transport } from '@libp2p/interface';
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr';
-import { errorText } from './error-text.ts';
+import { AddressError } from './error-text.ts';
 
 /** Time in ms that an address has before the next one is dialled too. */
 const HEAD_START_MS = 150;
@@ -71,7 +71,7 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
           (error: unknown) => {
             if (over) return;
             const why = attempt.signal.aborted ? attempt.signal.reason : error;
-            failures.push(new Error(`${address.decapsulateCode(CODE_P2P)}: ${errorText(why)}`));
+            failures.push(new AddressError(String(address.decapsulateCode(CODE_P2P)), why));
             if (failures.length < addresses.length && !options.signal.aborted) {
               start();
               return;

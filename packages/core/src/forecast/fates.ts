@@ -15,9 +15,7 @@ import { runnerAfterLoss } from './standby.ts';
 
 type Why = Pick<VmFate, 'reason' | 'message' | 'remedy'>;
 
-/** Splits a text of the scheduler into the reason and its remedy. */
-function noRoom(text: string): Why {
-  const [message = '', remedy = 'join another host'] = text.split('. To make it fit: ');
+function noRoom(message: string, remedy = 'join another host'): Why {
   return { reason: 'NoRoom', message, remedy };
 }
 
@@ -91,7 +89,8 @@ function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
   if (goal.reason === 'HasData') return hasData(vm, host.name);
   if (goal.reason === 'Pinned') return pinned(host.name);
   if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);
-  return goal.reason === 'Stays' ? { reason: 'Stays', message: goal.message, remedy } : noRoom(goal.message);
+  if (goal.reason === 'Stays') return { reason: 'Stays', message: goal.message, remedy };
+  return noRoom(goal.parts?.cause ?? goal.message, goal.parts?.remedy);
 }
 
 /** Why a VM has no host. */
@@ -103,7 +102,9 @@ function pending(state: ClusterState, vm: Vm, from: string): Why {
   // With the dead host in the list, every remedy would be to bring it back.
   const alive = [...state.hosts()].filter(({ reachable }) => reachable);
   const why = explainUnplaceable(vm, alive, state.indexes);
-  return why?.reason === 'WaitsForData' ? hasData(vm, from) : noRoom(why?.message ?? 'fits on no other host');
+  return why?.reason === 'WaitsForData'
+    ? hasData(vm, from)
+    : noRoom(why?.parts?.cause ?? 'fits on no other host', why?.parts?.remedy);
 }
 
 /** The fate of a VM that was on `from`. `state` and `vm` are from after the event. */

@@ -13,6 +13,8 @@ export interface Issue {
   readonly steps: readonly (string | number)[];
   /** What is wrong, and how to fix it. */
   readonly message: string;
+  /** Set for a field that the schema lacks. `near` is the field that was probably meant. */
+  readonly unknownField?: { readonly near: string | undefined };
 }
 
 /** At most this many issues are described. Users fix the first ones first. */
@@ -50,7 +52,7 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
         const place = [...steps, key];
         const near = nearest(key, fieldsAt(schema, steps, input));
         const hint = near === undefined ? '' : `, did you mean "${near}"?`;
-        return { path: pathText(place), steps: place, message: `unknown field${hint}` };
+        return { path: pathText(place), steps: place, message: `unknown field${hint}`, unknownField: { near } };
       });
     case 'invalid_type':
       if (value === undefined) return one('is missing');
@@ -91,8 +93,16 @@ function choiceText(options: readonly string[], value: unknown): string {
   return `${wanted} (got ${show(value)}${near === undefined ? '' : `, did you mean "${near}"?`})`;
 }
 
-function boundText(origin: string, word: string, bound: number | bigint, inclusive: boolean, value: unknown): string {
-  const limit = inclusive ? `${word} ${bound}` : `${word === 'at least' ? 'more than' : 'less than'} ${bound}`;
+const EXCLUSIVE = { 'at least': 'more than', 'at most': 'less than' } as const;
+
+function boundText(
+  origin: string,
+  word: keyof typeof EXCLUSIVE,
+  bound: number | bigint,
+  inclusive: boolean,
+  value: unknown,
+): string {
+  const limit = inclusive ? `${word} ${bound}` : `${EXCLUSIVE[word]} ${bound}`;
   if (origin === 'string') return `have ${limit} characters (has ${typeof value === 'string' ? value.length : 0})`;
   if (origin === 'array' || origin === 'set')
     return `have ${limit} items (has ${Array.isArray(value) ? value.length : 0})`;

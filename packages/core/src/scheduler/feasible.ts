@@ -20,6 +20,15 @@ export interface Unplaceable {
    * characters.
    */
   readonly message: string;
+  /** The two parts of `message`, if no host fits. */
+  readonly parts?: { readonly cause: string; readonly remedy: string };
+}
+
+/** Stands between the two parts of a message. */
+const BETWEEN = '. To make it fit: ';
+
+function unplaceable(reason: string, cause: string, remedy: string): Unplaceable {
+  return { reason, message: `${cause}${BETWEEN}${remedy}`, parts: { cause, remedy } };
 }
 
 /** Every reason that {@link Unplaceable} can have. */
@@ -82,13 +91,9 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
   }
   let closest = verdicts[0];
   if (closest === undefined) {
-    return {
-      reason,
-      message:
-        pinnedTo === undefined
-          ? 'the cluster has no host. To make it fit: join one'
-          : `the cluster has no host ${pinnedTo}. To make it fit: join a host with that name`,
-    };
+    return pinnedTo === undefined
+      ? unplaceable(reason, 'the cluster has no host', 'join one')
+      : unplaceable(reason, `the cluster has no host ${pinnedTo}`, 'join a host with that name');
   }
   for (const verdict of verdicts) if (effort(verdict.misfits) < effort(closest.misfits)) closest = verdict;
   const hasData = rules.has('data');
@@ -97,8 +102,8 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
       ? 'give up its data: n3xctl vm recreate-volumes'
       : 'continue from its replica: n3xctl vm failover';
   const anew = hasData ? `. To ${without} ${vm.name}` : '';
-  const end = `. To make it fit: ${wayOut(closest)}${anew}`;
-  const room = MESSAGE_MAX - end.length - `; and ${verdicts.length} more hosts`.length;
+  const remedy = `${wayOut(closest)}${anew}`;
+  const room = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);
   let named = 0;
   for (const { host, misfits: against } of verdicts) {
@@ -110,5 +115,5 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
   }
   const more = verdicts.length - named;
   if (more > 0) message = `${message}; and ${more} more host${more === 1 ? '' : 's'}`;
-  return { reason: hasData ? 'WaitsForData' : reason, message: message + end };
+  return unplaceable(hasData ? 'WaitsForData' : reason, message, remedy);
 }

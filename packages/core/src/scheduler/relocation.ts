@@ -18,7 +18,7 @@ import { projectOf } from '../model/vm-name.ts';
 import type { Weighing } from '../model/weighing.ts';
 import { bestOf } from './candidates.ts';
 import { companyOf, hostsTogether } from './company.ts';
-import { explainUnplaceable } from './feasible.ts';
+import { explainUnplaceable, type Unplaceable } from './feasible.ts';
 import { weighAll } from './weighing.ts';
 
 /** What can be done with a VM that should leave its host. */
@@ -36,7 +36,12 @@ export type Relocation =
   /** It is stopped and fits nowhere now. It needs no room until it starts, so it may leave without a target. */
   | { readonly type: 'release' }
   /** It cannot move. `message` follows the VM's name: `fits nowhere else: n3 has 1 vcpu free of 8`. */
-  | { readonly type: 'stuck'; readonly reason: string; readonly message: string };
+  | {
+      readonly type: 'stuck';
+      readonly reason: string;
+      readonly message: string;
+      readonly parts?: Unplaceable['parts'];
+    };
 
 /** The VM for an evacuation, which ignores its preferences. */
 function withoutWishes(vm: Vm): Vm {
@@ -90,8 +95,10 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
     return { type: 'stuck', reason: 'NoHostFits', message: 'cannot move: there is no other host' };
   const along = relocateTogether(state, vm, cause, others, loads);
   if (along !== undefined) return along;
-  const why = explainUnplaceable(vm, others, free)?.message ?? 'it fits on no other host';
-  return { type: 'stuck', reason: 'NoHostFits', message: `fits nowhere else: ${why}` };
+  const why = explainUnplaceable(vm, others, free);
+  const nowhere = (text = 'it fits on no other host'): string => `fits nowhere else: ${text}`;
+  const parts = why?.parts && { parts: { ...why.parts, cause: nowhere(why.parts.cause) } };
+  return { type: 'stuck', reason: 'NoHostFits', message: nowhere(why?.message), ...parts };
 }
 
 /** Like {@link relocate}, but moves the VM together with those it has an affinity to. Undefined when there are none. */

@@ -51,7 +51,7 @@ export class AccessRules {
     }
     const forbidden = this.#model.whyOut(sender, atMs) ?? this.#lacks(sender, this.#needs(sender, command));
     if (!result.ok) {
-      this.#count(result.error, forbidden !== undefined);
+      this.#count(command, result.error, forbidden !== undefined);
       return;
     }
     const refuse = (rule: string, why: string | undefined): void => {
@@ -70,13 +70,19 @@ export class AccessRules {
     if (command.type === 'keyLogin') this.counts.logins++;
   }
 
-  #count(error: Extract<AppliedProposal['result'], { ok: false }>['error'], isForbidden: boolean): void {
+  #count(
+    { type }: Command,
+    error: Extract<AppliedProposal['result'], { ok: false }>['error'],
+    isForbidden: boolean,
+  ): void {
     const { counts } = this;
     if (isOutdated(error)) counts.outdatedPermits++;
     if (isOutdated(error) && isForbidden) counts.revokedInFlight++;
     if (error.code === ERROR_CODES.tokenUsed) counts.secondLogins++;
     if (error.code === ERROR_CODES.forbidden) counts.escalationsRefused++;
-    if (error.message.includes('the last admin')) counts.lastAdminsKept++;
+    // The cluster has no other rule against these commands.
+    const takesRole = type === 'userSet' || type === 'userDelete' || type === 'userRevoke';
+    if (takesRole && error.code === ERROR_CODES.refused) counts.lastAdminsKept++;
   }
 
   #needs(sender: Remote, command: Command): readonly Needed[] {

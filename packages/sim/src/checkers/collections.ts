@@ -1,7 +1,13 @@
 /** An apply does what its plan has shown, or nothing. */
 import type { PlanRequest, PlanView } from '@n3x/core/api/collection-routes';
 import type { CollectionApply } from '@n3x/core/machine/collection/commands';
-import { type Declarable, declarables, declarationOf, referenceText } from '@n3x/core/machine/collection/members';
+import {
+  baseOf,
+  type Declarable,
+  declarables,
+  declarationOf,
+  referenceText,
+} from '@n3x/core/machine/collection/members';
 import { differences, same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { Violation } from '../world/observer.ts';
@@ -53,10 +59,12 @@ export class CollectionRules {
     if (this.#shown.size === 0) return;
     const [before, after] = [this.#before, objectsOf(state)];
     this.#before = after;
-    const shown = command.type === 'collectionApply' && result.index === index && this.#shown.get(keyOf(command));
-    if (!shown) return;
+    if (command.type !== 'collectionApply' || result.index !== index) return;
+    const shown = this.#shown.get(keyOf(command));
+    if (shown === undefined) return;
     if (result.ok) this.counts.applies += 1;
-    else this.counts[result.error.message.startsWith('collection') ? 'outdatedPlans' : 'appliesTakenBack'] += 1;
+    else if (baseOf(state, command.name, command.items) === command.base) this.counts.appliesTakenBack += 1;
+    else this.counts.outdatedPlans += 1;
     const { request, view, seen } = shown;
     const plan = new Map(result.ok ? view.objects.map((one) => [referenceText(one), one]) : []);
     for (const key of new Set([...before.keys(), ...after.keys(), ...plan.keys()])) {

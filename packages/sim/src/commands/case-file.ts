@@ -112,13 +112,13 @@ export function parseCase(text: string, path: string): Case {
     });
     return { request, ...(violation === undefined ? {} : { violation: known(violation, path) }) };
   } catch (error) {
-    if (error instanceof N3xError && !error.message.startsWith(`${path}: `)) throw wrong(path, error.message);
+    if (error instanceof N3xError && error.details?.['path'] !== path) throw wrong(path, error.message);
     throw error;
   }
 }
 
 function wrong(path: string, message: string): N3xError {
-  return new N3xError(ERROR_CODES.invalid, `${path}: ${message}`);
+  return new N3xError(ERROR_CODES.invalid, `${path}: ${message}`, { details: { path } });
 }
 
 function json(text: string, path: string): unknown {

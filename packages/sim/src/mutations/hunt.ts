@@ -12,8 +12,8 @@ export interface Hunt {
   readonly found: RunResult['violation'];
 }
 
-/** Texts of crashes that a check of the product causes, and not broken planted code. */
-const CHECKED = /invariant broken: |raft storage: |the cluster record is missing/;
+/** The errors that the product's own checks throw. Any other comes from broken planted code. */
+const CHECKED = ['InvariantError', 'RaftStorageError', 'N3X_CORRUPT'];
 
 /**
  * Tries seeds from `first` on until one finds the bug or the budget is used up. Throws when the planted code does not
@@ -24,13 +24,13 @@ export function hunt(mutation: Mutation, first: number): Hunt {
   const workload = WORKLOADS[mutation.workload] ?? never(name);
   const profile = PROFILES[mutation.profile ?? 'hostile'] ?? never(name);
   for (let seeds = 1; seeds <= budget; seeds++) {
-    const { violation } = simulate({
+    const { violation, crashedBy = '' } = simulate({
       ...{ seed: first + seeds - 1, hosts: mutation.hosts ?? HUNT_HOSTS },
       ...{ durationMs: mutation.durationMs ?? HUNT_MS, profile, workload },
       ...(make === undefined ? {} : { tampering: make() }),
     });
     if (violation === undefined) continue;
-    if (violation.rule === 'no-crash' && !CHECKED.test(violation.message)) {
+    if (violation.rule === 'no-crash' && !CHECKED.includes(crashedBy)) {
       throw new Error(`${name} is not a bug, but broken code: ${violation.message}`);
     }
     return { seeds, found: violation };

@@ -27,10 +27,13 @@ export const REBOOT_SECONDS = [30, 90] as const;
 /** Longest time in ms from the turn of a host to the death that the question asks for. */
 const DEATH_WITHIN_MS = 10_000;
 
+/** The ending of a run whose cluster survives the death of a host. */
+export const GOES_ON: Ending = { text: 'the cluster goes on', ok: true };
+
 function dies(run: Run, host: string): Ending {
   run.kill(host);
   run.settle();
-  return { text: 'the cluster goes on', ok: true };
+  return GOES_ON;
 }
 
 function drains(run: Run, name: string): Ending {

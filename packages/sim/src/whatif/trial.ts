@@ -10,6 +10,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import type { VmSpec } from '@n3x/core/model/vm';
 import type { World } from '../world/world.ts';
 import { answer } from './answer.ts';
+import { GOES_ON } from './scenarios.ts';
 import { Original } from './twin.ts';
 import { oneOf, pass, stateOf, variedCluster } from './varied-cluster.ts';
 
@@ -134,7 +135,7 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
     simulator: missesOf(
       new Map(full.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]])),
       seen,
-      full.violations.length === 0 && full.summary.startsWith('the cluster goes on') === goesOn,
+      full.violations.length === 0 && full.endings.every(({ text }) => text === GOES_ON.text) === goesOn,
     ),
     vms: { interrupted: seen.size, timed: times.length, inTime: times.filter(Boolean).length },
   };

@@ -1,5 +1,6 @@
 /** Observers of a world: checkers and the trace. They only report violations and never influence the world. */
 
+import { N3xError } from '@n3x/core/base/errors';
 import type { HostLoop, LoopStatus } from '@n3x/core/loop/host-loop';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
@@ -90,10 +91,17 @@ export class Violation extends Error {
   /** Name of the rule, as in `list`. */
   readonly rule: string;
 
-  constructor(rule: string, message: string) {
-    super(message);
+  /** `cause` is the error that ended a daemon. */
+  constructor(rule: string, message: string, options?: ErrorOptions) {
+    super(message, options);
     this.name = 'Violation';
     this.rule = rule;
+  }
+
+  /** The code of the cause, or else its class. */
+  get crashedBy(): string | undefined {
+    if (this.cause instanceof N3xError) return this.cause.code;
+    return this.cause instanceof Error ? this.cause.name : undefined;
   }
 }
 

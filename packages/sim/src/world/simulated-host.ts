@@ -436,7 +436,9 @@ export class SimulatedHost implements ObservedHost {
         return;
       }
       this.#parts.onViolation(
-        error instanceof Violation ? error : new Violation('no-crash', `${this.name}: ${describeError(error)}`),
+        error instanceof Violation
+          ? error
+          : new Violation('no-crash', `${this.name}: ${describeError(error)}`, { cause: error }),
       );
       return;
     }

@@ -61,7 +61,7 @@ export class Firewall {
     }
     this.#ports = wanted.ports;
     const [port] = taken;
-    if (port === undefined) return await hindrance(exec, chains, wanted);
+    if (port === undefined) return (await hindrance(exec, chains, wanted))?.message;
     const guest = all.networks
       .flatMap(({ guests }) => guests)
       .find(({ addresses }) => addresses.includes(port.address));

@@ -27,8 +27,18 @@ function droppingTables(chains: string): string[] {
   return [...found];
 }
 
-/** What a user should know about the host's other firewalls, by what `nft list chains` printed. Undefined if nothing. */
-export async function hindrance(exec: Exec, chains: string, { networks }: HostNetworks): Promise<string | undefined> {
+/** What a user should know about another firewall. `table` is the one that drops packets, as in `ip filter`. */
+interface Hindrance {
+  readonly message: string;
+  readonly table?: string;
+}
+
+/** Looks at the host's other firewalls, by what `nft list chains` printed. Undefined if none is in the way. */
+export async function hindrance(
+  exec: Exec,
+  chains: string,
+  { networks }: HostNetworks,
+): Promise<Hindrance | undefined> {
   const seesBridges = (await exists(BRIDGED)) && (await readFile(BRIDGED, 'utf8')).trim() === '1';
   for (const table of droppingTables(chains)) {
     if (table.startsWith('ip6 ') && !networks.some(({ subnets }) => ofFamily(subnets, 'ipv6').length > 0)) continue;
@@ -36,13 +46,19 @@ export async function hindrance(exec: Exec, chains: string, { networks }: HostNe
     const { code, stdout } = await call(exec, ['nft', 'list', 'table', ...table.split(' ')]);
     if (code !== 0 || stdout.includes('n3-')) continue;
     if (table.startsWith('bridge '))
-      return `table ${table} drops packets between VMs: make it accept those from and to n3-*`;
+      return { table, message: `table ${table} drops packets between VMs: make it accept those from and to n3-*` };
     const where = seesBridges ? ', through br_netfilter also between them' : '';
-    return `table ${table} drops packets of VMs on networks${where}: make it accept those from and to n3-br*`;
+    return {
+      table,
+      message: `table ${table} drops packets of VMs on networks${where}: make it accept those from and to n3-br*`,
+    };
   }
   // NixOS drops packets that do not come from where the host would send the answer.
   if (seesBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
-    return 'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs: set net.bridge.bridge-nf-call-iptables to 0';
+    return {
+      message:
+        'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs: set net.bridge.bridge-nf-call-iptables to 0',
+    };
   }
   return undefined;
 }

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Examination, Finding } from '@n3x/core/api/doctor-routes';
 import { STATUSES } from '@n3x/core/api/doctor-text';
 import { describeError } from '@n3x/core/base/errors';
+import { isDenied } from '../../base/files.ts';
 import { CLUSTER_CHECKS } from './checks/cluster.ts';
 import { DISK_CHECKS } from './checks/disks.ts';
 import { GUEST_CHECKS } from './checks/guests.ts';
@@ -42,9 +43,9 @@ async function attempt(check: Check, survey: Survey): Promise<Verdict[]> {
   try {
     return await check(survey);
   } catch (error) {
-    const why = describeError(error);
-    const needsRoot = survey.subject.running === undefined && /EACCES|EPERM|only root/.test(why);
-    return [needsRoot ? unknown('this check needs root', 'sudo n3xctl doctor') : unknown(`the check failed: ${why}`)];
+    if (survey.subject.running === undefined && isDenied(error))
+      return [unknown('this check needs root', 'sudo n3xctl doctor')];
+    return [unknown(`the check failed: ${describeError(error)}`)];
   }
 }
 

@@ -60,7 +60,7 @@ const diskSync: Check = async ({ subject: { config, exec } }) => {
   if (['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes(output)) {
     return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${word(directory)}`)];
   }
-  if (!/^\d/.test(output)) throw new Error(`cannot write to ${directory}: ${output}`);
+  if (!/^\d/.test(output)) throw Object.assign(new Error(`cannot write to ${directory}: ${output}`), { code: output });
   return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
 };
 

@@ -22,11 +22,9 @@ export const firewall: Check = async ({ subject: { running, exec }, host }) => {
   const found = [ok('no other firewall drops DHCP or forwarding for VMs by default')];
   const accept = (place: string, ...matches: string[]) =>
     `nft ${word(matches.map((match) => `insert rule ${place} ${match} accept`).join('; '))}`;
-  const problem = await hindrance(exec, ruleset, wanted);
+  const { message: problem, table } = (await hindrance(exec, ruleset, wanted)) ?? {};
   if (problem !== undefined) {
-    const chain = dropping(ruleset, 'forward').find(({ place }) =>
-      problem.startsWith(`table ${place.replace(/\S+$/, '')}`),
-    );
+    const chain = dropping(ruleset, 'forward').find(({ place }) => place.replace(/ \S+$/, '') === table);
     if (chain === undefined) found.push(warn(problem, 'sysctl -w net.bridge.bridge-nf-call-iptables=0'));
     else if (!chain.rules.includes('DOCKER-USER'))
       found.push(bad(problem, accept(chain.place, 'iifname "n3-*"', 'oifname "n3-*"')));

@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { userInfo } from 'node:os';
 import { describeError } from '@n3x/core/base/errors';
 import { DAY_MS } from '@n3x/core/model/user';
-import { errorCode } from '../../../base/files.ts';
+import { errorCode, isDenied } from '../../../base/files.ts';
 import { checkConfig } from '../../../config/load.ts';
 import { issuedCredentials } from '../../../http/credentials.ts';
 import { groupName, groupsOf } from '../survey/groups.ts';
@@ -54,8 +54,7 @@ const config: Check = async ({ subject }) => {
   const result = await checkConfig(file);
   if (result.ok) return [ok(`${file} is valid`)];
   // The problem itself may quote a secret.
-  const line = /^:(\d+):/.exec(result.problems[0]?.slice(file.length) ?? '')?.[1];
-  const what = line === undefined ? 'cannot be read' : `has an error in line ${line}`;
+  const what = result.line === undefined ? 'cannot be read' : `has an error in line ${result.line}`;
   return [bad(`${file} ${what}, so the next start of n3xd fails`, `n3xd --config ${word(file)} --check-config`)];
 };
 
@@ -111,7 +110,7 @@ const certificate: Check = async ({ subject }) => {
         : ok(`${files.certificate} is valid until ${day}`),
     ];
   } catch (error) {
-    if (subject.running === undefined && describeError(error).includes('EACCES')) throw error;
+    if (subject.running === undefined && isDenied(error)) throw error;
     return [bad(describeError(error), `openssl x509 -noout -text -in ${word(files.certificate)}`)];
   }
 };
