@@ -40,7 +40,7 @@ async function bundle() {
     entryPoints: [join(ROOT, 'scripts/build.ts')],
     outfile: fileURLToPath(script),
     bundle: true,
-    packages: 'external',
+    external: ['esbuild'],
     platform: 'node',
     format: 'esm',
     logLevel: 'warning',
