@@ -1,6 +1,6 @@
 /** Joins at the token's addresses. If they are outdated, finds the members on the local network. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { forAnyBuild } from '@n3x/core/host/self-report';
+import { forAnyBuild } from '@n3x/core/host/vm/self-report';
 import type { JoinToken } from '@n3x/core/join/token';
 import { type JoiningHost, joinCluster } from '../transport/join-client.ts';
 import type { JoinAccepted } from '../transport/join-messages.ts';

@@ -4,7 +4,7 @@
  */
 
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volume-serving';
+import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { RestartLeaseState } from '@n3x/core/lease/restart-lease';
 import { HostLoop, type LoopStatus } from '@n3x/core/loop/host-loop';
 import { type LoopInput, restsOnClock } from '@n3x/core/loop/input';

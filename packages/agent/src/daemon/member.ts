@@ -7,7 +7,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
-import { namedPins } from '@n3x/core/host/sources';
+import { namedPins } from '@n3x/core/host/vm/sources';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { readyHosts } from '@n3x/core/machine/standby/readiness';

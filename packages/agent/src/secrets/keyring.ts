@@ -1,7 +1,7 @@
 /** A member's seal keys at work: it opens secrets, wraps them for others, and changes its keys. */
 import { randomUUID } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
-import { lockedText } from '@n3x/core/host/secret-gate';
+import { lockedText } from '@n3x/core/host/vm/secret-gate';
 import { SECRETS_PER_COMMAND, type SecretCommand, WRAPS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, neededKeys, type Reader } from '@n3x/core/machine/secret/readers';
 import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret';

@@ -10,7 +10,7 @@ import { Rollouts } from '../control/rollouts.ts';
 import { SnapshotControl } from '../control/snapshots.ts';
 import { StandbyControl } from '../control/standby.ts';
 import { UnreachableSince } from '../control/unreachable-since.ts';
-import type { Clocks } from '../host/want.ts';
+import type { Clocks } from '../host/vm/want.ts';
 import type { Leases } from '../lease/leases.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type ConfState, type LogIndex, NONE, type NodeId } from '../raft/types.ts';

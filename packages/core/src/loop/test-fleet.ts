@@ -1,10 +1,10 @@
 /** Hosts with drivers and a leader, but without a log between them, for tests that involve several hosts. */
 import { plan } from '../control/plan.ts';
 import { MembershipLab, NOW } from '../control/test-lab.ts';
-import { Backoff } from '../host/backoff.ts';
-import { ModelDriver } from '../host/model-driver.test-data.ts';
-import { reconcile } from '../host/reconcile.ts';
-import type { VolumeView } from '../host/volume-gate.ts';
+import { Backoff } from '../host/vm/backoff.ts';
+import { ModelDriver } from '../host/vm/model-driver.test-data.ts';
+import { reconcile } from '../host/vm/reconcile.ts';
+import type { VolumeView } from '../host/volumes/gate.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';

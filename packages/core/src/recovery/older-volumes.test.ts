@@ -1,6 +1,6 @@
 import t from 'tap';
-import { reconcileSnapshots } from '../host/snapshots.ts';
-import { reconcileVolumes } from '../host/volumes.ts';
+import { reconcileSnapshots } from '../host/snapshots/reconcile.ts';
+import { reconcileVolumes } from '../host/volumes/reconcile.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import { ClusterState } from '../machine/state/state.ts';

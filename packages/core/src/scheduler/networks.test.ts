@@ -1,6 +1,6 @@
 /** VMs on VLANs go to hosts whose trunk can carry them. */
 import t from 'tap';
-import { hostNetworks } from '../host/host-networks.ts';
+import { hostNetworks } from '../host/networks/host-networks.ts';
 import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';

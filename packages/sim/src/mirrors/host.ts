@@ -1,6 +1,6 @@
 /** One host in a trial of mirrors: the real agent and gate, over a copy of the state that may lag. */
 import { mirrorHold } from '@n3x/core/host/mirrors/gate';
-import { MirrorAgent } from '@n3x/core/loop/mirror-agent';
+import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
 import type { SampleCluster } from '@n3x/core/machine/sample';
 import type { MirrorPort } from '@n3x/core/ports/mirrors';
@@ -24,7 +24,7 @@ export class MirrorHost {
   readonly id: number;
   /** Commands on their way to the log, by the key of their decision. */
   readonly proposals = new Map<string, Command>();
-  agent: MirrorAgent;
+  agent: MirrorWorker;
   readonly #sample: SampleCluster;
   readonly #port: MirrorPort;
   #applied = 0;
@@ -38,11 +38,11 @@ export class MirrorHost {
   }
 
   /** Replaces the agent with a new agent without memory. */
-  restart(): MirrorAgent {
+  restart(): MirrorWorker {
     const offer = (key: string, command: Command): void => {
       if (!this.proposals.has(key)) this.proposals.set(key, command);
     };
-    this.agent = new MirrorAgent(this.id, { mirrors: this.#port, journal: JOURNAL }, { offer });
+    this.agent = new MirrorWorker(this.id, { mirrors: this.#port, journal: JOURNAL }, { offer });
     return this.agent;
   }
 

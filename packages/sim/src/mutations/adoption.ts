@@ -23,7 +23,7 @@ export const ADOPTION_MUTATIONS: readonly Mutation[] = [
         replace: 'if (epoch < 0) {',
       },
       {
-        file: 'host/want',
+        file: 'host/vm/want',
         find: 'if (observed !== undefined && observed.managed === undefined) {',
         replace: 'if (epoch < 0) {',
       },

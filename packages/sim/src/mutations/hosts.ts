@@ -7,7 +7,7 @@ export const HOST_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'starts-what-is-elsewhere', summary: 'every host starts every VM' },
     ...{ budget: 10, workload: 'vms' },
     rewrites: [
-      { file: 'host/reconcile', find: 'state.vmsOnHost(hostId)', replace: 'state.vms()' },
+      { file: 'host/vm/reconcile', find: 'state.vmsOnHost(hostId)', replace: 'state.vms()' },
       {
         find: '(vm.assignment?.hostId === hostId || moveTargetId(vm) === hostId)',
         replace: 'vm !== undefined',

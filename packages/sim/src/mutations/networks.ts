@@ -12,7 +12,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'rules-of-own-guests', summary: 'the rules of a host know only its own guests', ...REACH },
     rewrites: [
       {
-        file: 'host/host-networks',
+        file: 'host/networks/host-networks',
         find: 'allowedBy(network, all, rules)',
         replace: 'allowedBy(network, all.filter(({ vm }) => vm.assignment?.hostId === hostId), rules)',
       },
@@ -22,7 +22,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'rules-without-ports', summary: 'a rule for one port opens all', ...REACH },
     rewrites: [
       {
-        file: 'host/host-networks',
+        file: 'host/networks/host-networks',
         find: 'to: addressesOf(to), ports }',
         replace: 'to: addressesOf(to), ports: undefined }',
       },
@@ -32,7 +32,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'rules-not-followed', summary: 'a host takes new rules only when one of its VMs starts', ...REACH },
     rewrites: [
       {
-        file: 'loop/network-agent',
+        file: 'host/networks/worker',
         find: 'if (text === this.#told) return;',
         replace: 'if (this.#told !== undefined && this.#observed.size === networks.networks.length) return;',
       },
@@ -40,7 +40,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'rules-of-open-network', summary: 'an open network enforces the rules that it keeps', ...REACH },
-    rewrites: [{ file: 'host/host-networks', find: 'enforcedRules(spec);', replace: 'spec.rules;' }],
+    rewrites: [{ file: 'host/networks/host-networks', find: 'enforcedRules(spec);', replace: 'spec.rules;' }],
   },
   {
     ...{ name: 'address-of-two', summary: "a new leader takes the cluster's address immediately", ...COMMON },
@@ -56,7 +56,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'starts-before-its-network', summary: 'a VM is started before its host has its network', ...COMMON },
     rewrites: [
       {
-        file: 'host/host-networks',
+        file: 'host/networks/host-networks',
         find: 'if (found === undefined || found.createdIndex !== on.createdIndex) {',
         replace: 'if (found === undefined) continue;\n    if (found.createdIndex !== on.createdIndex) {',
       },

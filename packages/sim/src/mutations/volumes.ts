@@ -8,7 +8,7 @@ export const VOLUME_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 40, workload: 'volumes' },
     rewrites: [
       {
-        file: 'host/volume-gate',
+        file: 'host/volumes/gate',
         find: 'if (found === undefined) {',
         replace: 'if (found === undefined) return undefined;\n  if (found === undefined) {',
       },

@@ -4,7 +4,7 @@
  * between, this is interrupted and they ask again.
  */
 import type { Random } from '@n3x/core/base/random';
-import { driverVm } from '@n3x/core/host/want';
+import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
 import { type Vm, type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';

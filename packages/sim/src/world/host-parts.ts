@@ -2,7 +2,7 @@
 
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
-import type { VolumeRequest } from '@n3x/core/host/volume-serving';
+import type { VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { LoopOptions } from '@n3x/core/loop/options';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { StateCodec } from '@n3x/core/machine/state-codec';

@@ -6,7 +6,7 @@
 import { assert } from '@n3x/core/base/assert';
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
-import type { VolumeRequest } from '@n3x/core/host/volume-serving';
+import type { VolumeRequest } from '@n3x/core/host/volumes/serving';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_ID } from '@n3x/core/machine/bootstrap';
 import { COMMAND_FORMATS, type Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { driverVm } from '@n3x/core/host/want';
+import { driverVm } from '@n3x/core/host/vm/want';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Host } from '@n3x/core/model/host';

@@ -2,7 +2,7 @@
 import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { hostNetworks } from '@n3x/core/host/host-networks';
+import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { contains, FAMILIES, parseRange } from '@n3x/core/model/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network';
 import { MTU_RANGE } from '@n3x/core/model/network-limits';

@@ -3,7 +3,7 @@
 import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { underlayOf } from '@n3x/core/host/host-networks';
+import { underlayOf } from '@n3x/core/host/networks/host-networks';
 import { unmatchedEnd } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';

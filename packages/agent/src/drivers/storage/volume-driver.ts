@@ -1,6 +1,6 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
 
-import { volumeProblem } from '@n3x/core/host/volume-gate';
+import { volumeProblem } from '@n3x/core/host/volumes/gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';

@@ -1,8 +1,8 @@
 /** Snapshots that users take, restore and delete, and those of a schedule. */
 import t from 'tap';
-import { snapshotHold } from '../../host/snapshots.ts';
-import { reconcileChanges } from '../../host/volume-changes.ts';
-import { volumeHold } from '../../host/volume-gate.ts';
+import { snapshotHold } from '../../host/snapshots/reconcile.ts';
+import { reconcileChanges } from '../../host/volumes/changes.ts';
+import { volumeHold } from '../../host/volumes/gate.ts';
 import { moveSnapshotStep } from './before-move.ts';
 import { DataCluster, said } from './test-cluster.ts';
 

@@ -1,7 +1,7 @@
 /** A cluster for tests of snapshots: the real controller and reconcilers, and disks on which everything works immediately. */
 import { SnapshotControl } from '../../control/snapshots.ts';
-import { reconcileSnapshots } from '../../host/snapshots.ts';
-import { reconcileVolumes } from '../../host/volumes.ts';
+import { reconcileSnapshots } from '../../host/snapshots/reconcile.ts';
+import { reconcileVolumes } from '../../host/volumes/reconcile.ts';
 import type { PoolAbilities } from '../../model/pool.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm.ts';

@@ -1,7 +1,7 @@
 /** A guest gets the device of a mirror only while that is open. */
 import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { driverVm } from '@n3x/core/host/want';
+import { driverVm } from '@n3x/core/host/vm/want';
 import { MirrorLab, there } from '@n3x/core/machine/mirror/test-cluster';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';

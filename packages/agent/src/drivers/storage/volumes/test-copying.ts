@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Duplex, duplexPair } from 'node:stream';
-import type { ServedVolume } from '@n3x/core/host/volume-serving';
+import type { ServedVolume } from '@n3x/core/host/volumes/serving';
 import type { HostVolume } from '@n3x/core/model/volume';
 import { FrameDecoder } from '@n3x/core/wire/frame';
 import { exec } from '../../../base/exec.ts';

@@ -1,6 +1,6 @@
 /** The source's side of copies: decides who may read the data of volumes and snapshots, and sends it. */
 import type { Duplex } from 'node:stream';
-import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volume-serving';
+import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';

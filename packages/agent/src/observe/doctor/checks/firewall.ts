@@ -1,5 +1,5 @@
 /** Checks whether the firewalls of other programs stop VMs on networks. */
-import { hostNetworks } from '@n3x/core/host/host-networks';
+import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { hindrance } from '../../../drivers/network/other-firewalls.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import type { Check } from '../survey/survey.ts';

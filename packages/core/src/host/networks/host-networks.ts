@@ -1,0 +1,252 @@
+/** The networks that a host must have, and whether a VM may start on them. */
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host.ts';
+import { FAMILIES, type Family, parseAddress } from '../../model/ip.ts';
+import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network.ts';
+import { fits, type GuestSelector, isEverybody, type NetworkRule } from '../../model/network-rule.ts';
+import { forwardsItself, type Vm } from '../../model/vm.ts';
+import type { AllocatedAddress } from '../../model/vm-address.ts';
+import {
+  type AllowedTraffic,
+  type GuestLink,
+  type HostNetwork,
+  type HostNetworks,
+  type NetworkName,
+  NO_NETWORKS,
+  type ObservedNetwork,
+  type PublishedPort,
+} from '../../ports/networks.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+
+/** The first address of a host by which others can reach it. */
+function addressOf({ addresses }: Host, family: Family): string | undefined {
+  const protocol = family === 'ipv4' ? 'ip4' : 'ip6';
+  for (const text of addresses) {
+    const [, kind, address = ''] = text.split('/');
+    const isOwn = address.startsWith('127.') || address === '::1' || address.startsWith('fe80:');
+    if (kind === protocol && !isOwn && parseAddress(address)?.family === family) return address;
+  }
+  return undefined;
+}
+
+/** An interface of a VM on a network that n3x connects. */
+interface Connected {
+  readonly on: Network;
+  readonly given: AllocatedAddress;
+  readonly tap: string;
+  readonly mac: string;
+}
+
+/**
+ * The interfaces of a VM on networks that n3x connects. A flake of the user's chooses its taps itself: the first is on the
+ * first of the VM's networks, and so on.
+ */
+function connected(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
+  const { source } = spec;
+  return (allocation.addresses ?? []).flatMap((given) => {
+    const on = state.table('network').get(given.network);
+    if (on?.spec.link === undefined) return [];
+    if (source.kind === 'flake') {
+      const own = status.evaluated?.taps?.[given.position];
+      return own === undefined ? [] : [{ on, given, tap: own.name, mac: own.mac }];
+    }
+    const asked = source.interfaces[given.position];
+    if (asked?.type !== 'tap' || asked.routed === true) return [];
+    const { macs, interfaceNames } = allocation;
+    return [{ on, given, tap: interfaceNames[given.position] ?? '', mac: macs[given.position] ?? '' }];
+  });
+}
+
+/** The guests of a host on each network, and the gateways that they know. A network's gateway may have changed since. */
+function guestsOf(state: ClusterState, hostId: number) {
+  const guests = new Map<string, GuestLink[]>();
+  const gateways = new Map<string, Set<string>>();
+  // Flakes may choose the same name. The tap belongs to the VM that runs.
+  const taps = new Set<string>();
+  const running = ({ status }: Vm) => (status.pid === undefined ? 1 : 0);
+  for (const vm of [...state.vmsOnHost(hostId)].sort((a, b) => running(a) - running(b))) {
+    for (const { on, given, tap, mac } of connected(state, vm)) {
+      if (taps.has(tap)) continue;
+      taps.add(tap);
+      const ips = FAMILIES.flatMap((family) => given[family] ?? []);
+      const [links, known] = [guests.get(on.name) ?? [], gateways.get(on.name) ?? new Set<string>()];
+      links.push({
+        vm: vm.name,
+        tap,
+        mac,
+        addresses: ips.map(({ address }) => address),
+        ...(vm.shape === undefined ? {} : { shape: vm.shape }),
+      });
+      for (const { gateway, prefix } of ips) if (gateway !== undefined) known.add(`${gateway}/${prefix}`);
+      guests.set(on.name, links);
+      gateways.set(on.name, known);
+    }
+  }
+  return { guests, gateways };
+}
+
+/**
+ * Ports of this host that lead to its guests. Only while the guest runs: before its start, n3xd looks whether a program of
+ * the host has the port, such as its ssh server.
+ */
+function portsOf(state: ClusterState, hostId: number): PublishedPort[] {
+  return [...state.vmsOnHost(hostId)].flatMap((vm) => {
+    const { source } = vm.spec;
+    if (source.kind !== 'inline' || forwardsItself(source) || vm.status.pid === undefined) return [];
+    const address = connected(state, vm)[0]?.given.ipv4?.address;
+    if (address === undefined) return [];
+    return source.forwards.map(({ protocol, guestPort }, at) => ({
+      ...{ protocol, address, guestPort },
+      hostPort: vm.allocation.hostPorts[at] ?? 0,
+    }));
+  });
+}
+
+/** All names, for every host: a server that knows only its own guests could not name other guests. */
+function namesOf(state: ClusterState, linked: readonly Network[]): NetworkName[] {
+  const ofHosts = linked.flatMap(({ name, hosts = [] }) =>
+    hosts.map((one) => ({
+      name: `${state.host(one.id)?.name}.${name}`,
+      addresses: FAMILIES.flatMap((family) => one[family] ?? []),
+    })),
+  );
+  const ofVms = [...state.vms()].flatMap((vm) =>
+    (vm.allocation.addresses ?? []).map((given) => ({
+      name: `${vm.name}.${given.network}`,
+      addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []),
+    })),
+  );
+  // A VM may be named like a host.
+  const taken = new Set(ofVms.map(({ name }) => name));
+  return [...ofHosts.filter(({ name }) => !taken.has(name)), ...ofVms].filter(({ addresses }) => addresses.length > 0);
+}
+
+/** A VM with its addresses on one network. */
+interface Member {
+  readonly vm: Vm;
+  readonly addresses: readonly string[];
+}
+
+/** The VMs of all hosts, by network. */
+function membersOf(state: ClusterState): Map<string, Member[]> {
+  const members = new Map<string, Member[]>();
+  for (const vm of state.vms()) {
+    for (const given of vm.allocation.addresses ?? []) {
+      const known = members.get(given.network) ?? [];
+      known.push({ vm, addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []) });
+      members.set(given.network, known);
+    }
+  }
+  return members;
+}
+
+/** The rules of a network with addresses. Every host has the rules for all guests, since both ends judge a packet. */
+function allowedBy(
+  { hosts = [] }: Network,
+  guests: readonly Member[],
+  rules: readonly NetworkRule[],
+): AllowedTraffic[] {
+  const addressesOf = (selector: GuestSelector) =>
+    isEverybody(selector)
+      ? undefined
+      : guests.filter(({ vm }) => fits(vm, selector)).flatMap(({ addresses }) => addresses);
+  const ofHosts = hosts.flatMap((host) => FAMILIES.flatMap((family) => host[family] ?? []));
+  return [
+    // Otherwise a guest could only talk with its own host.
+    { from: ofHosts, to: undefined, ports: undefined },
+    { from: undefined, to: ofHosts, ports: undefined },
+    ...rules.map(({ from, to, ports }) => ({ from: addressesOf(from), to: addressesOf(to), ports })),
+  ];
+}
+
+/** The address of a host between hosts. Undefined when it has none that the others can reach. */
+export function underlayOf(host: Host): string | undefined {
+  return addressOf(host, 'ipv4') ?? addressOf(host, 'ipv6');
+}
+
+/** What this host must have. */
+export function hostNetworks(state: ClusterState, hostId: number): HostNetworks {
+  const linked = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
+  const self = state.host(hostId);
+  if (linked.length === 0 || self === undefined) return NO_NETWORKS;
+  const { guests, gateways } = guestsOf(state, hostId);
+  const members = membersOf(state);
+  const networks = linked.flatMap((network): HostNetwork | [] => {
+    const { name, createdIndex, spec, hosts = [], nameServer } = network;
+    const carrier = carrierOf(network);
+    if (carrier === undefined) return [];
+    if (carrier.kind === 'vlan' && self.facts?.trunk === undefined && !guests.has(name)) return [];
+    const prefixed = (addressIn: (family: Family) => string | undefined) =>
+      FAMILIES.flatMap((family) => {
+        const address = addressIn(family);
+        return address === undefined ? [] : [`${address}/${spec[family]?.subnet.split('/')[1]}`];
+      });
+    const mine = hosts.find(({ id }) => id === hostId);
+    const all = members.get(name) ?? [];
+    const rules = enforcedRules(spec);
+    const common = {
+      ...{ name, createdIndex, carrier, mtu: mtuOf(spec) ?? 0 },
+      subnets: FAMILIES.flatMap((family) => spec[family]?.subnet ?? []),
+      own: prefixed((family) => mine?.[family]),
+      guests: guests.get(name) ?? [],
+      dns: spec.dns ?? [],
+      ...(rules === undefined ? {} : { allowed: allowedBy(network, all, rules) }),
+      ...(spec.shape === undefined ? {} : { shape: spec.shape }),
+    };
+    if (nameServer === undefined) {
+      const now = prefixed((family) => spec[family]?.gateway);
+      return { ...common, gateways: [...new Set([...now, ...(gateways.get(name) ?? [])])].sort() };
+    }
+    const ofOthers = hosts.flatMap((host) => (host === mine ? [] : FAMILIES.flatMap((family) => host[family] ?? [])));
+    const external = {
+      routers: FAMILIES.flatMap((family) => spec[family]?.gateway ?? []),
+      nameServers: prefixed((family) => nameServer[family]),
+      members: [...ofOthers, ...all.flatMap(({ addresses }) => addresses)],
+    };
+    return { ...common, gateways: [], external };
+  });
+  const family = FAMILIES.find((one) => addressOf(self, one) !== undefined);
+  const others = [...state.hosts()].filter(({ id }) => id !== hostId);
+  const peers = family === undefined ? [] : others.flatMap((host) => addressOf(host, family) ?? []).sort();
+  return {
+    networks,
+    local: underlayOf(self),
+    peers,
+    ports: portsOf(state, hostId),
+    names: namesOf(state, linked),
+  };
+}
+
+/** Another VM with a flake of the user's that has this MAC on the same network. MACs from n3x are unique. */
+function sameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
+  if (vm.spec.source.kind !== 'flake') return undefined;
+  for (const other of state.vms()) {
+    if (other.name === vm.name || other.status.evaluated?.taps === undefined) continue;
+    if (connected(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
+  }
+  return undefined;
+}
+
+/** Why the VM must not start yet: a network that it is on does not work on this host. Undefined when it may start. */
+export function networkHold(
+  state: ClusterState,
+  vm: Vm,
+  observed: ReadonlyMap<string, ObservedNetwork>,
+): VolumeHold | undefined {
+  for (const { on, mac } of connected(state, vm)) {
+    const twin = sameMac(state, vm, on.name, mac);
+    if (twin !== undefined) {
+      const message = `VM ${twin} on its network ${on.name} has the same MAC ${mac}: give one of them another`;
+      return { phase: 'failed', reason: 'SameMac', message };
+    }
+    const found = observed.get(on.name);
+    if (found === undefined || found.createdIndex !== on.createdIndex) {
+      return { phase: 'building', reason: 'ConnectingNetwork', message: `waits for its network ${on.name}` };
+    }
+    if (found.problem !== '') {
+      const message = `its network ${on.name} does not work on this host: ${found.problem}`;
+      return { phase: 'failed', reason: 'NetworkFailed', message };
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,165 @@
+/**
+ * The reconciler of a host's snapshots. It takes and fetches what the log asks for, reports what is on the disks, and
+ * deletes a snapshot only when the log no longer wants it here. Pure and level-triggered.
+ */
+import type { SnapshotCommand } from '../../machine/snapshot/commands.ts';
+import { commonBase, holdersOf, snapshotsOf } from '../../machine/snapshot/find.ts';
+import { canBeTaken } from '../../machine/snapshot/keeping.ts';
+import { holderRecord } from '../../machine/snapshot/snapshot.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { volumeOf } from '../../machine/volume/volume-of.ts';
+import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
+import { type ActionFailure, failureText } from '../vm/backoff.ts';
+import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
+import { hostVolume } from '../volumes/copies.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+
+/** Attempts without progress after which a target reports its problem. */
+const QUIET_ATTEMPTS = 3;
+
+/** The last failure of an action on a snapshot. */
+export interface SnapshotTrouble {
+  readonly type: SnapshotAction['type'];
+  readonly failure: ActionFailure;
+  /** Consecutive failed attempts without any progress. */
+  readonly attempts: number;
+  /** Bytes that had been copied when it failed. */
+  readonly copiedBytes: number;
+  /** Whether it is time for another attempt. */
+  readonly isDue: boolean;
+}
+
+/** Input of a reconciliation. */
+export interface SnapshotInput {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  /** This host's own snapshots, by id. */
+  readonly observed: ReadonlyMap<string, ObservedSnapshot>;
+  /** The actions in progress, by id. */
+  readonly running: ReadonlyMap<string, SnapshotAction['type']>;
+  readonly trouble: (id: string) => SnapshotTrouble | undefined;
+}
+
+/** Result of a reconciliation. */
+export interface SnapshotSteps {
+  readonly actions: SnapshotAction[];
+  readonly reports: SnapshotCommand<'snapshotTaken' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'>[];
+}
+
+function take({ state, hostId, observed, running, trouble }: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
+  const { id, parts, quiesce } = snapshot;
+  if (running.has(id) || !canBeTaken(state, snapshot)) return;
+  const moment = observed.get(id)?.isWhole === true ? observed.get(id)?.moment : undefined;
+  const failed = trouble(id);
+  if (moment !== undefined) {
+    steps.reports.push({ type: 'snapshotTaken', hostId, id, moment });
+  } else if (failed?.type === 'take') {
+    // Another attempt would be another moment. Whoever asked decides about that.
+    steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: failureText(failed.failure) });
+  } else {
+    const owned = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
+    const volumes = owned.map(({ volume }) => ({ ...hostVolume(volume), writer: volume.writer }));
+    const vm = owned.find((one) => one.vm !== undefined)?.vm?.name;
+    steps.actions.push({ type: 'take', id, volumes, ...(vm === undefined ? {} : { vm }), ...(quiesce && { quiesce }) });
+  }
+}
+
+/** The problem to report about a fetch. It is empty once the fetch makes progress, and undefined without news. */
+function fetchNews({ observed, trouble }: SnapshotInput, id: string, target: SnapshotTarget): string | undefined {
+  const failed = trouble(id)?.type === 'fetch' ? trouble(id) : undefined;
+  if ((observed.get(id)?.copiedBytes ?? 0) > (failed?.copiedBytes ?? 0)) return target.problem && '';
+  if (failed === undefined || failed.attempts < QUIET_ATTEMPTS) return undefined;
+  const problem = failureText(failed.failure);
+  return problem === target.problem ? undefined : problem;
+}
+
+function fetchAction({ state, hostId, trouble }: SnapshotInput, snapshot: Snapshot): SnapshotAction | undefined {
+  const { id, parts } = snapshot;
+  const failed = trouble(id);
+  const sources = holdersOf(state, snapshot).filter((host) => host.reachable && host.id !== hostId);
+  // After a failure, the next holder gets its turn.
+  const sourceId = sources[(failed?.attempts ?? 0) % sources.length]?.id;
+  if (sourceId === undefined || failed?.isDue === false) return undefined;
+  const volumes = parts.map((part) => {
+    const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
+    return { ...hostVolume(part), ...(base === undefined ? {} : { base }) };
+  });
+  return { type: 'fetch', id, volumes, sourceId };
+}
+
+/** Whether the log wants a snapshot on this host. */
+function isWanted(state: ClusterState, hostId: number, id: string): boolean {
+  const snapshot = state.table('snapshot').get(id);
+  if (snapshot === undefined) return false;
+  if (isPending(snapshot)) return snapshot.hostId === hostId;
+  return holderRecord(state, snapshot, hostId) !== undefined || snapshot.targets.some((one) => one.hostId === hostId);
+}
+
+/** Whether a snapshot may have followed its volume in the time that a recovery has lost, and left its known holders. */
+function mayBeLastCopy(state: ClusterState, snapshot: Snapshot | undefined): boolean {
+  if (snapshot?.purpose !== 'user' && snapshot?.purpose !== 'schedule') return false;
+  if (!isBeforeRecovery(state, snapshotIndex(snapshot.id))) return false;
+  return isBeforeRecovery(state, snapshot.modifiedIndex) || holdersOf(state, snapshot).length === 0;
+}
+
+/** Runs one reconciliation for one host. */
+export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
+  const { state, hostId, observed, running, trouble } = input;
+  const steps: SnapshotSteps = { actions: [], reports: [] };
+  const table = state.table('snapshot');
+  const ids = new Set([...state.indexes.snapshots.onHost(hostId), ...observed.keys(), ...running.keys()]);
+  // Snapshots of one volume come one after the other, so that each is the base of the next.
+  const linesOf = (id: string): string[] => table.get(id)?.parts.map(({ line }) => line) ?? [];
+  const busyLines = new Set([...running].flatMap(([id, type]) => (type === 'fetch' ? linesOf(id) : [])));
+  const isUrgent = (id: string): number => Number(state.indexes.snapshots.usersOf(id).length > 0);
+  for (const id of [...ids].sort((a, b) => isUrgent(b) - isUrgent(a))) {
+    const [snapshot, found, action] = [table.get(id), observed.get(id), running.get(id)];
+    // What is being deleted must not be reported, even if the log wants it again.
+    if (action === 'drop') continue;
+    if (snapshot === undefined || !isWanted(state, hostId, id)) {
+      if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) continue;
+      const isHere = action === 'fetch' || (found !== undefined && action === undefined);
+      const mayTry = trouble(id)?.type !== 'drop' || trouble(id)?.isDue === true;
+      if (isHere && mayTry && !isFromLostFuture(state, snapshotIndex(id))) steps.actions.push({ type: 'drop', id });
+      continue;
+    }
+    const isThere = found?.isWhole === true;
+    const target = snapshot.targets.find((one) => one.hostId === hostId);
+    if (isPending(snapshot)) {
+      take(input, snapshot, steps);
+    } else if (target === undefined) {
+      if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
+    } else if (isThere) {
+      steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since });
+    } else {
+      const problem = fetchNews(input, id, target);
+      if (problem !== undefined)
+        steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, problem });
+      const isFree = action === undefined && !linesOf(id).some((line) => busyLines.has(line));
+      const fetch = isFree ? fetchAction(input, snapshot) : undefined;
+      if (fetch === undefined) continue;
+      steps.actions.push(fetch);
+      for (const line of linesOf(id)) busyLines.add(line);
+    }
+  }
+  return steps;
+}
+
+/** A VM does not start while a snapshot that was requested before is still to be taken. */
+export function snapshotHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+  const pending = vmVolumes(vm)
+    .flatMap((volume) => snapshotsOf(state, volume))
+    .find((snapshot) => isPending(snapshot) && snapshot.hostId === hostId && canBeTaken(state, snapshot));
+  return pending && { phase: 'building', reason: 'TakingSnapshot', message: `waits for its snapshot ${pending.name}` };
+}
+
+/** Why `readerId` may not read a snapshot; undefined when it may. Only its targets may. */
+export function sendRefusal(state: ClusterState, readerId: number, id: string): string | undefined {
+  const isTarget = state
+    .table('snapshot')
+    .get(id)
+    ?.targets.some(({ hostId }) => hostId === readerId);
+  return isTarget === true ? undefined : `host ${readerId} is not to get snapshot ${id}`;
+}

@@ -1,0 +1,111 @@
+/** The reconciler of the runners that a host holds in advance. Pure and level-triggered. */
+import { STANDBY_BATCH, type StandbyReport } from '../../machine/standby/commands.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { StandbyHost, StandbyProblem } from '../../model/standby.ts';
+import { type Vm, vmPriority } from '../../model/vm.ts';
+import { wantedBuild } from '../../model/wanted-build.ts';
+import { type HeldRunner, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
+
+/** A failed copy is repeated this often before the cluster hears of it. */
+const QUIET_ATTEMPTS = 3;
+/** Most releases in progress. */
+const RELEASES_MAX = 32;
+
+/** The failed attempts at the last action for a VM. */
+export interface StandbyTrouble {
+  /** Undefined for a release. */
+  readonly runner: string | undefined;
+  readonly problem: StandbyProblem;
+  readonly attempts: number;
+  /** Monotonic time of the next attempt. */
+  readonly notBeforeMs: number;
+}
+
+/** Input of a reconciliation. Maps are by the name of the VM. */
+export interface StandbyInput {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  readonly nowMs: number;
+  /** The runners that the driver has found. */
+  readonly held: ReadonlyMap<string, string>;
+  readonly running: ReadonlyMap<string, StandbyAction>;
+  readonly troubles: ReadonlyMap<string, StandbyTrouble>;
+}
+
+/** Result of a reconciliation. */
+export interface StandbyWork {
+  readonly actions: readonly StandbyAction[];
+  /** What differs from the state. It fits into one command. */
+  readonly reports: StandbyReport[];
+  /** The VM whose copy is in progress and no longer needed. */
+  readonly unwanted: string | undefined;
+}
+
+/** What the host must tell the cluster about a VM; undefined when the cluster knows it. */
+function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
+  const { name, uid } = vm;
+  const [wanted, has, trouble] = [wantedBuild(vm)?.runner, held.get(name), troubles.get(name)];
+  if (wanted !== undefined && has !== wanted) {
+    const isRefused = known.runner === wanted && known.problem !== undefined;
+    if (trouble?.runner === wanted && (trouble.problem.reason !== NOT_COPIED || trouble.attempts >= QUIET_ATTEMPTS)) {
+      // The message has numbers that change all the time.
+      const isKnown = isRefused && known.problem?.reason === trouble.problem.reason;
+      return isKnown ? undefined : { name, uid, runner: wanted, problem: trouble.problem };
+    }
+    // A restarted daemon has forgotten its troubles. The last one counts until an attempt says otherwise.
+    if (isRefused) return undefined;
+  }
+  if (known.runner === has && known.problem === undefined) return undefined;
+  return has === undefined ? { name, uid } : { name, uid, runner: has };
+}
+
+/** Whether the VM has come to this host, and its own directory has no link to its runner yet. */
+function isArriving(vm: Vm | undefined, hostId: number): boolean {
+  if (vm?.assignment?.hostId !== hostId || vm.power !== 'running' || vm.deleting) return false;
+  return vm.status.currentRunner === undefined || vm.status.phase === 'building';
+}
+
+interface Missing extends HeldRunner {
+  readonly attempts: number;
+  readonly priority: number;
+}
+
+/** A runner that fails again and again must not keep the others waiting. */
+function comesFirst(a: Missing, b: Missing): boolean {
+  return (a.attempts - b.attempts || b.priority - a.priority || (a.name < b.name ? -1 : 1)) < 0;
+}
+
+/** Runs one reconciliation. Its cost grows with the number of VMs that this host stands by for. */
+export function reconcileStandby(input: StandbyInput): StandbyWork {
+  const { state, hostId, nowMs, held, running, troubles } = input;
+  const names = state.indexes.standbyOn(hostId);
+  const reports: StandbyReport[] = [];
+  const copy = [...running.values()].find((action) => action.type === 'hold');
+  let isCopyWanted = false;
+  let next: Missing | undefined;
+  for (const name of names) {
+    const vm = state.vm(name);
+    const known = vm?.standbyHosts?.find((one) => one.hostId === hostId);
+    if (vm === undefined || known === undefined) continue;
+    const report = reports.length < STANDBY_BATCH ? reportOf(vm, known, input) : undefined;
+    if (report !== undefined) reports.push(report);
+    const runner = wantedBuild(vm)?.runner;
+    // On its own host, the VM's build fetches the runner at full speed.
+    if (runner === undefined || runner === held.get(name) || vm.assignment?.hostId === hostId) continue;
+    if (copy?.name === name && copy.runner === runner) isCopyWanted = true;
+    const trouble = troubles.get(name)?.runner === runner ? troubles.get(name) : undefined;
+    if (running.has(name) || nowMs < (trouble?.notBeforeMs ?? nowMs)) continue;
+    const missing = { name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
+    if (next === undefined || comesFirst(missing, next)) next = missing;
+  }
+  const actions: StandbyAction[] = [];
+  for (const name of held.keys()) {
+    if (running.size + actions.length >= RELEASES_MAX) break;
+    if (names.has(name) || running.has(name) || isArriving(state.vm(name), hostId)) continue;
+    const trouble = troubles.get(name);
+    if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
+      actions.push({ type: 'release', name });
+  }
+  if (copy === undefined && next !== undefined) actions.push({ type: 'hold', name: next.name, runner: next.runner });
+  return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
+}

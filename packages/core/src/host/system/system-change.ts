@@ -1,0 +1,127 @@
+/**
+ * Decides the next step of this host in a rollout: compares what the cluster allows with the change on the host's disk.
+ * Everything follows from these two, so n3xd may end at any moment, and the next one continues.
+ *
+ * The host keeps a new system only after the log has allowed it. If the log cannot be reached in time, the timer takes
+ * the host back. So the cluster may have allowed a system that the host did not keep; what the host reports at the end
+ * is what happened.
+ */
+import type { RolloutReport } from '../../machine/rollout/commands.ts';
+import { hostOf } from '../../machine/rollout/guard.ts';
+import { revisionStep } from '../../machine/rollout/revision.ts';
+import { activeOf } from '../../machine/rollout/rollout.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Rollout } from '../../model/rollout.ts';
+import type { RolloutHost } from '../../model/rollout-host.ts';
+import type { Interruption, ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../../ports/system.ts';
+
+/** The next step: an action on the host, or a report to the cluster. */
+export type SystemStep =
+  | { readonly type: 'act'; readonly action: SystemAction }
+  | { readonly type: 'report'; readonly rollout: Rollout; readonly report: RolloutReport };
+
+function act(action: SystemAction): SystemStep {
+  return { type: 'act', action };
+}
+
+/** Ends a change that the cluster no longer knows, or whose end it has recorded. */
+function cleanUp({ token, decision, isOver }: ObservedChange): SystemStep {
+  if (isOver) return act({ type: 'forget', token });
+  if (decision === 'keep') return act({ type: 'commit', token });
+  return act({ type: 'back', token, reason: 'the rollout has ended without this host', interrupted: 'aborted' });
+}
+
+/** All hosts build the same revision of the flake, also when its branch moves on meanwhile. */
+function beforeBuild(rollout: Rollout, { locked }: ObservedSystem, mustLock: boolean): SystemStep {
+  const { name, createdIndex, spec } = rollout;
+  const flake = rollout.locked ?? spec.flake;
+  if (flake === undefined || !mustLock) {
+    return act({ type: 'build', name, createdIndex, spec: flake === undefined ? spec : { ...spec, flake } });
+  }
+  if (locked?.createdIndex !== createdIndex) return act({ type: 'lock', createdIndex, flake });
+  return { type: 'report', rollout, report: { type: 'locked', flake: locked.flake } };
+}
+
+function reportBuilt(rollout: Rollout, system: ObservedSystem, mustLock: boolean): SystemStep {
+  const { built, running, next } = system;
+  if (built?.createdIndex !== rollout.createdIndex) return beforeBuild(rollout, system, mustLock);
+  const { to, way, message } = built;
+  const { action } = rollout.spec;
+  if (to === null) return { type: 'report', rollout, report: { type: 'failed', message } };
+  // With `reboot`, the host runs the new system on the kernel of an earlier one.
+  const unchanged = way === 'live' && action !== 'reboot' && running === to && (action === 'test' || next === to);
+  return { type: 'report', rollout, report: { type: 'built', from: running, to, way, changes: message, unchanged } };
+}
+
+/** The change that the cluster allows; undefined while it allows none. */
+function allowed({ createdIndex, spec }: Rollout, { token, from, to, way }: RolloutHost): SystemChange | undefined {
+  if (token === undefined || from === undefined || to === undefined || way === undefined) return undefined;
+  return { token, createdIndex, from, to, way, checks: spec.checks, timeoutSeconds: spec.timeoutSeconds };
+}
+
+/** The next step of a change that is neither kept nor taken back yet. */
+function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, found: ObservedChange): SystemStep {
+  const { token } = change;
+  const back = (reason: string, interrupted?: Interruption): SystemStep =>
+    act({ type: 'back', token, reason, ...(interrupted === undefined ? {} : { interrupted }) });
+  if (rollout.state === 'returning' && one.back !== true) return back('the rollout was aborted', 'aborted');
+  // A restart of the host has ended the timer, so nothing would take the host back any more.
+  if (!found.armed) return back('the host restarted before the change was complete', 'restarted');
+  if (one.step === 'keeping') return act({ type: 'keep', token });
+  const { activated, checked } = found;
+  if (activated === undefined) return act({ type: 'activate', change });
+  if (!activated.ok) return back(activated.message, activated.interrupted);
+  if (checked === undefined) return act({ type: 'check', change });
+  if (!checked.ok) return back(checked.message, checked.interrupted);
+  if (rollout.spec.action === 'test') return back('');
+  return { type: 'report', rollout, report: { type: 'passed', token } };
+}
+
+function goOn(rollout: Rollout, one: RolloutHost, change: SystemChange, system: ObservedSystem): SystemStep {
+  const { token } = change;
+  const found = system.change;
+  const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => ({
+    ...{ type: 'report', rollout },
+    report: {
+      ...{ type: 'ended', token, kept, message: message.slice(0, 1024) },
+      ...(!kept && isInterrupted ? { interrupted: true } : {}),
+    },
+  });
+  if (found === undefined) {
+    // Somebody has switched the host since it has built, or its disk was replaced.
+    if (system.running !== change.from) return ended(false, `the host runs another system by now: ${system.running}`);
+    return one.step === 'keeping' ? ended(false, 'the record of the change was lost') : act({ type: 'arm', change });
+  }
+  if (found.decision === 'open') return whileOpen(rollout, one, change, found);
+  // A system that was kept has a message only if the host still runs another one.
+  if (found.isOver)
+    return ended(found.decision === 'keep' && found.message === '', found.message, found.interrupted !== undefined);
+  return found.decision === 'keep'
+    ? act({ type: 'commit', token })
+    : act({ type: 'back', token, reason: found.message });
+}
+
+/** An updated host repeats the checks until the rollout is over. */
+function stayWell(rollout: Rollout, { ill, back }: RolloutHost, system: ObservedSystem): SystemStep | undefined {
+  const { createdIndex, spec } = rollout;
+  if (ill === true || back === true) return undefined;
+  if (system.ill?.createdIndex !== createdIndex) return act({ type: 'watch', createdIndex, checks: spec.checks });
+  return { type: 'report', rollout, report: { type: 'ill', message: system.ill.message.slice(0, 1024) } };
+}
+
+/** The next step of this host; undefined when there is nothing to do. */
+export function nextSystemStep(state: ClusterState, hostId: number, system: ObservedSystem): SystemStep | undefined {
+  const rollout = activeOf(state, hostId);
+  const one = rollout === undefined ? undefined : hostOf(state, rollout, hostId);
+  const found = system.change;
+  const mayChange = one?.step === 'switching' || one?.step === 'keeping';
+  const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowed(rollout, one);
+  if (found !== undefined && found.token !== change?.token) return cleanUp(found);
+  if (rollout === undefined || one === undefined) return undefined;
+  if (change !== undefined) return goOn(rollout, one, change, system);
+  if (one.step === 'building') {
+    const step = revisionStep(state, rollout, hostId);
+    return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');
+  }
+  return one.step === 'updated' ? stayWell(rollout, one, system) : undefined;
+}

@@ -1,0 +1,39 @@
+import t from 'tap';
+import { SampleCluster } from '../../machine/sample.ts';
+import { sampleRolloutSpec, sampleSystem } from '../../machine/sample-rollout.ts';
+import type { SystemOutcome } from '../../ports/system.ts';
+import { OwnProposals } from '../../loop/own-proposals.ts';
+import { SystemWorker } from './worker.ts';
+
+const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
+
+/** What a host proposes when each attempt to arm its change has this outcome. */
+function proposals(outcome: SystemOutcome): unknown[] {
+  const { state } = new SampleCluster();
+  const made = { modifiedIndex: 3, createdAtMs: 0, message: '' };
+  state.put({
+    ...{ ...made, kind: 'rollout', name: 'r', createdIndex: 3, spec: sampleRolloutSpec() },
+    ...{ state: 'running', hosts: [1], accepted: [], commandFormat: 3 },
+  });
+  state.put({
+    ...{ ...made, kind: 'rollouthost', rollout: 'r', hostId: 1, host: 'n1' },
+    ...{ step: 'switching', sinceMs: 0, token: 9, from: OLD, to: NEW, way: 'live' },
+  });
+  const own = new OwnProposals('n1', 8);
+  const begun: number[] = [];
+  const system = { perform: (token: number) => void begun.push(token), cancel: () => undefined };
+  const agent = new SystemWorker(1, { system, journal: { log: () => undefined, fatal: () => undefined } }, own);
+  agent.observed({ running: OLD, next: OLD });
+  for (let nowMs = 0; nowMs < 1_000_000; nowMs += 100_000) {
+    agent.run(state, { nowMs, current: true });
+    for (const token of begun.splice(0)) agent.done(token, outcome, nowMs);
+  }
+  return own.take().map(({ command }) => command);
+}
+
+t.test('a change that cannot begin is not held against the new system', (t) => {
+  const wanted = [{ report: { type: 'ended', kept: false, interrupted: true } }];
+  t.match(proposals({ ok: false, message: 'no space left on device' }), wanted);
+  t.match(proposals({ ok: false, message: 'switched by hand', final: true }), wanted);
+  t.end();
+});

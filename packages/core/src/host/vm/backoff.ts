@@ -1,0 +1,149 @@
+/**
+ * Remembers a host's attempts: when the next one is due, and why the last one failed. The memory is lost with the
+ * process. That is fine, because the next attempt is then made immediately.
+ */
+import type { Pin } from '../../model/built.ts';
+import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../../ports/driver.ts';
+
+/** First delay in ms. */
+export const BACKOFF_FIRST_MS = 1000;
+/** Longest delay in ms. */
+export const BACKOFF_LAST_MS = 60_000;
+/** If a process ran for this long, in ms, its next start counts as the first one again. */
+export const BACKOFF_RESET_MS = 60_000;
+
+/** The delay in ms after the `attempts`-th attempt: 1 s, doubled each time, at most 60 s. */
+export function backoffDelay(attempts: number): number {
+  return Math.min(BACKOFF_LAST_MS, BACKOFF_FIRST_MS * 2 ** Math.min(16, Math.max(0, attempts - 1)));
+}
+
+/** Why an action failed. */
+export type ActionFailure = Extract<DriverOutcome, { ok: false }>;
+
+/** The latest attempt at one kind of action on one VM. */
+export interface Attempt {
+  /** What the attempt was for. An attempt for another purpose says nothing about this one. */
+  readonly purpose: string;
+  /** Number of attempts in a row. */
+  readonly attempts: number;
+  /** Monotonic time at which the last one ended. */
+  readonly atMs: number;
+  /** Monotonic time before which there is no other attempt; infinity when a retry is pointless. */
+  readonly notBeforeMs: number;
+  /** Monotonic time at which the started process was last seen running. */
+  readonly seenUpMs?: number;
+  /** Absent when it succeeded. */
+  readonly failure?: ActionFailure;
+  /** The sources that it has looked up. The build itself is still to come. */
+  readonly found?: readonly Pin[];
+}
+
+/** The part that the reconciler reads. */
+export interface BackoffView {
+  /** The latest attempt of this kind for this purpose. */
+  attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined;
+  /** Whether an action on the VM has ended since the driver last looked, so that its observation is outdated. */
+  stale(name: string): boolean;
+  /**
+   * Monotonic time since when every look found the guest of the current process unhealthy; undefined while it is
+   * healthy.
+   */
+  unwellSinceMs(name: string): number | undefined;
+}
+
+/**
+ * The purpose of an action. For a build it includes the generation and the epoch, for a start the generation and the
+ * number of restarts. So a user who changes something or requests a restart does not have to wait.
+ */
+export function purposeOf(action: DriverAction): string {
+  switch (action.type) {
+    case 'build':
+      return `${action.vm.uid}/${action.vm.generation}/${action.vm.epoch}`;
+    case 'start':
+      return `${action.vm.uid}/${action.vm.generation}/${action.restarts}`;
+    case 'stop':
+    case 'remove':
+      return action.uid;
+  }
+}
+
+/** The memory of one host. `keep` limits it to the VMs on that host. */
+export class Backoff implements BackoffView {
+  readonly #stale = new Set<string>();
+  readonly #attempts = new Map<string, Map<DriverAction['type'], Attempt>>();
+  #unwell: ReadonlyMap<string, { readonly pid: number; readonly sinceMs: number }> = new Map();
+
+  attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined {
+    const attempt = this.#attempts.get(name)?.get(type);
+    return attempt?.purpose === purpose ? attempt : undefined;
+  }
+
+  stale(name: string): boolean {
+    return this.#stale.has(name);
+  }
+
+  unwellSinceMs(name: string): number | undefined {
+    return this.#unwell.get(name)?.sinceMs;
+  }
+
+  /** Records that an action has ended. Call this once for each action, before the next reconciliation. */
+  ended(action: DriverAction, outcome: DriverOutcome, nowMs: number): void {
+    const name = action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
+    const purpose = purposeOf(action);
+    this.#stale.add(name);
+    // A cancelled action says nothing about the next attempt.
+    if (!outcome.ok && outcome.reason === CANCELLED) return;
+    const byType = this.#attempts.get(name) ?? new Map<DriverAction['type'], Attempt>();
+    if (outcome.ok && outcome.found !== undefined) {
+      byType.set(action.type, { purpose, attempts: 0, atMs: nowMs, notBeforeMs: nowMs, found: outcome.found });
+      this.#attempts.set(name, byType);
+      return;
+    }
+    const before = this.attempt(name, action.type, purpose);
+    const stood = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
+    // A start that came too late for its host's lease is no attempt. The short pause is for a switch that lost its
+    // files.
+    const isTooLate = !outcome.ok && outcome.reason === NO_LEASE;
+    const attempts = (before === undefined || stood ? 0 : before.attempts) + (isTooLate ? 0 : 1);
+    const final = !outcome.ok && !outcome.retriable;
+    const waitMs = isTooLate ? BACKOFF_FIRST_MS : backoffDelay(attempts);
+    byType.set(action.type, {
+      purpose,
+      attempts,
+      atMs: nowMs,
+      notBeforeMs: final ? Number.POSITIVE_INFINITY : nowMs + waitMs,
+      ...(outcome.ok || isTooLate ? {} : { failure: outcome }),
+    });
+    // After a start, an earlier stop no longer matters, and the other way round.
+    if (action.type === 'start') byType.delete('stop');
+    if (action.type === 'remove' && outcome.ok) this.#attempts.delete(name);
+    else this.#attempts.set(name, byType);
+  }
+
+  /** Records that the driver has looked at the host. Call this for each observation. */
+  observed(vms: readonly ObservedVm[], nowMs: number): void {
+    this.#stale.clear();
+    const before = this.#unwell;
+    const unwell = new Map<string, { pid: number; sinceMs: number }>();
+    this.#unwell = unwell;
+    for (const vm of vms) {
+      if (vm.process === undefined) continue;
+      const { pid } = vm.process;
+      const known = before.get(vm.name);
+      if (vm.unhealthy === true) unwell.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
+      const byType = this.#attempts.get(vm.name);
+      const start = byType?.get('start');
+      if (start !== undefined) byType?.set('start', { ...start, seenUpMs: nowMs });
+    }
+  }
+
+  /** Forgets all VMs except these. */
+  keep(names: ReadonlySet<string>): void {
+    for (const name of this.#attempts.keys()) if (!names.has(name)) this.#attempts.delete(name);
+  }
+}
+
+/** A failure as one line for the log. */
+export function failureText({ reason, message }: ActionFailure): string {
+  return `${reason}: ${message}`.slice(0, 256);
+}

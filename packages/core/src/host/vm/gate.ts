@@ -1,0 +1,67 @@
+/** Judges a new build that has to prove itself, by the outcome of the build, of its start and of its guest. */
+import type { VmReport } from '../../machine/vm/commands.ts';
+import { buildGeneration, type Vm } from '../../model/vm.ts';
+import type { LastExit, ObservedVm } from '../../ports/driver.ts';
+import type { Attempt } from './backoff.ts';
+import { exitText } from './ended.ts';
+import type { Seen } from './seen.ts';
+
+/** The verdict in a report. */
+export type Gate = NonNullable<VmReport['gate']>;
+
+/** Part of a step. Empty while there is no verdict. */
+interface Judged {
+  readonly gate?: Gate;
+}
+
+/** Consecutive failed starts after which a build is given up. */
+const STARTS_MAX = 3;
+
+const NOTHING: Judged = {};
+
+function isOpen(vm: Vm): boolean {
+  return vm.revision !== undefined && vm.revision.state !== 'ready';
+}
+
+function judged(vm: Vm, outcome: Gate['outcome'], message: string): Judged {
+  // After a failure, the only possible news is that the build works after all.
+  if (!isOpen(vm) || (outcome === 'failed' && vm.revision?.state !== 'pending')) return NOTHING;
+  return { gate: { generation: vm.revision?.generation ?? 1, outcome, message: message.slice(0, 1024) } };
+}
+
+/** Whether the process runs the wanted build. A different build with the same result counts as the same. */
+export function runsBuild(vm: Vm, { managed, bootedRunner, currentRunner }: ObservedVm): boolean {
+  if (bootedRunner !== undefined && bootedRunner === currentRunner) return true;
+  return (managed?.startedGeneration ?? 0) >= buildGeneration(vm);
+}
+
+/** Gives up a build that cannot succeed. If a retry may succeed, the previous build keeps running meanwhile. */
+export function gateOfBuild(vm: Vm, attempt: Attempt | undefined): Judged {
+  const failure = attempt?.failure;
+  if (failure === undefined || failure.retriable) return NOTHING;
+  return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
+}
+
+/** Gives up a build whose process does not start, or exits before its guest was ready. */
+export function gateOfStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt | undefined): Judged {
+  if (exit !== undefined) return judged(vm, 'failed', `its process ${exitText(exit)} before the guest was ready`);
+  const failure = attempt?.failure;
+  if (failure === undefined || (failure.retriable && (attempt?.attempts ?? 0) < STARTS_MAX)) return NOTHING;
+  return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
+}
+
+/** A guest that gets ready proves its build. If it is not ready in time, the build has failed. */
+export function gateOfGuest(vm: Vm, observed: ObservedVm, { reason, message }: Seen): Judged {
+  if (observed.ready) return judged(vm, 'ready', '');
+  return reason === 'NotReadyInTime' ? judged(vm, 'failed', message) : NOTHING;
+}
+
+/** The status of a VM that still runs its previous build while the next one is being made. */
+export function seenUpdating(running: Seen, building: Seen): Seen {
+  if (running.phase !== 'running') return running;
+  if (building.phase !== 'failed') {
+    const why = building.message === '' ? '' : `, which ${building.message}`;
+    return { ...running, reason: 'Updating', message: `keeps running while its next build is made${why}` };
+  }
+  return { ...running, reason: building.reason, message: `keeps running; its next build: ${building.message}` };
+}

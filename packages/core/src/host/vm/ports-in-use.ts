@@ -1,0 +1,30 @@
+/** Tells the cluster when other programs use host ports that it chose for a VM. */
+import type { Command } from '../../machine/command.ts';
+import { inForce } from '../../machine/in-force.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Vm } from '../../model/vm.ts';
+import { PORT_IN_USE } from '../../ports/driver.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+import { driverVm } from './want.ts';
+
+/** `vmPortsInUse`. */
+export type VmPortsInUse = Extract<Command, { type: 'vmPortsInUse' }>;
+
+/** The report about a VM whose last start failed because of such ports; undefined if only a user can solve it. */
+export function portsInUse(
+  state: ClusterState,
+  vm: Vm,
+  { hostId, epoch }: NonNullable<Vm['assignment']>,
+  backoff: BackoffView,
+): VmPortsInUse | undefined {
+  const { name, uid, spec, allocation } = vm;
+  if (!inForce(state, 3) || vm.power !== 'running' || vm.moving !== undefined || spec.source.kind !== 'inline') return;
+  const start = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts } as const;
+  const failure = backoff.attempt(name, 'start', purposeOf(start))?.failure;
+  if (failure?.reason !== PORT_IN_USE) return;
+  const ports = failure.ports ?? [];
+  const chosen = spec.source.forwards.some(
+    ({ hostPort }, at) => hostPort === undefined && ports.includes(allocation.hostPorts[at] ?? 0),
+  );
+  return chosen ? { type: 'vmPortsInUse', hostId, name, uid, epoch, ports: [...ports] } : undefined;
+}

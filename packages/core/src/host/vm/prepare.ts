@@ -1,0 +1,53 @@
+/** The target of a move builds the VM while it still runs elsewhere, so that little is left to do later. */
+import type { Command } from '../../machine/command.ts';
+import type { Move } from '../../model/move.ts';
+import { buildGeneration, type Vm } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+import { driverVm, unmanagedText } from './want.ts';
+
+/** `vmMoveBuilt`. */
+export type VmMoveBuilt = Extract<Command, { type: 'vmMoveBuilt' }>;
+
+/** The next step for a VM that is moving here. */
+export interface Preparation {
+  readonly action?: DriverAction;
+  /** The result to report to the cluster. */
+  readonly built?: VmMoveBuilt;
+}
+
+/** Reports that this host cannot take a VM that is moving here. */
+export function cannotPrepare(hostId: number, { name, uid }: Vm, { index }: Move, why: string): VmMoveBuilt {
+  return { type: 'vmMoveBuilt', hostId, name, uid, index, failure: why.slice(0, 256) };
+}
+
+/**
+ * The next step for a VM that is moving to host `hostId` and still belongs to another one. The build is stamped with
+ * the index of the move, which is not the epoch of any assignment. So nothing can be started from it before it is
+ * stamped again.
+ */
+export function stepToPrepared(
+  hostId: number,
+  vm: Vm,
+  move: Move,
+  observed: ObservedVm | undefined,
+  backoff: BackoffView,
+): Preparation {
+  // The old host is stopping the VM. The build here waits for the assignment.
+  if (move.step !== 'prepare') return {};
+  const { name, uid } = vm;
+  if (observed !== undefined && observed.managed === undefined) {
+    return { built: cannotPrepare(hostId, vm, move, unmanagedText(name, observed)) };
+  }
+  if (observed?.process !== undefined) {
+    return { action: { type: 'stop', name, uid, timeoutSeconds: vm.spec.stopTimeoutSeconds } };
+  }
+  const managed = observed?.managed;
+  const isBuilt = managed?.epoch === move.index && managed.builtGeneration >= buildGeneration(vm);
+  if (isBuilt && observed?.currentRunner !== undefined)
+    return { built: { type: 'vmMoveBuilt', hostId, name, uid, index: move.index } };
+  const build: DriverAction = { type: 'build', vm: driverVm(vm, move.index) };
+  const failure = backoff.attempt(name, 'build', purposeOf(build))?.failure;
+  if (failure === undefined) return { action: build };
+  return { built: cannotPrepare(hostId, vm, move, `${failure.reason}: ${failure.message}`) };
+}

@@ -1,0 +1,280 @@
+/**
+ * The reconciler of one host. It compares what the cluster wants with what the driver finds, and returns the next
+ * actions and reports. Pure and level-triggered: it may run at any time and after any interruption.
+ *
+ * `reconcile(input)` returns at most one action per VM, and none for a VM with an action in progress. The caller
+ * performs the actions and passes each outcome to `Backoff.ended` and each observation to `Backoff.observed`. It
+ * proposes `reports` (as `vmReport`, at most 256 in one) and `removed`, unless the same proposal is in progress. It
+ * runs the reconciler again when the state, an observation or the time has changed. After an action on a VM has ended,
+ * the VM waits for the next observation.
+ *
+ * The rules for one VM are in `want.ts`, and the memory of attempts is in `backoff.ts`.
+ */
+
+import type { Command } from '../../machine/command.ts';
+import { writtenIn } from '../../machine/fields-since.ts';
+import { inForce } from '../../machine/in-force.ts';
+import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { VmReport } from '../../machine/vm/commands.ts';
+import { isBackHome } from '../../machine/volume/volumes.ts';
+import { restartOf } from '../../model/care.ts';
+import { isLeaving, moveOf, moveTargetId } from '../../model/move.ts';
+import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import type { ObservedMirror } from '../../ports/mirrors.ts';
+import type { ObservedNetwork } from '../../ports/networks.ts';
+import type { BackoffView } from './backoff.ts';
+import { recentRestarts } from './ended.ts';
+import { type Gate, seenUpdating } from './gate.ts';
+import { networkHold } from '../networks/host-networks.ts';
+import { mirrorHold } from '../mirrors/gate.ts';
+import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
+import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
+import { secretHold } from './secret-gate.ts';
+import type { Seen } from './seen.ts';
+import { snapshotHold } from '../snapshots/reconcile.ts';
+import { type Builder, type VmSourcesFound, withSources } from './sources.ts';
+import { unwantedBuilds } from './unwanted-builds.ts';
+import { type VolumeView, volumeHold } from '../volumes/gate.ts';
+import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
+
+/** `vmRemoved`. */
+export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
+
+/** Input of a reconciliation. */
+export interface ReconcileInput extends Clocks, Builder {
+  /** Everything that the driver has found. Do not pass an empty list before the first look. */
+  readonly observed: readonly ObservedVm[];
+  /** Actions in progress, by VM name. */
+  readonly inFlight: ReadonlyMap<string, DriverAction>;
+  readonly volumes: VolumeView;
+  /** The mirrors of this host, by name. Absent while it has not looked. */
+  readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
+  /** The networks of this host, by name. */
+  readonly networks: ReadonlyMap<string, ObservedNetwork>;
+}
+
+/** `vmDataFound`. */
+export type VmDataFound = Extract<Command, { type: 'vmDataFound' }>;
+
+/** Result of a reconciliation. */
+export interface Reconciliation {
+  /** VMs without a host whose files are here, on their former host. */
+  readonly back: readonly VmDataFound[];
+  readonly actions: readonly DriverAction[];
+  /** Statuses that differ from the state. */
+  readonly reports: readonly VmReport[];
+  /** Deleted VMs of which nothing is left here. */
+  readonly removed: readonly VmRemoved[];
+  /** VMs that are moving here and are built, or cannot be built. */
+  readonly built: readonly VmMoveBuilt[];
+  /** VMs that need other host ports, because other programs use theirs. */
+  readonly ports: readonly VmPortsInUse[];
+  /** Sources that the log must name before a build begins. */
+  readonly sources: readonly VmSourcesFound[];
+  /** VMs whose current build must be cancelled, because nobody needs it any more. */
+  readonly unwanted: readonly string[];
+}
+
+/** Seconds that a VM gets to stop when the cluster no longer says how long it may take. */
+const ORPHAN_STOP_SECONDS = 60;
+
+function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs, wallMs }: Clocks): VmStatus {
+  const own = observed?.managed?.uid === vm.uid ? observed : undefined;
+  // The needs of an earlier build say nothing about the wanted one.
+  const isWanted = (own?.managed?.builtGeneration ?? 0) >= buildGeneration(vm);
+  const evaluated = (isWanted ? own?.evaluated : undefined) ?? vm.status.evaluated;
+  // A halted VM stays halted until a user wants it to run again, whatever else is reported.
+  const halt = seen.halt ?? (own?.process === undefined && isHalted(vm) ? vm.status.halt : undefined);
+  const built = builtOf(vm, own);
+  const startedAgain = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
+  return {
+    phase: seen.phase,
+    reason: seen.reason.slice(0, 64),
+    message: seen.message.slice(0, 1024),
+    sinceMs: seen.phase === vm.status.phase ? vm.status.sinceMs : wallMs,
+    observedGeneration: vm.generation,
+    observedRestarts: own?.managed?.restarts ?? 0,
+    ...(own?.process === undefined ? {} : { pid: own.process.pid }),
+    ...(own?.currentRunner === undefined ? {} : { currentRunner: own.currentRunner }),
+    ...(own?.bootedRunner === undefined ? {} : { bootedRunner: own.bootedRunner }),
+    ...(evaluated === undefined ? {} : { evaluated }),
+    ...(built === undefined ? {} : { built }),
+    ...(startedAgain === 0 ? {} : { startedAgain }),
+    ...(halt === undefined ? {} : { halt }),
+    ...(own?.killed === undefined ? {} : { killed: own.killed }),
+  };
+}
+
+/** Inputs of the VM's build, as found on the host or as known before. */
+function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
+  const generation = buildGeneration(vm);
+  if (own?.built === undefined || (own.managed?.builtGeneration ?? 0) < generation) return vm.status.built;
+  // The driver can only guess the state version of a user's own flake.
+  const { stateVersion: _guessed, ...ofFlake } = own.built;
+  const built = vm.spec.source.kind === 'inline' ? own.built : ofFlake;
+  return { ...built, generation, rebuilds: vm.revision?.rebuilds ?? 0 };
+}
+
+/** Whether `epoch` is from a time that was lost in a recovery of the cluster. */
+function isFromLostFuture(state: ClusterState, epoch: number): boolean {
+  const recoveries = state.cluster?.recoveries ?? [];
+  return recoveries.some(({ lastIndex, index }) => epoch > lastIndex && epoch <= index);
+}
+
+/** The status as written in the format in force, so that fields which it leaves out make no difference. */
+function statusIn(state: ClusterState, hostId: number, report: VmReport): VmStatus {
+  const format = state.cluster?.commandFormat ?? 0;
+  const written = writtenIn(format, { type: 'vmReport', hostId, reports: [report] });
+  return written.reports[0]?.status ?? report.status;
+}
+
+const LEFT_OVER: Seen = {
+  phase: 'failed',
+  reason: 'LeftOver',
+  message:
+    'another VM with this name is on this host, created after the point that the cluster was recovered to: stop it and move its files away, then this one starts',
+};
+
+function uidOf(action: DriverAction): string {
+  return action.type === 'build' || action.type === 'start' ? action.vm.uid : action.uid;
+}
+
+/** The status of a VM with an action in progress. The previous build may keep running during a build. */
+function seenWhile(vm: Vm, action: DriverAction, found: ObservedVm | undefined, backoff: BackoffView): Seen {
+  const usual = seenDuring(action, vm.name, backoff);
+  const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
+  const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };
+  const { phase, reason, message } = vm.status;
+  const runsOn =
+    action.type === 'build' && found?.process !== undefined && found.managed?.epoch === vm.assignment?.epoch;
+  return runsOn ? seenUpdating({ phase, reason, message }, seen) : seen;
+}
+
+/** Runs one reconciliation for one host. */
+export function reconcile(input: ReconcileInput): Reconciliation {
+  const { state, hostId, inFlight, backoff, nowMs } = input;
+  const actions: DriverAction[] = [];
+  const reports: VmReport[] = [];
+  const removed: VmRemoved[] = [];
+  const built: VmMoveBuilt[] = [];
+  const back: VmDataFound[] = [];
+  const ports: VmPortsInUse[] = [];
+  const sources: VmSourcesFound[] = [];
+  const act = (vm: Vm, action: DriverAction | undefined): void => {
+    const next = action === undefined ? undefined : withSources(input, vm, action);
+    if (next?.type === 'vmSourcesFound') sources.push(next);
+    else if (next !== undefined) actions.push(next);
+  };
+  const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
+  const hold = (vm: Vm) =>
+    mirrorHold(state, vm, hostId, input.mirrors) ??
+    volumeHold(vm, hostId, input.volumes) ??
+    snapshotHold(state, vm, hostId) ??
+    networkHold(state, vm, input.networks) ??
+    secretHold(state, vm, hostId);
+
+  const report = (vm: Vm, epoch: number, seen: Seen, gate?: Gate): void => {
+    // While a VM is leaving, its status keeps the reason. Reporting anything else would have no effect and be repeated
+    // forever.
+    const why = isLeaving(vm) && !vm.deleting ? { reason: vm.status.reason, message: vm.status.message } : {};
+    const status = statusOf(vm, { ...seen, ...why }, observed.get(vm.name), input);
+    const report = { name: vm.name, uid: vm.uid, epoch, status };
+    if (gate !== undefined) reports.push({ ...report, gate });
+    else if (!same(vm.status, statusIn(state, hostId, report))) reports.push(report);
+  };
+
+  /**
+   * Handles a VM that the cluster created after the point that it was recovered to, and therefore does not know. It may
+   * have the only copy of some data, so it is kept. It keeps running too, unless the same VM may be started on the host
+   * that the cluster knows.
+   */
+  const keepLeftOver = (found: ObservedVm, managed: { readonly uid: string }): void => {
+    if (found.process === undefined || state.vm(found.name)?.uid !== managed.uid) return;
+    const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
+    if (step?.action?.type === 'stop') actions.push(step.action);
+  };
+
+  /** Removes a VM that is here but is not, or no longer, assigned to this host. */
+  const clear = (found: ObservedVm): void => {
+    if (found.managed === undefined || inFlight.has(found.name) || backoff.stale(found.name)) return;
+    // A state older than the assignment cannot tell that it is void. The log is still being replayed.
+    if (found.managed.epoch > state.index) return;
+    if (isFromLostFuture(state, found.managed.epoch)) {
+      keepLeftOver(found, found.managed);
+      return;
+    }
+    const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
+    // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
+    const vm = state.vm(found.name);
+    const kept = vm?.uid === found.managed.uid && vm.assignment === null;
+    if (step?.action === undefined || (kept && step.action.type === 'remove')) return;
+    actions.push(step.action);
+  };
+
+  for (const vm of state.vmsOnHost(hostId)) {
+    const { assignment } = vm;
+    if (assignment === null) continue;
+    const { epoch } = assignment;
+    const found = observed.get(vm.name);
+    const foreign = found?.managed !== undefined && found.managed.uid !== vm.uid;
+    const underWay = inFlight.get(vm.name);
+    if (underWay !== undefined) {
+      // An action on an earlier VM with this name says nothing about this one.
+      if (uidOf(underWay) === vm.uid) report(vm, epoch, seenWhile(vm, underWay, found, backoff));
+    } else if (backoff.stale(vm.name)) {
+      // The observation is older than the end of the VM's last action.
+    } else if (foreign) {
+      // An earlier VM of the same name is still here.
+      clear(found);
+      if (found.managed !== undefined && isFromLostFuture(state, found.managed.epoch)) report(vm, epoch, LEFT_OVER);
+    } else if (vm.releasing === true) {
+      // The shell of the host removes the marks. The VM keeps running.
+      if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });
+    } else if (vm.deleting || isLeaving(vm)) {
+      const step = stepToGone(found, vm.spec.stopTimeoutSeconds, backoff, nowMs);
+      const move = vm.deleting ? undefined : moveOf(vm);
+      const told = { type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch } as const;
+      // The removal was reported before. Now the target copies the volumes.
+      if (step === undefined && move?.step === 'copy') continue;
+      if (step === undefined) removed.push(move === undefined ? told : { ...told, moveIndex: move.index });
+      else report(vm, epoch, step.seen);
+      // Only the VM's files know of a kill, so the cluster must hear of it before they go.
+      const isUntold = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
+      if (step?.action !== undefined && !(isUntold && step.action.type === 'remove')) actions.push(step.action);
+    } else {
+      const step = stepFor(vm, epoch, found, backoff, input, hold);
+      const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
+      if (inUse !== undefined) ports.push(inUse);
+      // The VM will start with other ports, so do not report a failure to the user.
+      report(vm, epoch, inUse === undefined ? step.seen : { ...step.seen, phase: 'starting' }, step.gate);
+      act(vm, step.action);
+    }
+  }
+  for (const vm of state.vmsMovingTo(hostId)) {
+    const move = moveOf(vm);
+    if (move === undefined || inFlight.has(vm.name) || backoff.stale(vm.name)) continue;
+    const found = observed.get(vm.name);
+    if (found?.managed !== undefined && found.managed.uid !== vm.uid) {
+      clear(found);
+      if (isFromLostFuture(state, found.managed.epoch)) built.push(cannotPrepare(hostId, vm, move, LEFT_OVER.message));
+      continue;
+    }
+    const step = stepToPrepared(hostId, vm, move, found, backoff);
+    act(vm, step.action);
+    // The VM stops when this host reports the build, so that waits until most of its data is here.
+    const waits = step.built?.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
+    if (step.built !== undefined && !waits) built.push(step.built);
+  }
+  const host = state.host(hostId);
+  for (const found of input.observed) {
+    const vm = state.vm(found.name);
+    const isExpected = vm !== undefined && (vm.assignment?.hostId === hostId || moveTargetId(vm) === hostId);
+    if (!isExpected) clear(found);
+    if (vm === undefined || vm.uid !== found.managed?.uid || host === undefined || !inForce(state, 3)) continue;
+    if (isBackHome(state, vm, host)) back.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
+  }
+  return { actions, reports, removed, built, back, ports, sources, unwanted: unwantedBuilds(state, hostId, inFlight) };
+}

@@ -1,0 +1,30 @@
+/** Holds a VM back until its host can read its secrets. */
+import { canOpen, isLocked } from '../../machine/secret/readers.ts';
+import { secretsOf } from '../../machine/secret/uses.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+
+/** Reason of a VM whose host cannot give it a secret. */
+export const SECRET_NOT_READY = 'SecretNotReady';
+
+/** Says that no server can open a secret, and what helps. */
+export function lockedText(name: string): string {
+  return `no server can read secret ${name}: give the recovery key to \`n3xctl secret unlock\`, or set the secret again`;
+}
+
+/** Why the VM must not start yet; undefined when it may. */
+export function secretHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+  const host = state.host(hostId);
+  for (const name of secretsOf(vm.name, vm.spec)) {
+    const secret = state.table('secret').get(name) ?? { wraps: [] };
+    if (host !== undefined && canOpen(host, secret)) continue;
+    if (isLocked(state, secret)) return { phase: 'failed', reason: SECRET_NOT_READY, message: lockedText(name) };
+    return {
+      phase: 'building',
+      reason: SECRET_NOT_READY,
+      message: `waits until a server gives secret ${name} to its host`,
+    };
+  }
+  return undefined;
+}

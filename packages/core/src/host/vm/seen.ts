@@ -1,0 +1,12 @@
+/** The part of a VM's status that its host determines. */
+import type { Halt } from '../../model/health.ts';
+import type { VmStatus } from '../../model/vm.ts';
+
+/** The part of a VM's status that its host determines. */
+export interface Seen {
+  readonly phase: VmStatus['phase'];
+  readonly reason: string;
+  readonly message: string;
+  /** Set when n3x has given up starting it. */
+  readonly halt?: Halt;
+}

@@ -1,0 +1,77 @@
+/**
+ * The sources of a host's builds. Before a build from sources that other VMs will share, the log must name their
+ * versions. So the host first looks up what is missing and proposes it, and then builds from whatever the log says.
+ */
+import type { ClusterCommand } from '../../machine/cluster/commands.ts';
+import { revisionOfMember, revisionPins, SOURCES_SINCE } from '../../machine/cluster/sources.ts';
+import { inForce } from '../../machine/in-force.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isConfined } from '../../machine/user/guarded.ts';
+import type { Pin } from '../../model/built.ts';
+import { clusterPins, isDirectory, type SourceRefs } from '../../model/sources.ts';
+import type { Vm } from '../../model/vm.ts';
+import { latestBuild, needsOfSpec, pinFor, pinsFor } from '../../model/vm-pins.ts';
+import type { DriverAction, KeptSources } from '../../ports/driver.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+
+/** `vmSourcesFound`. */
+export type VmSourcesFound = ClusterCommand<'vmSourcesFound'>;
+
+/** The host that builds. */
+export interface Builder {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  /** Its `nix.nixpkgs` and `nix.microvm`. Without them it proposes no sources. */
+  readonly configured?: SourceRefs | undefined;
+  readonly backoff: BackoffView;
+}
+
+/** The action with the sources that it must use, or what has to happen first. Only builds change. */
+export function withSources(builder: Builder, vm: Vm, action: DriverAction): DriverAction | VmSourcesFound {
+  const { state, hostId, configured, backoff } = builder;
+  if (action.type !== 'build' || action.vm.made !== undefined || !inForce(state, SOURCES_SINCE)) return action;
+  if (vm.spec.source.kind !== 'inline') return action;
+  const mayShare = configured !== undefined && !isConfined(state, hostId);
+  const member = revisionOfMember(state, vm);
+  const ofSet = member === undefined ? [] : revisionPins(state, member.set, member.revision);
+  const own = member !== undefined && mayShare ? [] : (action.vm.pins ?? []);
+  const shared = clusterPins(state.cluster?.sources);
+  const isRebuild = member === undefined ? action.vm.rebuilds > 0 : member.revision.rebuilds !== undefined;
+  const isReadAgain = ({ role, ref }: Pin) =>
+    isRebuild && isDirectory(ref) && role !== undefined && configured?.[role] === ref;
+  const pins = pinsFor(vm.spec, [...ofSet, ...own, ...shared.filter((pin) => !isReadAgain(pin))]);
+  const build = pins.length === 0 ? action : { ...action, vm: { ...action.vm, pins } };
+  if (!mayShare) return build;
+
+  const needs = needsOfSpec(vm.spec);
+  const unknown = needs.filter((need) => pinFor(need, pins) === undefined);
+  const isAgreed =
+    member === undefined
+      ? unknown.every((need) => need.role === undefined || pinFor(need, shared) !== undefined)
+      : needs.every((need) => pinFor(need, member.revision.pins ?? []) !== undefined);
+  if (isAgreed) return build;
+  const looked = backoff.attempt(vm.name, 'build', purposeOf(action))?.found ?? [];
+  const found = unknown.flatMap((need) => pinFor(need, looked) ?? []);
+  if (found.length < unknown.length) return { ...action, vm: { ...action.vm, pins }, sourcesOnly: true };
+  return { type: 'vmSourcesFound', name: vm.name, uid: vm.uid, generation: vm.generation, pins: found };
+}
+
+/** Every pin in the log: of the cluster, of sets, and of the present and past builds of VMs. */
+export function* namedPins(state: ClusterState): Generator<Pin> {
+  yield* clusterPins(state.cluster?.sources);
+  for (const { revisions } of state.table('vmset').all()) for (const { pins = [] } of revisions) yield* pins;
+  for (const { status, revision, revisions = [] } of state.vms()) {
+    for (const one of [status, revision, ...revisions]) yield* one?.built?.pins ?? [];
+  }
+}
+
+/**
+ * The sources that a host must keep. It copies the cluster's and those of its own inline VMs in advance, so that they
+ * outlive the host that found them.
+ */
+export function keptSources(state: ClusterState, hostId: number): KeptSources {
+  const stored = (pins: Iterable<Pin>) => [...new Set([...pins].flatMap((pin) => pin.stored ?? []))];
+  const inline = [...state.vmsOnHost(hostId)].filter(({ spec }) => spec.source.kind === 'inline');
+  const used = inline.flatMap((vm) => latestBuild(vm)?.pins ?? []);
+  return { keep: stored(namedPins(state)), copy: stored([...clusterPins(state.cluster?.sources), ...used]) };
+}

@@ -1,0 +1,285 @@
+/** The rules for one VM: its next action and its status. */
+
+import type { LeaseState } from '../../lease/host-lease.ts';
+import { restartOf } from '../../model/care.ts';
+import type { Halt } from '../../model/health.ts';
+import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
+import { ownPins } from '../../model/vm-pins.ts';
+import { forwardsOldPorts, wantedBuild } from '../../model/wanted-build.ts';
+import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
+import { type BackoffView, backoffDelay, purposeOf } from './backoff.ts';
+import { afterEnd, endOf, exitText } from './ended.ts';
+import { type Gate, gateOfBuild, gateOfGuest, gateOfStart, runsBuild, seenUpdating } from './gate.ts';
+import { unleased } from './lease-lost.ts';
+import type { Seen } from './seen.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+
+/** The next step for one VM. */
+export interface Step {
+  readonly action?: DriverAction;
+  readonly seen: Seen;
+  /** The verdict on a new build. */
+  readonly gate?: Gate;
+}
+
+/**
+ * The clocks of one reconciliation. `nowMs` is monotonic. `bootMs` is the clock of the driver's reports. `wallMs` is ms
+ * since 1970, for display and never for decisions. The host's lease has its own clock.
+ */
+export interface Clocks {
+  readonly nowMs: number;
+  readonly bootMs: number;
+  readonly wallMs: number;
+  readonly lease: LeaseState;
+}
+
+interface StepContext extends Clocks {
+  readonly backoff: BackoffView;
+  /** Why the VM must not start with its current volumes. */
+  readonly hold: (vm: Vm) => VolumeHold | undefined;
+}
+
+type StartAction = Extract<DriverAction, { type: 'start' }>;
+
+function seen(phase: VmStatus['phase'], reason = '', message = ''): Seen {
+  return { phase, reason, message };
+}
+
+/** The description of an assigned VM for the driver. */
+export function driverVm(vm: Vm, epoch: number): DriverVm {
+  const { name, uid, generation, spec, allocation, revision } = vm;
+  const restore = revision?.restores === undefined || forwardsOldPorts(vm) ? undefined : revision.runner;
+  const evaluated = revision?.evaluated;
+  const known = knownBuild(vm);
+  const volumes = vmVolumes(vm).map((volume) => ({
+    ...{ uid: volume.uid, name: volume.name, pool: volume.pool },
+    ...{ sizeMib: volume.sizeMib, fsType: volume.fsType, writer: volume.writer },
+    ...(volume.madeAs === undefined ? {} : { madeAs: volume.madeAs }),
+    ...(volume.mirror === undefined ? {} : { mirror: volume.mirror.name }),
+  }));
+  return {
+    ...{ name, uid, epoch, generation, spec, allocation, fenced: isFenced(spec), rebuilds: revision?.rebuilds ?? 0 },
+    ...(volumes.length === 0 ? {} : { volumes }),
+    ...(restore === undefined
+      ? {}
+      : { restore: evaluated === undefined ? { runner: restore } : { runner: restore, evaluated } }),
+    ...(vm.stateVersion === undefined ? {} : { stateVersion: vm.stateVersion }),
+    ...known,
+  };
+}
+
+/**
+ * Everything known about the build that a VM should run, once a host has made it. Before that, only the pinned flake
+ * references of the previous build, unless a rebuild must resolve them again.
+ */
+function knownBuild(vm: Vm): Pick<DriverVm, 'made' | 'pins'> {
+  const { revision, status } = vm;
+  const pins = ownPins(vm);
+  const known = pins === undefined ? {} : { pins };
+  const built = wantedBuild(vm);
+  if (built === undefined) return known;
+  const { generation: _generation, rebuilds: _rebuilds, ...made } = built;
+  const evaluated = revision?.evaluated ?? status.evaluated;
+  return { ...known, made: { ...made, ...(evaluated === undefined ? {} : { evaluated }) } };
+}
+
+/**
+ * The status of a VM while `action` is in progress or waits for a retry. A failure stays visible until the action
+ * succeeds. Otherwise the phase would change back and forth with every attempt.
+ */
+export function seenDuring(action: DriverAction, name: string, backoff: BackoffView): Seen {
+  const failure = backoff.attempt(name, action.type, purposeOf(action))?.failure;
+  const starts = action.type === 'build' || action.type === 'start';
+  if (failure !== undefined) return seen(starts ? 'failed' : 'stopping', failure.reason, failure.message);
+  if (action.type === 'stop' && action.unhealthy === true) {
+    return seen('stopping', 'Unhealthy', 'has been unhealthy for too long and is being restarted');
+  }
+  return seen(action.type === 'build' ? 'building' : action.type === 'start' ? 'starting' : 'stopping');
+}
+
+/** A step with `action`, unless it is too early for it. */
+function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: number): Step {
+  const status = seenDuring(action, name, backoff);
+  const attempt = backoff.attempt(name, action.type, purposeOf(action));
+  const due = attempt === undefined || nowMs >= attempt.notBeforeMs;
+  return due ? { action, seen: status } : { seen: status };
+}
+
+/** Stops the VM if necessary, then removes it. Undefined once nothing of it is left. */
+export function stepToGone(
+  observed: ObservedVm | undefined,
+  timeoutSeconds: number,
+  backoff: BackoffView,
+  nowMs: number,
+): Step | undefined {
+  const uid = observed?.managed?.uid;
+  if (observed === undefined || uid === undefined) return undefined;
+  const { name } = observed;
+  const stop: DriverAction = { type: 'stop', name, uid, timeoutSeconds };
+  // Even without a process there may be a unit that restarts it. So only a successful stop allows the removal.
+  const attempt = backoff.attempt(name, 'stop', uid);
+  const stopped = observed.process === undefined && attempt !== undefined && attempt.failure === undefined;
+  if (!stopped) return step(stop, name, backoff, nowMs);
+  return step({ type: 'remove', name, uid }, name, backoff, nowMs);
+}
+
+function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
+  // The last exit must not affect the next start. A stop clears it, even if nothing is running.
+  if (observed?.process === undefined && observed?.lastExit === undefined) return { seen: seen('stopped') };
+  const { stopTimeoutSeconds } = vm.spec;
+  const stop: DriverAction = { type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: stopTimeoutSeconds };
+  return step(stop, vm.name, backoff, nowMs);
+}
+
+/** The status of a VM that n3x has given up starting. */
+function seenHalted(halt: Halt): Seen {
+  return { phase: halt.phase, reason: halt.reason, message: halt.message, halt };
+}
+
+/** Restarts a VM whose process has exited, or halts it. */
+function stepAfterEnd(vm: Vm, start: StartAction, observed: ObservedVm, exit: LastExit, from: StepContext): Step {
+  const { backoff, nowMs, bootMs } = from;
+  const after = afterEnd(vm, observed, exit);
+  if (after.type === 'halt') {
+    const { phase, reason, message } = after;
+    return { seen: seenHalted({ phase, reason, message, generation: vm.generation, restarts: vm.restarts }) };
+  }
+  const again: DriverAction = { ...start, again: true };
+  const next = step(again, vm.name, backoff, nowMs);
+  const attempt = backoff.attempt(vm.name, 'start', purposeOf(again));
+  if (attempt?.failure !== undefined) return next;
+  // A restarted daemon remembers no attempts. A wrong time from before this boot must not delay the restart for long.
+  const waitMs = after.notBeforeMs - bootMs;
+  const due = attempt === undefined ? waitMs <= 0 || waitMs > backoffDelay(after.count) : next.action !== undefined;
+  if (due) return { ...next, action: again };
+  const seconds = Math.round(backoffDelay(attempt?.attempts ?? after.count) / 1000);
+  const { maxRestarts } = restartOf(vm.spec);
+  const message = `the process ${exitText(exit)}; restarted ${seconds} s after its last start, restart ${after.count} of ${maxRestarts}`;
+  return { seen: seen('failed', 'Exited', message) };
+}
+
+function stepToStarted(vm: Vm, epoch: number, observed: ObservedVm, from: StepContext): Step {
+  const start: StartAction = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts };
+  const exit = endOf(vm, observed);
+  if (exit === undefined) return step(start, vm.name, from.backoff, from.nowMs);
+  return stepAfterEnd(vm, start, observed, exit, from);
+}
+
+function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
+  const said = observed.said ?? '';
+  if (observed.ready) {
+    if (observed.unhealthy !== true) return seen('running');
+    return seen('unhealthy', 'ProbeFails', said === '' ? 'its health probe fails' : said);
+  }
+  const { process } = observed;
+  const { readyTimeoutSeconds } = vm.spec;
+  if (process !== undefined && bootMs - process.startedAtMs >= readyTimeoutSeconds * 1000) {
+    const message = `not ready ${readyTimeoutSeconds} s after its start`;
+    return seen('unhealthy', 'NotReadyInTime', said === '' ? message : `${message}: ${said}`);
+  }
+  return seen('starting', said === '' ? '' : 'NotReadyYet', said);
+}
+
+/** How long, in ms, a guest has been unhealthy, as far as this run of the daemon knows. */
+function unwellMs(vm: Vm, { name, ready, process }: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
+  if (process === undefined) return 0;
+  if (!ready) return bootMs - process.startedAtMs - vm.spec.readyTimeoutSeconds * 1000;
+  return nowMs - (backoff.unwellSinceMs(name) ?? nowMs);
+}
+
+/** The step for a VM whose process is running. If it has been unhealthy for too long, it is stopped. */
+function stepWhileRunning(vm: Vm, observed: ObservedVm, from: StepContext): Step {
+  const { backoff, nowMs, bootMs } = from;
+  const status = seenRunning(vm, observed, bootMs);
+  const { unhealthySeconds } = restartOf(vm.spec);
+  // The cluster must know about it before the VM is stopped.
+  if (unhealthySeconds === undefined || status.phase !== 'unhealthy' || vm.status.phase !== 'unhealthy') {
+    return { seen: status };
+  }
+  if (vm.status.pid !== observed.process?.pid || unwellMs(vm, observed, from) < unhealthySeconds * 1000) {
+    return { seen: status };
+  }
+  const timeoutSeconds = vm.spec.stopTimeoutSeconds;
+  const stop: DriverAction = { type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds, unhealthy: true };
+  const next = step(stop, vm.name, backoff, nowMs);
+  return next.action === undefined ? { seen: status } : next;
+}
+
+/** Whether the cluster knows the resources that the installed build needs. */
+function sizeIsKnown({ status }: Vm, { evaluated }: ObservedVm): boolean {
+  if (evaluated === undefined) return true;
+  return evaluated.vcpu === status.evaluated?.vcpu && evaluated.memoryMib === status.evaluated.memoryMib;
+}
+
+function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, from: StepContext): Step {
+  const { backoff, nowMs } = from;
+  const managed = observed?.managed;
+  const ours = managed?.epoch === epoch;
+  // A process from an earlier epoch does not belong to this assignment, even on the same host. It must end first.
+  if (observed?.process !== undefined && !ours) return stepToStopped(vm, observed, backoff, nowMs);
+  const { halt } = vm.status;
+  if (observed?.process === undefined && halt !== undefined && isHalted(vm)) return { seen: seenHalted(halt) };
+  const built = ours && managed.builtGeneration >= buildGeneration(vm) && observed?.currentRunner !== undefined;
+  if (!built || observed === undefined) {
+    // The build also stamps existing files with the epoch.
+    const build: DriverAction = { type: 'build', vm: driverVm(vm, epoch) };
+    const next = step(build, vm.name, backoff, nowMs);
+    const gate = gateOfBuild(vm, backoff.attempt(vm.name, 'build', purposeOf(build)));
+    if (observed?.process === undefined) return { ...next, ...gate };
+    // Meanwhile the previous build keeps running.
+    return { ...next, seen: seenUpdating(seenRunning(vm, observed, from.bootMs), next.seen), ...gate };
+  }
+  // The cluster must know what the build needs before it runs, because this host may not have enough room.
+  if (!sizeIsKnown(vm, observed)) {
+    if (observed.process === undefined)
+      return { seen: seen('starting', 'WaitsForRoom', 'its build needs room on its host') };
+    return { seen: seenRunning(vm, observed, from.bootMs) };
+  }
+  if (observed.process === undefined) {
+    // Only a VM that is about to start is held back. A running one has its volumes.
+    const held = from.hold(vm);
+    if (held !== undefined) return { seen: seen(held.phase, held.reason, held.message) };
+    const waits = unleased(vm, observed, from.lease);
+    if (waits !== undefined) return { seen: waits };
+    const start: StartAction = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts };
+    const attempt = backoff.attempt(vm.name, 'start', purposeOf(start));
+    return { ...stepToStarted(vm, epoch, observed, from), ...gateOfStart(vm, endOf(vm, observed), attempt) };
+  }
+  if (managed.restarts !== vm.restarts) return stepToStopped(vm, observed, backoff, nowMs);
+  if (!runsBuild(vm, observed)) return stepToStopped(vm, observed, backoff, nowMs);
+  const next = stepWhileRunning(vm, observed, from);
+  return { ...next, ...gateOfGuest(vm, observed, next.seen) };
+}
+
+/** Why a VM cannot use its name on this host: a microVM that n3x does not manage has it. */
+export function unmanagedText(name: string, { leftBy }: ObservedVm): string {
+  if (leftBy === undefined) return `there is a microVM ${name} on this host that n3x does not manage`;
+  return `a microVM ${name} of ${leftBy} is on this host and is left alone: \`n3xctl host orphans\` shows how to clean it up`;
+}
+
+/** The next step for a VM that is assigned to this host at `epoch` and is not being deleted. */
+export function stepFor(
+  vm: Vm,
+  epoch: number,
+  observed: ObservedVm | undefined,
+  backoff: BackoffView,
+  clocks: Clocks,
+  hold: (vm: Vm) => VolumeHold | undefined,
+): Step {
+  if (vm.adoptedAt === epoch && observed?.managed === undefined) {
+    // The VM's files exist only on this host. A build would replace them with something else.
+    const message =
+      observed === undefined
+        ? `its files from before n3x managed it are gone from this host`
+        : `this host has not taken it over yet: repeat \`n3xctl vm adopt ${vm.name}\``;
+    return { seen: seen('failed', observed === undefined ? 'Gone' : 'NotAdopted', message) };
+  }
+  if (observed !== undefined && observed.managed === undefined) {
+    // n3x never touches a microVM that it does not manage.
+    const message = unmanagedText(vm.name, observed);
+    return { seen: seen(vm.power === 'stopped' ? 'stopped' : 'failed', 'NotManaged', message) };
+  }
+  return vm.power === 'stopped'
+    ? stepToStopped(vm, observed, backoff, clocks.nowMs)
+    : stepToRunning(vm, epoch, observed, { backoff, hold, ...clocks });
+}

@@ -1,0 +1,74 @@
+/** Restores and grows the volumes of a host, and reports how that went. Pure. */
+import { inForce } from '../../machine/in-force.ts';
+import { snapshotsOf } from '../../machine/snapshot/find.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { VolumeCommand } from '../../machine/volume/commands.ts';
+import { volumeOf } from '../../machine/volume/volume-of.ts';
+import { holds, isPending } from '../../model/snapshot.ts';
+import { madeAt, type VmVolume } from '../../model/volume.ts';
+import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
+import { type ActionFailure, failureText } from '../vm/backoff.ts';
+import { isBeforeRecovery } from '../lost-future.ts';
+import { hostVolume } from './copies.ts';
+
+/** Reports about restored and grown volumes. */
+export type ChangeCommand = VolumeCommand<'volumeRestored' | 'volumeGrown'>;
+
+/** Input of a reconciliation. */
+export interface ChangeInput {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  /** By uid. */
+  readonly observed: ReadonlyMap<string, ObservedVolume>;
+  /** Why the last action on a volume failed. */
+  readonly failure?: (uid: string) => ActionFailure | undefined;
+}
+
+/** Whether a snapshot with an earlier size is still to be taken. It must not be larger than the log says. */
+function hasSmallerPending(state: ClusterState, volume: VmVolume): boolean {
+  return snapshotsOf(state, volume).some(
+    (one) => isPending(one) && one.parts.some(({ uid, sizeMib }) => uid === volume.uid && sizeMib < volume.sizeMib),
+  );
+}
+
+/** The actions to offer, and the reports to propose. */
+export function reconcileChanges({ state, hostId, observed, failure }: ChangeInput): {
+  readonly actions: readonly VolumeAction[];
+  readonly reports: readonly ChangeCommand[];
+} {
+  const actions: VolumeAction[] = [];
+  const reports: ChangeCommand[] = [];
+  const newProblem = (uid: string, known: string | undefined): string | undefined => {
+    const failed = failure?.(uid);
+    return failed === undefined || failureText(failed) === known ? undefined : failureText(failed);
+  };
+  for (const uid of state.indexes.snapshots.restoringOn(hostId)) {
+    const volume = volumeOf(state, uid)?.volume;
+    if (observed.has(uid)) reports.push({ type: 'volumeRestored', hostId, uid });
+    if (observed.has(uid) || volume?.origin?.type !== 'snapshot') continue;
+    const { type: _, ...from } = volume.origin;
+    const snapshot = state.table('snapshot').get(from.snapshot);
+    if (snapshot !== undefined && holds(snapshot, hostId))
+      actions.push({ type: 'restore', volume: hostVolume(volume), from });
+    const problem = newProblem(uid, volume.problem);
+    if (problem !== undefined) reports.push({ type: 'volumeRestored', hostId, uid, problem });
+  }
+  for (const { uid, sizeMib: has } of observed.values()) {
+    const { volume, vm } = volumeOf(state, uid) ?? {};
+    if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) continue;
+    // An image must not change while another host copies it.
+    if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) continue;
+    // It has grown in the time that a recovery has lost. A backup with the old size would lack its end.
+    if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
+      if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
+      continue;
+    }
+    if (has < volume.sizeMib && hasSmallerPending(state, volume)) continue;
+    const { sizeMib, growing } = volume;
+    if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
+    const problem = has < sizeMib ? newProblem(uid, volume.problem) : undefined;
+    if (growing !== true || (has < sizeMib && problem === undefined)) continue;
+    reports.push({ type: 'volumeGrown', hostId, uid, sizeMib, ...(problem === undefined ? {} : { problem }) });
+  }
+  return { actions, reports };
+}

@@ -1,0 +1,98 @@
+/**
+ * Decides whether a VM may start with the volumes on its host. If an image is missing, a runner creates a new, empty
+ * one. So a VM starts only after each volume was found, its creation is in the log, and it has the stamp of its last
+ * writer.
+ */
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { AttachedVolume, VmVolume } from '../../model/volume.ts';
+import type { ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
+import type { ActionFailure } from '../vm/backoff.ts';
+import { copyToAccept } from './copies.ts';
+
+/** The volumes of this host, as the reconciler of VMs sees them. */
+export interface VolumeView {
+  /** By uid; null before the first look. */
+  readonly observed: ReadonlyMap<string, ObservedVolume> | null;
+  /** Copies that are not volumes yet, by uid. */
+  readonly copies: ReadonlyMap<string, ObservedCopy>;
+  /** Why the last attempt to create a volume, or to turn a copy into the volume, failed. */
+  failure(uid: string): ActionFailure | undefined;
+}
+
+/** Why a VM does not start yet, or must not start. */
+export interface VolumeHold {
+  readonly phase: 'building' | 'failed';
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** Why an existing volume must not be used. */
+export interface VolumeProblem extends VolumeHold {
+  readonly reason: 'VolumeMissing' | 'VolumeStale';
+}
+
+function wayOut(vm: string, volume: string): string {
+  return `to start with an empty one, stop the VM and run n3xctl vm recreate-volumes ${vm} --volume ${volume}`;
+}
+
+/** Checks a created volume, as found on the host that should have it. `host` is the name of that host. */
+export function volumeProblem(
+  vm: string,
+  volume: Pick<AttachedVolume, 'uid' | 'name' | 'writer'>,
+  found: Pick<ObservedVolume, 'epoch'> | undefined,
+  host: string,
+): VolumeProblem | undefined {
+  const { uid, name, writer } = volume;
+  if (found === undefined) {
+    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data: bring its disk back, or, ${wayOut(vm, name)}`;
+    return { phase: 'failed', reason: 'VolumeMissing', message };
+  }
+  if (found.epoch < writer) {
+    const message = `volume ${name} (${uid}) on ${host} is outdated: it was last written at epoch ${found.epoch}, but its newest data is from ${writer}. Bring that back, or, ${wayOut(vm, name)}`;
+    return { phase: 'failed', reason: 'VolumeStale', message };
+  }
+  return undefined;
+}
+
+function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): VolumeHold | undefined {
+  // mirrors/gate.ts decides about these.
+  if (volume.mirror !== undefined) return undefined;
+  if (view.observed === null) return { phase: 'building', reason: 'CreatingVolumes', message: 'looks for its volumes' };
+  if (!volume.created) {
+    const failure = view.failure(volume.uid);
+    if (failure !== undefined) return { phase: 'failed', reason: failure.reason, message: failure.message };
+    return { phase: 'building', reason: 'CreatingVolumes', message: `creates its volume ${volume.name}` };
+  }
+  const { place } = volume;
+  if (place?.hostId !== hostId) {
+    const message = `volume ${volume.name} (${volume.uid}) is on ${place?.host ?? 'no host'}, not here`;
+    return { phase: 'failed', reason: 'VolumeElsewhere', message };
+  }
+  if (volume.origin !== undefined) {
+    if (volume.problem !== undefined) return { phase: 'failed', reason: 'RestoreFailed', message: volume.problem };
+    return { phase: 'building', reason: 'RestoringVolumes', message: `restores its volume ${volume.name}` };
+  }
+  // Until the copy is in place, an image with the volume's name is an older one.
+  if (copyToAccept(volume, hostId, view.copies) !== undefined) {
+    const failure = view.failure(volume.uid);
+    if (failure !== undefined) return { phase: 'failed', reason: failure.reason, message: failure.message };
+    const message = `puts the copy of its volume ${volume.name} in place`;
+    return { phase: 'building', reason: 'CopyingVolumes', message };
+  }
+  const found = view.observed.get(volume.uid);
+  // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.
+  const grows = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
+  if (grows && view.failure(volume.uid) === undefined) {
+    return { phase: 'building', reason: 'GrowingVolumes', message: `enlarges its volume ${volume.name}` };
+  }
+  return volumeProblem(vm.name, volume, found, place.host);
+}
+
+/** Why the VM must not start with its current volumes; undefined when it may. */
+export function volumeHold(vm: Vm, hostId: number, view: VolumeView): VolumeHold | undefined {
+  for (const volume of vmVolumes(vm)) {
+    const hold = holdOf(vm, hostId, volume, view);
+    if (hold !== undefined) return hold;
+  }
+  return undefined;
+}
