@@ -31,6 +31,14 @@ const LISTS: readonly { readonly file: string; readonly to: string; readonly add
   { file: 'packages/cli/src/commands/tree.ts', to: 'addLocks,', add: 'addGadgets, ', from: './gadget/tree.ts' },
 ];
 
+/** Its reconciler is one more file, and one more line. */
+const WORKER = {
+  file: 'packages/core/src/loop/workers.ts',
+  to: '  VmWorker,',
+  add: '  GadgetWorker,\n',
+  from: '../host/gadgets/worker.ts',
+};
+
 const copy = await mkdtemp(join(tmpdir(), 'n3x-new-kind-'));
 t.teardown(() => rm(copy, { recursive: true }));
 
@@ -50,12 +58,12 @@ t.before(async () => {
   }
 });
 
-t.test('a new kind of object touches at most five files that are there', async (t) => {
+t.test('a new kind of object touches at most five files that are there, and its reconciler one', async (t) => {
   t.ok(LISTS.length <= 5);
-  for (const { file, to, add, from } of LISTS) {
+  for (const { file, to, add, from } of [...LISTS, WORKER]) {
     const parts = (await readFile(join(copy, file), 'utf8')).split(to);
     t.equal(parts.length, 2, `${file} has one such list`);
-    const name = /\b(gadgetSchema|addGadgets|GADGET\w*)\b/.exec(add)?.[0];
+    const name = /\b(gadgetSchema|addGadgets|GadgetWorker|GADGET\w*)\b/.exec(add)?.[0];
     const text = parts.join(`${add}${to}`).replace(/^import /m, `import { ${name} } from '${from}';\nimport `);
     await writeFile(join(copy, file), text);
   }
@@ -77,6 +85,6 @@ t.test('the sources with it are right, and it can be used', async (t) => {
   );
   t.equal(types.stdout, '', 'no type is wrong');
   const used = await run('node', ['--no-warnings', 'scenario.ts'], options).catch((error: { stdout: string }) => error);
-  t.match(used.stdout, /^ok 1 /m, used.stdout);
+  t.match(used.stdout, /^ok 2 /m, used.stdout);
   t.notMatch(used.stdout, /^not ok/m);
 });

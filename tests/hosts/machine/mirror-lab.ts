@@ -60,7 +60,7 @@ export class MirrorMachine {
 
   /** What its driver last reported of the mirror. */
   get found(): ObservedMirror | undefined {
-    return [...(this.host.agent.observed?.values() ?? [])][0];
+    return [...(this.host.worker.observed?.values() ?? [])][0];
   }
 
   /** Starts its driver, and a new agent. */
@@ -84,20 +84,20 @@ export class MirrorMachine {
     });
     const pool = JSON.stringify({ name: POOL, path: `/srv/${this.#keys.type}`, keys: this.#keys });
     const [program, ...words] = await this.machine.enter([`${PACKAGE}/lib/node`, '/srv/node.mjs', pool]);
-    const agent = this.host.restart();
+    const worker = this.host.restart();
     const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     child.stdin.on('error', () => child.stdin.destroy());
     this.#child = child;
     createInterface({ input: child.stdout }).on('line', (line) => {
       const message = JSON.parse(line);
-      if (message.type === 'observed') agent.look(message.found);
-      if (message.type === 'done') agent.done(message.token, message.outcome, performance.now());
+      if (message.type === 'observed') worker.handle({ ...message.found, type: 'mirrorsObserved' }, performance.now());
+      if (message.type === 'done') worker.handle({ ...message, type: 'mirrorDone' }, performance.now());
       if (message.type === 'device') this.device = message.path;
       const { disk, link, ask } = this.found?.drbd ?? {};
       const seen = JSON.stringify({ isOpen: this.found?.isOpen, client: this.found?.client, disk, link, ask });
       if (message.outcome?.ok !== true) note(`${this.machine.name} ${message.type === 'observed' ? seen : line}`);
     });
-    await until(`the driver of ${this.machine.name} reports`, PATIENCE_MS, async () => agent.observed !== undefined);
+    await until(`the driver of ${this.machine.name} reports`, PATIENCE_MS, async () => worker.observed !== undefined);
   }
 
   /** Ends its driver. */

@@ -34,7 +34,7 @@ function view(): LeaderView {
 /** Whether the leader pauses the rollout after so much silence. */
 function pauses(cluster: SampleCluster, nowMs: number): boolean {
   return new Rollouts()
-    .plan(cluster.state, view(), nowMs)
+    .plan(cluster.state, nowMs, view())
     .some(
       (one) => one.type === 'command' && one.command.type === 'rolloutControl' && one.command.step.type === 'pause',
     );

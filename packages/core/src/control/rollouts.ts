@@ -118,7 +118,7 @@ export class Rollouts {
   }
 
   /** The next steps of all rollouts. */
-  plan(state: ClusterState, view: LeaderView, nowMs: number): Decision[] {
+  plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
     const before = this.#wellSinceMs;
     this.#wellSinceMs = new Map();
     const decisions: Decision[] = [];

@@ -3,6 +3,7 @@
  * no longer needed, and lets VMs continue from their replicas. Intervals and ages use the wall clock. They are wishes,
  * and safety does not depend on them.
  */
+
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
@@ -15,7 +16,7 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
-import type { Decision } from './decision.ts';
+import type { Decision, LeaderView } from './decision.ts';
 import { chooseReplicaHosts } from './replica-hosts.ts';
 
 /** Time in ms between the starts of two passes over all VMs and snapshots. */
@@ -148,7 +149,7 @@ export class SnapshotControl {
   #passMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
-  plan(state: ClusterState, nowMs: number, wallMs: number): Decision[] {
+  plan(state: ClusterState, nowMs: number, { wallMs }: Pick<LeaderView, 'wallMs'>): Decision[] {
     if (!inForce(state, 5)) return [];
     if (this.#looks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
       this.#passMs = nowMs;

@@ -50,7 +50,7 @@ class Lab extends SampleCluster {
     const { index } = this.state;
     for (let step = 0; step < 30; step++) {
       this.#nowMs += 100;
-      for (const decision of this.#control.plan(this.state, { inFlight: new Set() }, this.#nowMs)) {
+      for (const decision of this.#control.plan(this.state, this.#nowMs, { inFlight: new Set() })) {
         if (decision.type === 'command') this.apply(decision.command);
       }
     }

@@ -30,7 +30,7 @@ export class StandbyControl {
   }
 
   /** The next decisions. `nowMs` is monotonic. */
-  plan(state: ClusterState, { inFlight }: Pick<LeaderView, 'inFlight'>, nowMs: number): Decision[] {
+  plan(state: ClusterState, nowMs: number, { inFlight }: Pick<LeaderView, 'inFlight'>): Decision[] {
     if (nowMs - this.#stepMs < STEP_MS || inFlight.has(KEY) || !inForce(state, STANDBY_SINCE)) return [];
     this.#stepMs = nowMs;
     if (this.#next === undefined) {

@@ -1,18 +1,19 @@
 /**
- * The loop of one host. It joins the consensus, the state machine, the leader's controllers and the host's reconciler.
+ * The loop of one host. It joins the consensus, the state machine, the leader's controllers and the host's workers.
  * It is synchronous and only knows ports: `handle` takes an input, and `flush` does everything that follows from the
  * inputs. The daemon calls `flush` once per turn of its event loop, so that everything that arrived together also
  * leaves together. The simulator calls it after every input.
  */
 
-import { assert } from '../base/assert.ts';
 import { CONTROL_OPTIONS } from '../control/plan.ts';
 import { sendRefusal } from '../host/snapshots/reconcile.ts';
+import { VmWorker } from '../host/vm/worker.ts';
 import { type ServedVolume, servedVolume, type VolumeRequest } from '../host/volumes/serving.ts';
 import type { LeaseState } from '../lease/host-lease.ts';
 import { LeaderAddress } from '../lease/leader-address.ts';
 import { Leases } from '../lease/leases.ts';
 import type { RestartLeaseState } from '../lease/restart-lease.ts';
+import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { STATE_CODEC, type StateCodec } from '../machine/state-codec.ts';
@@ -25,13 +26,10 @@ import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
 import { HandOver } from './hand-over.ts';
-import { VmWorker } from '../host/vm/worker.ts';
 import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
 import { LeaderControl } from './leader-control.ts';
 import { LeaderLoss } from './leader-loss.ts';
-import { MirrorWorker } from '../host/mirrors/worker.ts';
-import { NetworkWorker } from '../host/networks/worker.ts';
 import type { LoopOptions } from './options.ts';
 import { OwnProposals } from './own-proposals.ts';
 import { LastHeard } from './peers.ts';
@@ -41,10 +39,7 @@ import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
 import { Replica } from './replica.ts';
 import { type Arrived, Screening } from './screening.ts';
-import { SnapshotWorker } from '../host/snapshots/worker.ts';
-import { StandbyWorker } from '../host/standby/worker.ts';
-import { SystemWorker } from '../host/system/worker.ts';
-import { VolumeWorker } from '../host/volumes/worker.ts';
+import { type AnyWorker, createWorkers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
 const PROOF_MS = 5_000;
@@ -78,13 +73,8 @@ export class HostLoop {
   readonly #own: OwnProposals;
   readonly #heard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
   readonly #quorum: QuorumView;
-  readonly #agent: VmWorker;
-  readonly #volumes: VolumeWorker;
-  readonly #snapshots: SnapshotWorker;
-  readonly #standby: StandbyWorker;
-  readonly #mirrors: MirrorWorker;
-  readonly #networks: NetworkWorker;
-  readonly #system: SystemWorker;
+  readonly #workers: readonly AnyWorker[];
+  readonly #vms: VmWorker;
   readonly #control: LeaderControl;
   readonly #leaderLoss: LeaderLoss;
   readonly #handOver: HandOver;
@@ -114,14 +104,10 @@ export class HostLoop {
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
     this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
-    this.#volumes = new VolumeWorker(options.hostId, ports, this.#own);
-    this.#snapshots = new SnapshotWorker(options.hostId, ports, this.#own);
-    this.#standby = new StandbyWorker(options.hostId, ports, this.#own);
-    this.#system = new SystemWorker(options.hostId, ports, this.#own);
-    this.#mirrors = new MirrorWorker(options.hostId, ports, this.#own);
-    this.#networks = new NetworkWorker(options.hostId, ports);
-    const parts = { volumes: this.#volumes, mirrors: this.#mirrors, networks: this.#networks };
-    this.#agent = new VmWorker(options.hostId, ports, this.#own, parts);
+    const offer = (key: string, command: Command): void => this.#own.offer(key, command, this.#nowMs);
+    const workers = createWorkers({ id: options.hostId, ports, offer });
+    this.#workers = workers.all;
+    this.#vms = workers.find(VmWorker);
     this.#leases = new Leases(options.hostId, options.bootId, ports, options.fencedUntilMs);
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases);
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
@@ -154,7 +140,7 @@ export class HostLoop {
   /** Whether another host may read a volume of this host, as far as this host knows. */
   mayServe(readerId: NodeId, request: VolumeRequest): ServedVolume {
     const { hostId } = this.#options;
-    return servedVolume({ hostId, state: this.state, observed: this.#agent.found }, readerId, request);
+    return servedVolume({ hostId, state: this.state, observed: this.#vms.found }, readerId, request);
   }
 
   /** Why another host may not read a snapshot of this host; undefined when it may. */
@@ -245,54 +231,8 @@ export class HostLoop {
         this.#commands.cancel(input.id);
         this.#reads.cancel(input.id);
         return;
-      case 'driverDone':
-        this.#agent.driverDone(input.token, input.outcome, this.#nowMs);
-        return;
-      case 'observed':
-        this.#agent.observed(input.vms, this.#nowMs);
-        return;
-      case 'volumeDone':
-        this.#volumes.done(input.token, input.outcome, this.#nowMs);
-        this.#agent.stateChanged();
-        return;
-      case 'volumesObserved':
-        this.#volumes.look(input.volumes, input.copies);
-        this.#agent.stateChanged();
-        return;
-      case 'snapshotDone':
-        this.#snapshots.done(input.token, input.outcome, this.#nowMs);
-        return;
-      case 'snapshotsObserved':
-        this.#snapshots.look(input.snapshots);
-        return;
-      case 'standbyDone':
-        this.#standby.done(input.token, input.outcome, this.#nowMs);
-        return;
-      case 'standbyObserved':
-        this.#standby.look(input.held);
-        return;
-      case 'mirrorDone':
-        this.#mirrors.done(input.token, input.outcome, this.#nowMs);
-        return;
-      case 'mirrorsObserved':
-        this.#mirrors.look(input);
-        this.#agent.stateChanged();
-        return;
-      case 'networksObserved':
-        this.#networks.look(input.networks, input.facts);
-        this.#agent.stateChanged();
-        return;
-      case 'systemDone':
-        this.#system.done(input.token, input.outcome, this.#nowMs);
-        return;
-      case 'systemObserved':
-        this.#system.observed(input.system);
-        return;
-      case 'hostInfo':
-        this.#agent.hostInfo(input);
-        return;
       case 'fenceArmed':
-        if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#agent.stateChanged();
+        if (this.#leases.armed(input.deadlineMs, input.outcome)) this.#vms.wake();
         return;
       case 'handOver':
         this.#handOver.begin(this.#consensus, this.#nowMs);
@@ -301,7 +241,7 @@ export class HostLoop {
         this.#leases.restarting();
         return;
       default:
-        assert(false, `unknown input ${JSON.stringify(input satisfies never)}`);
+        for (const worker of this.#workers) worker.handle(input, this.#nowMs);
     }
   }
 
@@ -310,13 +250,8 @@ export class HostLoop {
     if (this.#consensus.isLeader)
       this.#control.run(this.state, this.#consensus, { nowMs: this.#nowMs, wallMs: this.#wallMs });
     const current = this.#current === 'yes';
-    this.#volumes.run(this.state, { nowMs: this.#nowMs, current });
-    this.#snapshots.run(this.state, { nowMs: this.#nowMs, current });
-    this.#standby.run(this.state, { nowMs: this.#nowMs, current });
-    this.#mirrors.run(this.state, { nowMs: this.#nowMs, current });
-    this.#system.run(this.state, { nowMs: this.#nowMs, current });
-    this.#networks.run(this.state, { current });
-    this.#agent.run(this.state, { nowMs: this.#nowMs, wallMs: this.#wallMs, current, lease: this.#leases.view });
+    const turn = { state: this.state, current, nowMs: this.#nowMs, wallMs: this.#wallMs, lease: this.#leases.view };
+    for (const worker of this.#workers) worker.run(turn);
     this.#leases.run({
       state: this.state,
       leadership: this.#consensus,
@@ -356,13 +291,7 @@ export class HostLoop {
     this.#reads.expire(view);
     this.#control.look(this.state, nowMs);
     if (this.#consensus.isLeader) this.#control.tick();
-    this.#agent.tick();
-    this.#volumes.tick();
-    this.#snapshots.tick();
-    this.#standby.tick();
-    this.#mirrors.tick();
-    this.#system.tick();
-    this.#networks.tick();
+    for (const worker of this.#workers) worker.tick();
   }
 
   #asked(input: Extract<LoopInput, { type: 'command' }>): void {
@@ -407,9 +336,7 @@ export class HostLoop {
       this.#current = 'asked';
       this.#read(Number.POSITIVE_INFINITY, (outcome) => {
         this.#current = outcome.type === 'ready' && this.#quorum.isThere ? 'yes' : 'no';
-        this.#agent.stateChanged();
-        this.#volumes.stateChanged();
-        this.#system.stateChanged();
+        for (const worker of this.#workers) worker.stateChanged();
       });
     }
   }
@@ -455,11 +382,8 @@ export class HostLoop {
   #batchApplied(meta: SnapshotMeta): void {
     this.#reads.applied(meta.index);
     this.#control.stateChanged();
-    this.#agent.stateChanged();
     this.#leases.stateChanged();
-    this.#volumes.stateChanged();
-    this.#system.stateChanged();
-    this.#networks.stateChanged();
+    for (const worker of this.#workers) worker.stateChanged();
     this.#introductions.update(this.state);
   }
 

@@ -2,16 +2,9 @@
 
 import type { Command } from '../machine/command.ts';
 import type { Permit } from '../model/actor.ts';
-import type { HostFacts, HostSettings } from '../model/host.ts';
-import type { DriverOutcome, ObservedVm } from '../ports/driver.ts';
+import type { DriverInput } from '../ports/driver-input.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
-import type { FoundMirrors } from '../ports/mirrors.ts';
-import type { NetworkFacts, ObservedNetwork } from '../ports/networks.ts';
-import type { ObservedSnapshot } from '../ports/snapshots.ts';
-import type { HeldRunner } from '../ports/standby.ts';
 import type { StorageOutcome } from '../ports/storage.ts';
-import type { ObservedSystem, SystemOutcome } from '../ports/system.ts';
-import type { ObservedCopy, ObservedVolume, VolumeOutcome } from '../ports/volumes.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { PeerMessage } from '../wire/peer-message.ts';
 
@@ -63,37 +56,7 @@ export type LoopInput =
   | { readonly type: 'read'; readonly id: number; readonly deadlineMs: number }
   /** The client is gone, so its answer may be dropped. */
   | { readonly type: 'cancel'; readonly id: number }
-  | { readonly type: 'driverDone'; readonly token: number; readonly outcome: DriverOutcome }
-  /** The driver's observation: all VMs on the host. */
-  | { readonly type: 'observed'; readonly vms: readonly ObservedVm[] }
-  | { readonly type: 'volumeDone'; readonly token: number; readonly outcome: VolumeOutcome }
-  /** The contents of the host's pools: all volumes, and all copies that are not volumes yet. */
-  | {
-      readonly type: 'volumesObserved';
-      readonly volumes: readonly ObservedVolume[];
-      readonly copies: readonly ObservedCopy[];
-    }
-  | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
-  /** All snapshots in the host's pools. */
-  | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
-  | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
-  /** All runners that the host holds in advance. */
-  | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
-  | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
-  /** Never comes on a host without mirrored pools. */
-  | ({ readonly type: 'mirrorsObserved' } & FoundMirrors)
-  /** The networks that n3x connects on this host, and what the host has found out about itself. */
-  | { readonly type: 'networksObserved'; readonly networks: readonly ObservedNetwork[]; readonly facts: NetworkFacts }
-  | { readonly type: 'systemDone'; readonly token: number; readonly outcome: SystemOutcome }
-  /** The NixOS system of the host. Never comes on a host without NixOS. */
-  | { readonly type: 'systemObserved'; readonly system: ObservedSystem }
-  /** Information about the host, at start and after each reload of its configuration. */
-  | {
-      readonly type: 'hostInfo';
-      readonly addresses: readonly string[];
-      readonly settings: HostSettings;
-      readonly facts: HostFacts;
-    }
+  | DriverInput
   /** The result of arming the dead-man's switch for this deadline. */
   | { readonly type: 'fenceArmed'; readonly deadlineMs: number; readonly outcome: FenceOutcome }
   /** Transfer leadership, if this host has it, before the daemon stops. */

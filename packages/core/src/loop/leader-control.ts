@@ -19,18 +19,30 @@ import type { LoopOptions } from './options.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { LastHeard } from './peers.ts';
 
+/** One subject of the leader's work. */
+interface Controller {
+  plan(state: ClusterState, nowMs: number, view: LeaderView): readonly Decision[];
+  /** Forgets what it knew as leader. */
+  clear?(): void;
+}
+
 /** The controllers of one host. They work only while it is leader. */
 export class LeaderControl {
   readonly #options: LoopOptions;
   readonly #own: OwnProposals;
   readonly #heard: LastHeard;
   readonly #leases: Leases;
-  readonly #locks = new LockExpiry();
-  readonly #holds = new HoldExpiry();
-  readonly #rollouts = new Rollouts();
-  readonly #snapshots = new SnapshotControl();
-  readonly #standby = new StandbyControl();
   readonly #arrivals = new Arrivals();
+  /** They decide in this order. */
+  readonly #controllers: readonly Controller[] = [
+    { plan: (state, nowMs, view) => plan(state, view, nowMs) },
+    new LockExpiry(),
+    new HoldExpiry(),
+    new Rollouts(),
+    new SnapshotControl(),
+    new StandbyControl(),
+    this.#arrivals,
+  ];
   readonly #reachability = new UnreachableSince();
   #dirty = true;
   #ticks = 0;
@@ -79,11 +91,7 @@ export class LeaderControl {
     this.#confChangeIndex = 0;
     this.#conf = null;
     this.#transferTriedMs = null;
-    this.#locks.clear();
-    this.#holds.clear();
-    this.#rollouts.clear();
-    this.#standby.clear();
-    this.#arrivals.clear();
+    for (const controller of this.#controllers) controller.clear?.();
   }
 
   /**
@@ -100,13 +108,9 @@ export class LeaderControl {
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     const view = this.#view(consensus, this.#leaderSinceMs, nowMs, wallMs);
     for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#locks.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#holds.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#rollouts.plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#snapshots.plan(state, nowMs, wallMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#standby.plan(state, view, nowMs)) this.#carryOut(decision, consensus, nowMs);
-    for (const decision of this.#arrivals.plan(state, nowMs)) this.#carryOut(decision, consensus, nowMs);
+    for (const controller of this.#controllers) {
+      for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, consensus, nowMs);
+    }
   }
 
   #view(consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {

@@ -1,4 +1,4 @@
-/** One host in a trial of mirrors: the real agent and gate, over a copy of the state that may lag. */
+/** One host in a trial of mirrors: the real worker and gate, over a copy of the state that may lag. */
 import { mirrorHold } from '@n3x/core/host/mirrors/gate';
 import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
@@ -24,7 +24,7 @@ export class MirrorHost {
   readonly id: number;
   /** Commands on their way to the log, by the key of their decision. */
   readonly proposals = new Map<string, Command>();
-  agent: MirrorWorker;
+  worker: MirrorWorker;
   readonly #sample: SampleCluster;
   readonly #port: MirrorPort;
   #applied = 0;
@@ -34,16 +34,16 @@ export class MirrorHost {
     this.id = id;
     this.#sample = sample;
     this.#port = port;
-    this.agent = this.restart();
+    this.worker = this.restart();
   }
 
-  /** Replaces the agent with a new agent without memory. */
+  /** Replaces the worker with a new worker without memory. */
   restart(): MirrorWorker {
     const offer = (key: string, command: Command): void => {
       if (!this.proposals.has(key)) this.proposals.set(key, command);
     };
-    this.agent = new MirrorWorker(this.id, { mirrors: this.#port, journal: JOURNAL }, { offer });
-    return this.agent;
+    this.worker = new MirrorWorker({ id: this.id, ports: { mirrors: this.#port, journal: JOURNAL }, offer });
+    return this.worker;
   }
 
   /** Applies up to `count` more entries. Returns whether it has them all. */
@@ -54,10 +54,10 @@ export class MirrorHost {
     return this.#applied === entries.length;
   }
 
-  /** Lets the agent act. */
+  /** Lets the worker act. */
   run(nowMs: number): void {
-    this.agent.tick();
-    this.agent.run(this.#sample.state, { nowMs, current: true });
+    this.worker.tick();
+    this.worker.run({ state: this.#sample.state, nowMs, current: true });
   }
 
   /** What the host would start its guest with; undefined while it must not start it. */
@@ -66,7 +66,7 @@ export class MirrorHost {
     const vm = state.vm(VM);
     const name = vm?.volumes?.[0]?.mirror?.name;
     if (vm?.assignment?.hostId !== this.id || name === undefined) return undefined;
-    const isHeld = mirrorHold(state, vm, this.id, this.agent.observed) !== undefined;
+    const isHeld = mirrorHold(state, vm, this.id, this.worker.observed) !== undefined;
     return isHeld ? undefined : { name, epoch: vm.assignment.epoch };
   }
 }

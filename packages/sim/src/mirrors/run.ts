@@ -187,7 +187,7 @@ class Run {
     const { host, news } = machine;
     if (news.length > 1 && !isNeeded) return;
     const mirrors = this.#engine.look(host.id);
-    news.push(() => host.agent.look({ mirrors }));
+    news.push(() => host.worker.handle({ type: 'mirrorsObserved', mirrors }, this.#nowMs));
   }
 
   #act(machine: Machine): void {
@@ -200,7 +200,8 @@ class Run {
     if (result === 'done' && (action.type === 'close' || action.type === 'open')) machine.killed = undefined;
     const failure = { ok: false, reason: 'MirrorFailed', message: 'refused', retriable: true } as const;
     this.#look(machine, true);
-    machine.news.push(() => machine.host.agent.done(token, result === 'done' ? { ok: true } : failure, this.#nowMs));
+    const outcome = result === 'done' ? ({ ok: true } as const) : failure;
+    machine.news.push(() => machine.host.worker.handle({ type: 'mirrorDone', token, outcome }, this.#nowMs));
   }
 
   #guest(machine: Machine): void {

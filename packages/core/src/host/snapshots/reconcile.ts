@@ -11,7 +11,7 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
-import { type ActionFailure, failureText } from '../vm/backoff.ts';
+import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
 import { hostVolume } from '../volumes/copies.ts';
 import type { VolumeHold } from '../volumes/gate.ts';

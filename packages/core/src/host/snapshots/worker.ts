@@ -1,99 +1,70 @@
-/**
- * Runs the reconciler of a host's snapshots. Like the others, it acts only while the state is known to be current, so it
- * never deletes a snapshot because of an old state.
- */
-import { backoffDelay } from '../vm/backoff.ts';
-import { isOwnMark, ownMarks } from '../marks.ts';
-import { reconcileSnapshots, type SnapshotTrouble } from './reconcile.ts';
+/** The worker for a host's snapshots. */
+
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverOutcome } from '../../ports/driver.ts';
-import type { Ports } from '../../ports/ports.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
-import type { OwnProposals } from '../../loop/own-proposals.ts';
-import type { VolumeRun } from '../volumes/worker.ts';
+import { Attempts } from '../attempts.ts';
+import { isOwnMark, ownMarks } from '../marks.ts';
+import type { Schedule } from '../worker.ts';
+import { type Turn, Worker } from '../worker.ts';
+import { reconcileSnapshots, type SnapshotTrouble } from './reconcile.ts';
 
-/** Ticks between two checks of things that depend on time alone. */
-const LOOK_TICKS = 10;
-
-/** The reconciler of a host's snapshots, with its memory. The memory is limited by the number of snapshots. */
-export class SnapshotWorker {
-  readonly #hostId: number;
-  readonly #ports: Pick<Ports, 'snapshots' | 'journal'>;
-  readonly #own: OwnProposals;
-  readonly #byToken = new Map<number, SnapshotAction>();
-  readonly #troubles = new Map<string, Omit<SnapshotTrouble, 'isDue'> & { readonly notBeforeMs: number }>();
+/** One action at a time for each snapshot, except for a drop that aborts a fetch. */
+export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
+  readonly #attempts = new Attempts<Omit<SnapshotTrouble, 'attempts' | 'isDue'>>();
   /** Everything on the disks, whoever left it; null before the first look. */
   #found: readonly ObservedSnapshot[] | null = null;
   #observed: ReadonlyMap<string, ObservedSnapshot> = new Map();
-  #nextToken = 1;
-  #dirty = true;
-  #ticks = 0;
-  #version = -1;
+  protected override readonly schedule: Schedule = { revision: (state) => state.table('snapshot').version };
 
-  constructor(hostId: number, ports: Pick<Ports, 'snapshots' | 'journal'>, own: OwnProposals) {
-    this.#hostId = hostId;
-    this.#ports = ports;
-    this.#own = own;
+  override handle(input: DriverInput, nowMs: number): void {
+    if (input.type === 'snapshotDone') this.#done(input.token, input.outcome, nowMs);
+    if (input.type !== 'snapshotsObserved') return;
+    this.#found = input.snapshots;
+    this.wake();
   }
 
-  /** Handles new contents of the disks. */
-  look(snapshots: readonly ObservedSnapshot[]): void {
-    this.#found = snapshots;
-    this.#dirty = true;
-  }
-
-  /** Call this on every tick. */
-  tick(): void {
-    this.#ticks += 1;
-    if (this.#ticks >= LOOK_TICKS) this.#dirty = true;
-  }
-
-  /** Handles the end of an action. */
-  done(token: number, outcome: DriverOutcome, nowMs: number): void {
-    const action = this.#byToken.get(token);
+  #done(token: number, outcome: DriverOutcome, nowMs: number): void {
+    const action = this.ended(token);
     if (action === undefined) return;
     const { id, type } = action;
-    this.#byToken.delete(token);
-    this.#dirty = true;
-    const before = this.#troubles.get(id);
-    this.#troubles.delete(id);
-    if (outcome.ok) return;
+    if (outcome.ok) {
+      this.#attempts.delete(id);
+      return;
+    }
     const copiedBytes = this.#observed.get(id)?.copiedBytes ?? 0;
-    const attempts = before?.type === type && copiedBytes <= before.copiedBytes ? before.attempts + 1 : 1;
-    const notBeforeMs = nowMs + backoffDelay(attempts);
-    this.#troubles.set(id, { type, failure: outcome, attempts, copiedBytes, notBeforeMs });
+    this.#attempts.record(id, type, nowMs, { type, failure: outcome, copiedBytes });
     const { reason, message } = outcome;
-    this.#ports.journal.log('warn', 'host.snapshotFailed', { snapshot: id, action: type, reason, message });
+    this.host.ports.journal.log('warn', 'host.snapshotFailed', { snapshot: id, action: type, reason, message });
   }
 
-  /** Reconciles, acts and reports, if anything has changed since the last run. */
-  run(state: ClusterState, { nowMs, current }: VolumeRun): void {
-    const table = state.table('snapshot');
-    const port = this.#ports.snapshots;
-    if ((!this.#dirty && table.version === this.#version) || !current || this.#found === null) return;
-    const marks = ownMarks(state, this.#hostId);
-    if (port === undefined || marks === undefined) return;
-    [this.#dirty, this.#ticks, this.#version] = [false, 0, table.version];
+  protected override isReady(state: ClusterState): boolean {
+    return this.#found !== null && ownMarks(state, this.host.id) !== undefined;
+  }
+
+  protected reconcile({ state, nowMs }: Turn): void {
+    const { id: hostId, ports } = this.host;
+    const marks = ownMarks(state, hostId);
+    if (this.#found === null || marks === undefined) return;
     const own = this.#found.filter(({ mark }) => mark !== undefined && isOwnMark(marks, mark));
     this.#observed = new Map(own.map((found) => [found.id, found]));
     const { actions, reports } = reconcileSnapshots({
-      ...{ state, hostId: this.#hostId, observed: this.#observed },
+      state,
+      hostId,
+      observed: this.#observed,
       // A drop comes after the fetch that it aborts, so it wins here.
-      running: new Map([...this.#byToken.values()].map(({ id, type }) => [id, type])),
+      running: new Map([...this.running.values()].map(({ id, type }) => [id, type])),
       trouble: (id) => {
-        const trouble = this.#troubles.get(id);
+        const trouble = this.#attempts.get(id);
         return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };
       },
     });
     for (const action of actions) {
-      const token = this.#nextToken++;
-      this.#byToken.set(token, action);
-      this.#ports.journal.log('debug', 'host.snapshotAction', { snapshot: action.id, action: action.type });
-      port.perform(token, action);
+      ports.journal.log('debug', 'host.snapshotAction', { snapshot: action.id, action: action.type });
+      this.begin(ports.snapshots, action);
     }
-    for (const report of reports) this.#own.offer(`${report.type}/${report.id}`, report, nowMs);
-    for (const id of this.#troubles.keys()) {
-      if (!this.#observed.has(id) && table.get(id) === undefined) this.#troubles.delete(id);
-    }
+    for (const report of reports) this.host.offer(`${report.type}/${report.id}`, report);
+    this.#attempts.forget((id) => !this.#observed.has(id) && state.table('snapshot').get(id) === undefined);
   }
 }

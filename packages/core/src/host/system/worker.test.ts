@@ -2,7 +2,6 @@ import t from 'tap';
 import { SampleCluster } from '../../machine/sample.ts';
 import { sampleRolloutSpec, sampleSystem } from '../../machine/sample-rollout.ts';
 import type { SystemOutcome } from '../../ports/system.ts';
-import { OwnProposals } from '../../loop/own-proposals.ts';
 import { SystemWorker } from './worker.ts';
 
 const [OLD, NEW] = [sampleSystem('old'), sampleSystem('new')];
@@ -19,16 +18,17 @@ function proposals(outcome: SystemOutcome): unknown[] {
     ...{ ...made, kind: 'rollouthost', rollout: 'r', hostId: 1, host: 'n1' },
     ...{ step: 'switching', sinceMs: 0, token: 9, from: OLD, to: NEW, way: 'live' },
   });
-  const own = new OwnProposals('n1', 8);
+  const offered = new Map<string, unknown>();
   const begun: number[] = [];
   const system = { perform: (token: number) => void begun.push(token), cancel: () => undefined };
-  const agent = new SystemWorker(1, { system, journal: { log: () => undefined, fatal: () => undefined } }, own);
-  agent.observed({ running: OLD, next: OLD });
+  const ports = { system, journal: { log: () => undefined, fatal: () => undefined } };
+  const worker = new SystemWorker({ id: 1, ports, offer: (key, command) => void offered.set(key, command) });
+  worker.handle({ type: 'systemObserved', system: { running: OLD, next: OLD } }, 0);
   for (let nowMs = 0; nowMs < 1_000_000; nowMs += 100_000) {
-    agent.run(state, { nowMs, current: true });
-    for (const token of begun.splice(0)) agent.done(token, outcome, nowMs);
+    worker.run({ state, nowMs, current: true });
+    for (const token of begun.splice(0)) worker.handle({ type: 'systemDone', token, outcome }, nowMs);
   }
-  return own.take().map(({ command }) => command);
+  return [...offered.values()];
 }
 
 t.test('a change that cannot begin is not held against the new system', (t) => {

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../../machine/sample.ts';
 import type { DriverAction, DriverOutcome } from '../../ports/driver.ts';
-import { Backoff, backoffDelay, purposeOf } from './backoff.ts';
+import { Backoff, purposeOf } from './backoff.ts';
 import { driverVm } from './want.ts';
 
 const FAILED: DriverOutcome = { ok: false, reason: 'BuildFailed', message: 'no', retriable: true };
@@ -19,11 +19,6 @@ function wait(backoff: Backoff, action: DriverAction, nowMs: number): number | u
   const attempt = backoff.attempt('web', action.type, purposeOf(action));
   return attempt === undefined ? undefined : attempt.notBeforeMs - nowMs;
 }
-
-t.test('the delay doubles from one second to a minute', (t) => {
-  t.same([1, 2, 3, 6, 7, 1000].map(backoffDelay), [1000, 2000, 4000, 32_000, 60_000, 60_000]);
-  t.end();
-});
 
 t.test('attempts in a row wait longer; for another purpose they count anew', (t) => {
   const backoff = new Backoff();

@@ -1,35 +1,16 @@
-/**
- * Remembers a host's attempts: when the next one is due, and why the last one failed. The memory is lost with the
- * process. That is fine, because the next attempt is then made immediately.
- */
+/** The attempts at each VM. Unlike other workers, it counts starts that succeed: a guest may end again at once. */
+import { backoffDelay } from '../../base/backoff.ts';
 import type { Pin } from '../../model/built.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../../ports/driver.ts';
+import type { ActionFailure, Attempt as LaneAttempt } from '../attempts.ts';
 
-/** First delay in ms. */
-export const BACKOFF_FIRST_MS = 1000;
-/** Longest delay in ms. */
-export const BACKOFF_LAST_MS = 60_000;
 /** If a process ran for this long, in ms, its next start counts as the first one again. */
 export const BACKOFF_RESET_MS = 60_000;
 
-/** The delay in ms after the `attempts`-th attempt: 1 s, doubled each time, at most 60 s. */
-export function backoffDelay(attempts: number): number {
-  return Math.min(BACKOFF_LAST_MS, BACKOFF_FIRST_MS * 2 ** Math.min(16, Math.max(0, attempts - 1)));
-}
-
-/** Why an action failed. */
-export type ActionFailure = Extract<DriverOutcome, { ok: false }>;
-
 /** The latest attempt at one kind of action on one VM. */
-export interface Attempt {
-  /** What the attempt was for. An attempt for another purpose says nothing about this one. */
-  readonly purpose: string;
-  /** Number of attempts in a row. */
-  readonly attempts: number;
+export interface Attempt extends LaneAttempt {
   /** Monotonic time at which the last one ended. */
   readonly atMs: number;
-  /** Monotonic time before which there is no other attempt; infinity when a retry is pointless. */
-  readonly notBeforeMs: number;
   /** Monotonic time at which the started process was last seen running. */
   readonly seenUpMs?: number;
   /** Absent when it succeeded. */
@@ -106,7 +87,7 @@ export class Backoff implements BackoffView {
     const isTooLate = !outcome.ok && outcome.reason === NO_LEASE;
     const attempts = (before === undefined || stood ? 0 : before.attempts) + (isTooLate ? 0 : 1);
     const final = !outcome.ok && !outcome.retriable;
-    const waitMs = isTooLate ? BACKOFF_FIRST_MS : backoffDelay(attempts);
+    const waitMs = backoffDelay(isTooLate ? 1 : attempts);
     byType.set(action.type, {
       purpose,
       attempts,
@@ -141,9 +122,4 @@ export class Backoff implements BackoffView {
   keep(names: ReadonlySet<string>): void {
     for (const name of this.#attempts.keys()) if (!names.has(name)) this.#attempts.delete(name);
   }
-}
-
-/** A failure as one line for the log. */
-export function failureText({ reason, message }: ActionFailure): string {
-  return `${reason}: ${message}`.slice(0, 256);
 }

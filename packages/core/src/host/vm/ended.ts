@@ -1,9 +1,11 @@
 /** Decides what follows when a VM's process has ended: whether and when it is restarted, and when n3x gives up. */
+
+import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Restart } from '../../model/health.ts';
 import { type Vm, wishGeneration } from '../../model/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
-import { BACKOFF_RESET_MS, backoffDelay } from './backoff.ts';
+import { BACKOFF_RESET_MS } from './backoff.ts';
 
 /** How far, in ms, the clock of a look may be behind a time noted by the driver. */
 const LOOK_LAG_MS = 10_000;

@@ -1,6 +1,12 @@
 /** A driver that keeps its VMs in a map, for tests of the reconciler. The test decides when actions end. */
 import { same } from '../../machine/state/difference.ts';
-import { AGAIN_KEPT, type DriverAction, type DriverOutcome, type LastExit, type ObservedVm } from '../../ports/driver.ts';
+import {
+  AGAIN_KEPT,
+  type DriverAction,
+  type DriverOutcome,
+  type LastExit,
+  type ObservedVm,
+} from '../../ports/driver.ts';
 
 interface ModelVm {
   managed: NonNullable<ObservedVm['managed']> | undefined;

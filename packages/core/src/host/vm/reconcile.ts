@@ -25,19 +25,19 @@ import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/v
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
+import { mirrorHold } from '../mirrors/gate.ts';
+import { networkHold } from '../networks/host-networks.ts';
+import { snapshotHold } from '../snapshots/reconcile.ts';
+import { type VolumeView, volumeHold } from '../volumes/gate.ts';
 import type { BackoffView } from './backoff.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
-import { networkHold } from '../networks/host-networks.ts';
-import { mirrorHold } from '../mirrors/gate.ts';
 import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-gate.ts';
 import type { Seen } from './seen.ts';
-import { snapshotHold } from '../snapshots/reconcile.ts';
 import { type Builder, type VmSourcesFound, withSources } from './sources.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
-import { type VolumeView, volumeHold } from '../volumes/gate.ts';
 import { type Clocks, seenDuring, stepFor, stepToGone } from './want.ts';
 
 /** `vmRemoved`. */

@@ -1,5 +1,6 @@
 /** The rules for one VM: its next action and its status. */
 
+import { backoffDelay } from '../../base/backoff.ts';
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
@@ -7,12 +8,12 @@ import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes 
 import { ownPins } from '../../model/vm-pins.ts';
 import { forwardsOldPorts, wantedBuild } from '../../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
-import { type BackoffView, backoffDelay, purposeOf } from './backoff.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
 import { type Gate, gateOfBuild, gateOfGuest, gateOfStart, runsBuild, seenUpdating } from './gate.ts';
 import { unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
-import type { VolumeHold } from '../volumes/gate.ts';
 
 /** The next step for one VM. */
 export interface Step {

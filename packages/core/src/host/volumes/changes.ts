@@ -7,7 +7,7 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { holds, isPending } from '../../model/snapshot.ts';
 import { madeAt, type VmVolume } from '../../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { type ActionFailure, failureText } from '../vm/backoff.ts';
+import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery } from '../lost-future.ts';
 import { hostVolume } from './copies.ts';
 

@@ -12,7 +12,7 @@ import { type Move, moveOf } from '../../model/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, lineOf, type StoredVolume, type VmVolume, type VolumeMove } from '../../model/volume.ts';
 import type { ObservedCopy, VolumeAction } from '../../ports/volumes.ts';
-import { type ActionFailure, failureText } from '../vm/backoff.ts';
+import { type ActionFailure, failureText } from '../attempts.ts';
 
 /** Reports of the target about the move of a VM, or of a volume without a VM. */
 export type CopyCommand = Extract<

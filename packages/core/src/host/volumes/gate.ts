@@ -6,7 +6,7 @@
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { AttachedVolume, VmVolume } from '../../model/volume.ts';
 import type { ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
-import type { ActionFailure } from '../vm/backoff.ts';
+import type { ActionFailure } from '../attempts.ts';
 import { copyToAccept } from './copies.ts';
 
 /** The volumes of this host, as the reconciler of VMs sees them. */

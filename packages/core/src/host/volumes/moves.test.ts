@@ -9,8 +9,8 @@ import type { StoredVolume } from '../../model/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';
-import { servedVolume } from './serving.ts';
 import { reconcileVolumes } from './reconcile.ts';
+import { servedVolume } from './serving.ts';
 
 const MIB = 1_048_576;
 const FAILURE = { ok: false, reason: 'SourceUnreachable', message: 'n1 cannot be reached', retriable: true } as const;

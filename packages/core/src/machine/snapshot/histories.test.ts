@@ -12,7 +12,7 @@ t.test('a restarted host has the same state and decides the same, and the disks 
       const lab = play();
       const restored = ClusterState.fromRecords(lab.state.index, lab.state.records());
       const [before, after] = [lab.state, restored].map((state) =>
-        new SnapshotControl().plan(state, 0, lab.wallMs + 1e6),
+        new SnapshotControl().plan(state, 0, { wallMs: lab.wallMs + 1e6 }),
       );
       const difference = firstDifference(lab.state, restored);
       if (difference !== undefined) throw new Error(difference);

@@ -26,7 +26,7 @@ const COMMANDS: readonly Move[] = [
   (lab, pick) => {
     // One decision alone, so that other steps come between a request and its effect.
     lab.wallMs += 400_000;
-    const decision = pick(new SnapshotControl().plan(lab.state, 0, lab.wallMs));
+    const decision = pick(new SnapshotControl().plan(lab.state, 0, { wallMs: lab.wallMs }));
     return decision?.type === 'command' ? decision.command : undefined;
   },
   () => ({ type: 'vmSetPower', name: 'db', power: 'running' }),

@@ -117,7 +117,7 @@ export class DataCluster extends SampleCluster {
     this.wallMs += seconds * 1000;
     for (let round = 0; round < 50; round += 1) {
       const before = this.state.index + this.actions.length;
-      for (const decision of new SnapshotControl().plan(this.state, 0, this.wallMs)) {
+      for (const decision of new SnapshotControl().plan(this.state, 0, { wallMs: this.wallMs })) {
         if (decision.type === 'command') this.apply(decision.command);
       }
       const acted = [1, 2, 3].filter((id) => !this.idle.has(id) && this.state.host(id) && this.#work(id));

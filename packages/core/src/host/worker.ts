@@ -1,0 +1,130 @@
+/**
+ * The one way to do work on a host. A worker compares what the cluster wants with what its driver has found, begins
+ * actions, and reports to the log. It acts only while the state is known to be current, so that a host that was away
+ * neither starts nor deletes anything because of an old state.
+ *
+ * A new worker extends this class, and gets a line in `loop/workers.ts`.
+ */
+import type { LeaseState } from '../lease/host-lease.ts';
+import type { Command } from '../machine/command.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { DriverInput } from '../ports/driver-input.ts';
+import type { Ports } from '../ports/ports.ts';
+
+/** What a worker gets from its host. `Port` names the ports that it uses. */
+export interface WorkerHost<Port extends keyof Ports = keyof Ports> {
+  readonly id: number;
+  readonly ports: Pick<Ports, Port | 'journal'>;
+  /** Proposes a command, unless one with this key is in progress. It may be lost, so offer it while it is needed. */
+  offer(key: string, command: Command): void;
+}
+
+/** Finds a worker that comes earlier in the list. */
+export type FindWorker = <Found>(kind: abstract new (...parts: never[]) => Found) => Found;
+
+/** The state and the clocks of one run. */
+export interface Turn {
+  readonly state: ClusterState;
+  /** Whether the state was confirmed to be current. */
+  readonly current: boolean;
+  /** Monotonic. */
+  readonly nowMs: number;
+}
+
+/** A turn with everything that the loop knows. */
+export interface WholeTurn extends Turn {
+  readonly wallMs: number;
+  readonly lease: LeaseState;
+}
+
+/** When a worker runs, apart from news of its driver. */
+export interface Schedule {
+  /** Ticks between two runs without news: a report may be lost, and a delay may be over. Default: 10. */
+  readonly pollTicks?: number;
+  /** Fewest ticks between two runs. Default: 0. */
+  readonly restTicks?: number;
+  /** A number that changes when the state needs a run. Default: every change does. */
+  readonly revision?: (state: ClusterState) => number;
+}
+
+/** A reconciler with its memory. `Action` is what it asks of its driver. */
+export abstract class Worker<Port extends keyof Ports = never, Action = never, Given extends Turn = Turn> {
+  protected readonly host: WorkerHost<Port>;
+  /** The actions in progress, by token. */
+  protected readonly running = new Map<number, Action>();
+  /** When it runs. */
+  protected readonly schedule: Schedule = {};
+  #nextToken = 1;
+  #hasNews = true;
+  #ticks = Number.POSITIVE_INFINITY;
+  #revision: number | undefined;
+
+  constructor(host: WorkerHost<Port>) {
+    this.host = host;
+  }
+
+  /** Gets every input from the drivers, and ignores those that are not its business. */
+  handle(_input: DriverInput, _nowMs: number): void {
+    // A worker without a driver has no inputs.
+  }
+
+  /** Decides, acts and reports. */
+  protected abstract reconcile(turn: Given): void;
+
+  /** Whether it has all that it needs for a run, usually the first observation. Until then, a run stays due. */
+  protected isReady(state: ClusterState): boolean {
+    return state.cluster !== undefined;
+  }
+
+  /** Whether time alone can bring no work, so that it need not poll. */
+  protected isSettled(_state: ClusterState): boolean {
+    return false;
+  }
+
+  /** Asks for a run. */
+  wake(): void {
+    this.#hasNews = true;
+  }
+
+  /** Call this when the applied state has changed, or was confirmed to be current. */
+  stateChanged(): void {
+    if (this.schedule.revision === undefined) this.wake();
+  }
+
+  /** Call this on every tick. */
+  tick(): void {
+    this.#ticks += 1;
+  }
+
+  /** Reconciles, if a run is due. */
+  run(turn: Given): void {
+    const { pollTicks = 10, restTicks = 0, revision } = this.schedule;
+    if (!turn.current || this.#ticks < restTicks) return;
+    const now = revision?.(turn.state);
+    const isDue = this.#hasNews || now !== this.#revision || (this.#ticks >= pollTicks && !this.isSettled(turn.state));
+    if (!isDue || !this.isReady(turn.state)) return;
+    this.#hasNews = false;
+    this.#ticks = 0;
+    this.#revision = now;
+    this.reconcile(turn);
+  }
+
+  /** Hands an action to a driver, which answers with its token. */
+  protected begin(port: { perform(token: number, action: Action): void } | undefined, action: Action): void {
+    const token = this.#nextToken++;
+    this.running.set(token, action);
+    port?.perform(token, action);
+  }
+
+  /** Takes the action that has ended, and asks for a run. Undefined when the worker no longer waits for it. */
+  protected ended(token: number): Action | undefined {
+    const action = this.running.get(token);
+    if (this.running.delete(token)) this.wake();
+    return action;
+  }
+
+  /** The actions in progress, by lane. Of two in one lane, the later one counts. */
+  protected lanes(laneOf: (action: Action) => string): Map<string, Action> {
+    return new Map([...this.running.values()].map((action) => [laneOf(action), action]));
+  }
+}
