@@ -13,13 +13,13 @@ await n1.json(['cluster', 'init']);
 const { token: usedToken } = await n1.json<{ token: string }>(['token', 'create']);
 await n2.json(['cluster', 'join', usedToken]);
 await until('both are in', 60_000, async () => {
-  const { items } = await n1.json<{ items: { membership: string; facts?: { fence?: { works: boolean } } }[] }>([
-    'host',
-    'list',
-  ]);
+  const { items } = await n1.json<{
+    items: { membership: string; facts?: { fence?: { works: boolean }; sources?: unknown } }[];
+  }>(['host', 'list']);
   // With all facts about themselves, so that nothing changes on its own afterwards.
   return (
-    items.length === 2 && items.every((host) => host.membership !== 'joining' && host.facts?.fence?.works === true)
+    items.length === 2 &&
+    items.every((host) => host.membership !== 'joining' && host.facts?.fence?.works === true && 'sources' in host.facts)
   );
 });
 

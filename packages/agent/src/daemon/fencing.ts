@@ -2,7 +2,9 @@
  * The daemon's use of the dead-man's switch: creating and testing it, and at the end keeping or removing it. Each
  * membership has its own, because the lease of one cluster must not keep the VMs of another one alive.
  */
+
 import { dirname } from 'node:path';
+import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import type { FenceOutcome, FencePort } from '@n3x/core/ports/fence';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { findMarkedProcess } from '../base/process-identity.ts';
@@ -19,8 +21,7 @@ import type { SupervisorKind } from '../drivers/vm/supervise/supervisor.ts';
 import { readSwitchName } from '../store/switch-name.ts';
 
 /** Pauses in ms before a failed test is repeated: the first one, and the longest. */
-const AGAIN_FIRST_MS = 2_000;
-const AGAIN_LAST_MS = 300_000;
+const AGAIN: BackoffLimits = [2_000, 300_000];
 /** Name of the dead-man's switch of a host that is not a member yet. */
 const NO_MEMBERSHIP = 'none';
 
@@ -107,12 +108,12 @@ export class Fencing {
 
   async #tryUntilItWorks(onTried: (trial: FenceTrial) => void): Promise<void> {
     const { signal } = this.#abort;
-    for (let wait = AGAIN_FIRST_MS; !signal.aborted; wait = Math.min(AGAIN_LAST_MS, wait * 2)) {
+    for (let attempts = 1; !signal.aborted; attempts++) {
       const trial = await tryFence(this.#directory, this.#make);
       this.#journal.log(trial.works ? 'info' : 'error', 'fence.tried', { ...trial });
       if (!signal.aborted) onTried(trial);
       if (trial.works) return;
-      await pause(wait, signal);
+      await pause(backoffDelay(attempts, AGAIN), signal);
     }
   }
 

@@ -6,6 +6,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -19,7 +20,7 @@ import type { LoopShell } from './loop-shell.ts';
 /** Time limit in ms for each answer of the cluster. */
 const CLUSTER_MS = 10_000;
 /** First and longest pause in ms after a failure. */
-const [RETRY_FIRST_MS, RETRY_LAST_MS] = [500, 30_000];
+const RETRY: BackoffLimits = [500, 30_000];
 
 interface Limits {
   readonly timeoutMs: number;
@@ -44,7 +45,7 @@ export class Rekeying {
   readonly #end = new AbortController();
   #running: Promise<void> | undefined;
   #retry: NodeJS.Timeout | undefined;
-  #pauseMs = RETRY_FIRST_MS;
+  #failures = 0;
 
   constructor(parts: RekeyingParts) {
     this.#parts = parts;
@@ -84,11 +85,11 @@ export class Rekeying {
   #failed(error: unknown): void {
     if (this.#end.signal.aborted) return;
     this.#parts.journal.log('warn', 'rekey.delayed', { message: describeError(error) });
+    const delayMs = backoffDelay(++this.#failures, RETRY);
     this.#retry = setTimeout(() => {
       this.#retry = undefined;
       this.#look();
-    }, this.#pauseMs);
-    this.#pauseMs = Math.min(2 * this.#pauseMs, RETRY_LAST_MS);
+    }, delayMs);
   }
 
   async #step(limits: Limits): Promise<void> {
@@ -106,7 +107,7 @@ export class Rekeying {
     }
     const to = data.identity.peerId;
     await shell.command({ type: 'hostRekey', hostId, from, to }, { ...limits, requestId: `rekey.${randomUUID()}` });
-    this.#pauseMs = RETRY_FIRST_MS;
+    this.#failures = 0;
     journal.log('info', 'rekey.done', { from, to });
   }
 

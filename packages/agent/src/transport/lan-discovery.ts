@@ -4,6 +4,7 @@
  * can read the messages (`lan-message.ts`). A message only says where to look. As with any address, the peer's key
  * decides about trust.
  */
+import { backoffDelay } from '@n3x/core/base/backoff';
 import type { JoinAddress, JoinToken } from '@n3x/core/join/token';
 import { hashTokenSecret } from './join-server.ts';
 import { clusterKey, type LanKey, openLanMessage, sealLanMessage, tokenKey } from './lan-message.ts';
@@ -42,7 +43,7 @@ export class LanDiscovery {
   readonly #timer: NodeJS.Timeout;
   #addresses: readonly string[] = [];
   #looks = 0;
-  #nextCall = 1;
+  #calls = 0;
 
   constructor(options: LanDiscoveryOptions) {
     this.#options = options;
@@ -58,7 +59,7 @@ export class LanDiscovery {
   moved(addresses: readonly string[]): void {
     this.#addresses = addresses;
     this.#looks = 0;
-    this.#nextCall = 1;
+    this.#calls = 0;
     this.#ear.hear(this.#options.exits());
     if (this.#options.isMissing()) this.#call();
   }
@@ -71,13 +72,13 @@ export class LanDiscovery {
   #look(): void {
     if (!this.#options.isMissing()) {
       this.#looks = 0;
-      this.#nextCall = 1;
+      this.#calls = 0;
       return;
     }
     this.#looks += 1;
-    if (this.#looks < this.#nextCall) return;
+    if (this.#looks < backoffDelay(this.#calls + 1, [1, MAX_LOOKS])) return;
     this.#looks = 0;
-    this.#nextCall = Math.min(this.#nextCall * 2, MAX_LOOKS);
+    this.#calls += 1;
     this.#call();
   }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Connection } from '@libp2p/interface';
+import { backoffDelay } from '@n3x/core/base/backoff';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG } from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
@@ -185,19 +186,19 @@ export class PeerLink {
   async #run(): Promise<void> {
     const { node, hello, peer, tuning } = this.#options;
     if (hello.hostId > peer.id && node.connections(peer.peerId).length === 0) await this.#sleep(tuning.courtesyMs);
-    let pause = tuning.backoffFirstMs;
+    let attempts = 0;
     while (!this.#closed) {
       const sessions = this.#sessions;
       const ended = await this.#session();
       if (this.#closed) return;
-      if (this.#sessions > sessions) pause = tuning.backoffFirstMs;
+      attempts = this.#sessions > sessions ? 1 : attempts + 1;
+      const pause = backoffDelay(attempts, [tuning.backoffFirstMs, tuning.backoffLastMs]);
       this.#report(errorText(ended));
       const strangers = otherKeys(ended);
       if (strangers !== 'none') this.#options.onOtherKey();
       // Both hosts may have new keys. If their first exchange fails, a long pause would cost them their leases.
       const isHopeless = strangers === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
       await this.#sleep((isHopeless ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
-      pause = Math.min(pause * 2, tuning.backoffLastMs);
     }
   }
 

@@ -5,6 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { RouteBodyInput, RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
+import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { Patience } from '../wait/patience.ts';
 import { answerDocument, answerError, GatewayError, isRecord, retryAfterMs } from './answers.ts';
@@ -213,7 +214,7 @@ export class ApiClient {
     const dialer = this.#dialer;
     let requestId = message.method === 'GET' ? undefined : randomUUID();
     let answered: N3xError | undefined;
-    let wait = PAUSE_LEAST_MS;
+    let pauses = 0;
     let refusals = 0;
     let stay = false;
     for (let attempts = 0; ; attempts++) {
@@ -248,6 +249,7 @@ export class ApiClient {
       }
       // Only the host that may have taken a pinned call knows its result.
       stay ||= pinned && (lost === undefined || lost.connected);
+      const wait = backoffDelay(pauses + 1, [PAUSE_LEAST_MS, PAUSE_MOST_MS]);
       const pauseMs = lost === undefined || stay || refusals >= dialer.count ? Math.max(wait, askedMs) : 0;
       // Another short attempt would tell nothing new, so the last error is the answer.
       const left = deadline.remainingMs() - pauseMs;
@@ -256,7 +258,7 @@ export class ApiClient {
       if (options.repeats === true) requestId = randomUUID();
       if (pauseMs > 0) {
         await pause(pauseMs, options.signal);
-        wait = Math.min(wait * 2, PAUSE_MOST_MS);
+        pauses += 1;
       }
     }
   }

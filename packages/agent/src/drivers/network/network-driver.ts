@@ -2,6 +2,7 @@
  * Gives this host the networks that connect guests between hosts, with the kernel's own links and tables. They stay when
  * n3xd ends. What somebody removes, such as a `nixos-rebuild switch`, comes back.
  */
+
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import {
   type ObservedNetwork,
 } from '@n3x/core/ports/networks';
 import { type Exec, exec } from '../../base/exec.ts';
+import { Watcher } from '../../base/watcher.ts';
 import { ofFamily } from './addresses.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
@@ -76,13 +78,14 @@ export class NetworkDriver implements NetworkPort {
   readonly #names: NameServer;
   readonly #address: ClusterAddress;
   #wanted: HostNetworks | undefined;
-  #working: Promise<void> | undefined;
-  /** Whether to look again after the work in progress. */
-  #again = false;
+  readonly #watcher = new Watcher({
+    look: () => this.#look(),
+    report: ({ observed, facts }) => this.#report(observed, facts),
+    onError: (error) => this.#options.journal.log('error', 'network.lookFailed', { error: describeError(error) }),
+  });
   #timer: NodeJS.Timeout | undefined;
   #lookedAtMs = 0;
   #links = '';
-  #told = '';
   #nameProblem = '';
   #observed: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
@@ -101,7 +104,7 @@ export class NetworkDriver implements NetworkPort {
 
   keep(networks: HostNetworks): void {
     this.#wanted = networks;
-    this.#look();
+    void this.#watcher.observe();
   }
 
   hold(address: string, untilMs: number): void {
@@ -116,33 +119,22 @@ export class NetworkDriver implements NetworkPort {
   /** Stops looking. The host keeps its networks. */
   async close(): Promise<void> {
     this.#wanted = undefined;
-    await this.#working;
+    await this.#watcher.observe();
     clearInterval(this.#timer);
+    this.#timer = undefined;
   }
 
   /** Removes all networks from the host, then stops looking. */
   async remove(): Promise<void> {
-    this.keep(NO_NETWORKS);
-    while (this.#working !== undefined) await this.#working;
+    this.#wanted = NO_NETWORKS;
+    await this.#watcher.observe();
     await this.close();
   }
 
-  #look(): void {
-    if (this.#working !== undefined) {
-      this.#again = true;
-      return;
-    }
+  /** A look also repairs what it finds. */
+  async #look(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
     const wanted = this.#wanted;
-    if (wanted === undefined) return;
-    this.#working = this.#work(wanted).finally(() => {
-      this.#working = undefined;
-      if (!this.#again) return;
-      this.#again = false;
-      this.#look();
-    });
-  }
-
-  async #work(wanted: HostNetworks): Promise<void> {
+    if (wanted === undefined) return undefined;
     // Read first, so that a link which comes meanwhile leads to another look.
     this.#links = await linkNames(wanted);
     const observed = await this.#apply(wanted);
@@ -152,23 +144,24 @@ export class NetworkDriver implements NetworkPort {
       clearInterval(this.#timer);
       this.#timer = undefined;
     } else this.#timer ??= setInterval(() => void this.#watch(), LOOK_MS).unref();
-    const text = JSON.stringify([observed, this.#facts]);
-    if (text === this.#told) return;
-    this.#told = text;
+    return { observed, facts: this.#facts };
+  }
+
+  #report(observed: readonly ObservedNetwork[], facts: NetworkFacts): void {
     for (const { name, problem } of observed) {
       if (problem !== '') this.#options.journal.log('warn', 'network.failed', { network: name, message: problem });
     }
-    this.#options.onObserved(observed, this.#facts);
+    this.#options.onObserved(observed, facts);
   }
 
   /** Looks at everything when a link has come or gone, when guests have lost their rules, and now and then. */
   async #watch(): Promise<void> {
     const wanted = this.#wanted;
-    if (wanted === undefined || this.#working !== undefined) return;
+    if (wanted === undefined || this.#watcher.isLooking) return;
     const isDue = performance.now() - this.#lookedAtMs >= (this.#options.lookMs ?? LOOK_CLOSELY_MS);
     const hasRules = wanted.networks.some(({ allowed, guests }) => allowed !== undefined && guests.length > 0);
     if (isDue || (await linkNames(wanted)) !== this.#links || (hasRules && (await this.#firewall.isLost())))
-      this.#look();
+      void this.#watcher.observe();
   }
 
   async #apply(wanted: HostNetworks): Promise<readonly ObservedNetwork[]> {

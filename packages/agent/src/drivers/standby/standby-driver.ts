@@ -2,6 +2,7 @@
  * Holds the runners of other hosts' VMs. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. The links are
  * all that this driver remembers.
  */
+
 import { mkdir, open, readdir, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -10,6 +11,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { type HeldRunner, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
+import { Watcher } from '../../base/watcher.ts';
 import type { NixOptions } from '../../nix/nix-calls.ts';
 import {
   addRoot,
@@ -54,7 +56,13 @@ export class StandbyDriver implements StandbyPort {
   #space = this.#newSpace();
   /** Counts actions, so that a look can tell whether one has come in between. */
   #actions = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #isWatching = false;
+  readonly #watcher = new Watcher({
+    look: () => this.#look(),
+    report: (held) => this.#options.onObserved(held),
+    onError: (error) => this.#options.journal.log('warn', 'standby.lookFailed', { error: describeError(error) }),
+    pollMs: LOOK_MS,
+  });
 
   constructor(options: StandbyDriverOptions) {
     this.#options = options;
@@ -73,37 +81,33 @@ export class StandbyDriver implements StandbyPort {
   /** Reports what is held, now and whenever that changes. */
   watch(): void {
     this.#held = undefined;
-    this.#timer ??= setInterval(() => void this.#look(), LOOK_MS).unref();
-    void this.#look();
+    this.#isWatching = true;
+    void this.#watcher.start();
   }
 
-  async #look(): Promise<void> {
+  async #look(): Promise<HeldRunner[] | undefined> {
     const actions = this.#actions;
     const found = new Map<string, string>();
-    try {
-      for (const name of (await exists(this.#directory)) ? await readdir(this.#directory) : []) {
-        const runner = await readlink(join(this.#directory, name)).catch(() => '');
-        // Anything else is reported without a runner, so that it is replaced or released.
-        found.set(name, isRunnerPath(runner) && (await exists(runner)) ? runner : '');
-      }
-    } catch (error) {
-      this.#options.journal.log('warn', 'standby.lookFailed', { error: describeError(error) });
-      return;
+    for (const name of (await exists(this.#directory)) ? await readdir(this.#directory) : []) {
+      const runner = await readlink(join(this.#directory, name)).catch(() => '');
+      // Anything else is reported without a runner, so that it is replaced or released.
+      found.set(name, isRunnerPath(runner) && (await exists(runner)) ? runner : '');
     }
     const before = this.#held;
-    if (this.#timer === undefined || this.#running.size > 0 || actions !== this.#actions) return;
-    if (before?.size === found.size && [...found].every(([name, runner]) => before.get(name) === runner)) return;
-    this.#held = found;
-    this.#space = this.#newSpace();
-    this.#tell();
+    if (this.#running.size > 0 || actions !== this.#actions) return undefined;
+    if (before?.size !== found.size || [...found].some(([name, runner]) => before.get(name) !== runner)) {
+      this.#held = found;
+      this.#space = this.#newSpace();
+    }
+    return this.#list();
   }
 
-  #tell(): void {
-    this.#options.onObserved([...(this.#held ?? [])].map(([name, runner]) => ({ name, runner })));
+  #list(): HeldRunner[] {
+    return [...(this.#held ?? [])].map(([name, runner]) => ({ name, runner }));
   }
 
   perform(token: number, action: StandbyAction): void {
-    if (this.#timer === undefined) return;
+    if (!this.#isWatching) return;
     this.#actions += 1;
     const abort = new AbortController();
     const work = action.type === 'hold' ? this.#hold(action, abort.signal) : this.#release(action.name);
@@ -116,8 +120,8 @@ export class StandbyDriver implements StandbyPort {
         this.#running.delete(token);
         // The count may already leave out the runner that was to be replaced.
         if (!outcome.ok && this.#held?.has(action.name) === true) this.#space = this.#newSpace();
-        if (this.#timer === undefined) return;
-        if (outcome.ok) this.#tell();
+        if (!this.#isWatching) return;
+        if (outcome.ok) this.#watcher.report(this.#list());
         this.#options.onDone(token, outcome);
       });
     this.#running.set(token, { abort, ended });
@@ -179,8 +183,8 @@ export class StandbyDriver implements StandbyPort {
 
   /** Ends all work, and reports nothing more until {@link watch}. The runners stay held. */
   async close(): Promise<void> {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#isWatching = false;
+    void this.#watcher.stop();
     for (const { abort } of this.#running.values()) abort.abort();
     await Promise.all([...this.#running.values()].map(({ ended }) => ended));
   }

@@ -10,6 +10,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
 import type { MemberView } from '../../base/mark.ts';
 import { Slots } from '../../base/slots.ts';
+import { Watcher } from '../../base/watcher.ts';
 import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
 import type { VolumeSource } from './copy/copy-link.ts';
@@ -57,11 +58,12 @@ export class VolumeDriver implements VolumePort {
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
   readonly #working = new Set<Promise<void>>();
-  #timer: NodeJS.Timeout | null = null;
-  #reported = '';
-  #looking: Promise<void> | null = null;
-  #again = false;
-  #closed = false;
+  readonly #watcher = new Watcher({
+    look: () => this.store.list((uid, error) => this.#isUnreadable(uid, error)),
+    report: (found) => this.#options.onObserved(found),
+    onError: (error) => this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) }),
+    pollMs: LOOK_MS,
+  });
   readonly #slots = new Slots(MAX_COPIES);
   /** Separate, so that a stopped VM never waits for replicas. */
   readonly #fetchSlots = new Slots(MAX_COPIES);
@@ -90,14 +92,12 @@ export class VolumeDriver implements VolumePort {
   /** Starts to watch. The first report follows. */
   start(): void {
     void this.#sweep();
-    void this.observe();
-    this.#timer = setInterval(() => void this.observe(), LOOK_MS);
+    void this.#watcher.start();
   }
 
   /** Reports the pools even if nothing has changed, because there is a new receiver. */
   observeAgain(): void {
-    this.#reported = '';
-    void this.observe();
+    void this.#watcher.observeAgain();
   }
 
   perform(token: number, action: VolumeAction): void {
@@ -134,13 +134,7 @@ export class VolumeDriver implements VolumePort {
 
   /** Checks the pools, and resolves once their current content is reported. */
   observe(): Promise<void> {
-    if (this.#looking !== null) {
-      // A running check may have missed the latest changes, so another one must follow.
-      this.#again = true;
-      return this.#looking;
-    }
-    this.#looking = this.#lookWhileNeeded();
-    return this.#looking;
+    return this.#watcher.observe();
   }
 
   /** Performs the snapshot driver's `fetch`. See {@link fetchSnapshot}. */
@@ -160,8 +154,8 @@ export class VolumeDriver implements VolumePort {
 
   /** Stops reporting and aborts running copies. Resolves once no work is left. */
   async close(): Promise<void> {
-    this.#closed = true;
-    if (this.#timer !== null) clearInterval(this.#timer);
+    // A look may hang with its disk.
+    void this.#watcher.stop();
     await this.abortCopies();
     await Promise.all(this.#working);
   }
@@ -180,7 +174,7 @@ export class VolumeDriver implements VolumePort {
     }
     // Report the results first, so that whoever learns of the completion finds current facts.
     await this.observe();
-    if (!this.#closed) this.#options.onDone(token, outcome);
+    if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
   }
 
   async #act(action: VolumeAction): Promise<void> {
@@ -256,30 +250,10 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
-  async #lookWhileNeeded(): Promise<void> {
-    do {
-      this.#again = false;
-      try {
-        const found = await this.store.list((uid, error) => this.#isUnreadable(uid, error));
-        this.#report(found);
-      } catch (error) {
-        this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) });
-      }
-    } while (this.#again);
-    this.#looking = null;
-  }
-
   /** Logs each unreadable volume only once, because the checks repeat. */
   #isUnreadable(uid: string, error: unknown): void {
     if (this.#unreadable.has(uid)) return;
     this.#unreadable.add(uid);
     this.#options.journal.log('error', 'volume.unreadable', { volume: uid, error: String(error) });
-  }
-
-  #report(found: FoundVolumes): void {
-    const text = JSON.stringify(found);
-    if (this.#closed || text === this.#reported) return;
-    this.#reported = text;
-    this.#options.onObserved(found);
   }
 }

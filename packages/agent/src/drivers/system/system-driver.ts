@@ -2,6 +2,7 @@
  * Changes the NixOS system of this host. Each action continues where an earlier one, also of an earlier n3xd, has ended:
  * the record on the disk and the host itself say how far the change is.
  */
+
 import { realpath } from 'node:fs/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -20,6 +21,7 @@ import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import type { TailOptions } from '../../base/log-file.ts';
 import { pause } from '../../base/waiting.ts';
+import { Watcher } from '../../base/watcher.ts';
 import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
 import { arm, forget } from './arming.ts';
@@ -63,9 +65,12 @@ export class SystemDriver implements SystemPort {
   readonly inspection: SystemInspection;
   readonly #end = new AbortController();
   readonly #working = new Set<Promise<void>>();
-  #timer: NodeJS.Timeout | undefined;
-  #reported = '';
-  #last: Promise<void> = Promise.resolve();
+  readonly #watcher = new Watcher({
+    look: () => this.#look(),
+    report: (system) => this.#options.onObserved(system),
+    onError: (error) => this.#options.journal.log('error', 'system.lookFailed', { error: describeError(error) }),
+    pollMs: LOOK_MS,
+  });
   #locked: LockedFlake | undefined;
   #built: BuiltSystem | undefined;
   /** Result of the checks. They are this daemon's own work, so the next one repeats them. */
@@ -106,15 +111,12 @@ export class SystemDriver implements SystemPort {
     } catch (error) {
       this.#options.journal.log('error', 'system.startFailed', { error: describeError(error) });
     }
-    await this.observe();
-    if (this.#end.signal.aborted) return;
-    this.#timer = setInterval(() => void this.observe(), LOOK_MS);
+    if (!this.#end.signal.aborted) await this.#watcher.start();
   }
 
   /** Reports the system even if nothing has changed, because there is a new receiver. */
   observeAgain(): void {
-    this.#reported = '';
-    void this.observe();
+    void this.#watcher.observeAgain();
   }
 
   perform(token: number, action: SystemAction): void {
@@ -134,15 +136,13 @@ export class SystemDriver implements SystemPort {
 
   /** Looks at the host, and resolves once its present state is reported. */
   observe(): Promise<void> {
-    this.#last = this.#last.then(() => this.#look());
-    return this.#last;
+    return this.#watcher.observe();
   }
 
   /** Ends builds and checks. A change on its way goes on. */
   async close(): Promise<void> {
     this.#end.abort();
-    clearInterval(this.#timer);
-    await Promise.all([...this.#working, this.#last]);
+    await Promise.all([...this.#working, this.#watcher.stop()]);
   }
 
   async #perform(token: number, action: SystemAction): Promise<void> {
@@ -238,24 +238,16 @@ export class SystemDriver implements SystemPort {
     }
   }
 
-  async #look(): Promise<void> {
-    if (!this.canChange) return;
-    try {
-      const change = await this.#change();
-      const system: ObservedSystem = {
-        ...(await systemsOf(this.#options.places)),
-        ...(this.#locked === undefined ? {} : { locked: this.#locked }),
-        ...(this.#built === undefined ? {} : { built: this.#built }),
-        ...(this.#ill === undefined ? {} : { ill: this.#ill }),
-        ...(change === undefined ? {} : { change }),
-      };
-      const text = JSON.stringify(system);
-      if (this.#end.signal.aborted || text === this.#reported) return;
-      this.#reported = text;
-      this.#options.onObserved(system);
-    } catch (error) {
-      this.#options.journal.log('error', 'system.lookFailed', { error: describeError(error) });
-    }
+  async #look(): Promise<ObservedSystem | undefined> {
+    if (!this.canChange) return undefined;
+    const change = await this.#change();
+    return {
+      ...(await systemsOf(this.#options.places)),
+      ...(this.#locked === undefined ? {} : { locked: this.#locked }),
+      ...(this.#built === undefined ? {} : { built: this.#built }),
+      ...(this.#ill === undefined ? {} : { ill: this.#ill }),
+      ...(change === undefined ? {} : { change }),
+    };
   }
 
   /** Rejects while a guard runs whose record is out of sight: that change is not over. */

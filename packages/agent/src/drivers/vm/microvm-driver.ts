@@ -338,8 +338,7 @@ export class MicrovmDriver implements DriverPort {
 
   /** Reports all VMs on the host even if nothing has changed, because there is a new receiver. */
   observeAgain(): void {
-    this.#observer.forget();
-    this.#observer.refresh();
+    this.#observer.observeAgain();
   }
 
   /** Starts to watch. The first report follows. */

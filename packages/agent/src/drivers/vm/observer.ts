@@ -6,6 +6,7 @@ import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
+import { Watcher } from '../../base/watcher.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
@@ -57,17 +58,19 @@ function evaluatedOf(
 /** Watches the VMs of a host. */
 export class Observer {
   readonly #options: ObserverOptions;
-  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #watcher = new Watcher({
+    look: () => this.#look(),
+    report: (vms) => this.#options.onObserved(vms),
+    onError: (error) => this.#options.onError(error),
+    pollMs: FULL_LOOK_MS,
+  });
+  #quickTimer: NodeJS.Timeout | undefined;
   readonly #probes = new Map<string, Probed>();
   readonly #stalled = new StalledGuests(() => this.refresh());
   /** Pids at the last check, by VM. */
   #running = new Map<string, number>();
   #watched = new Map<string, DriverVm>();
-  #reported = '';
   #looks = 0;
-  #looking: Promise<void> | null = null;
-  #again = false;
-  #stopped = false;
   /** The processes of managed VMs at the last check. */
   processes: readonly VmProcess[] = [];
 
@@ -77,15 +80,14 @@ export class Observer {
 
   /** Starts periodic checks. */
   start(): void {
-    this.refresh();
-    this.#timers.push(setInterval(() => this.refresh(), FULL_LOOK_MS));
-    this.#timers.push(setInterval(() => void this.#quickLook(), QUICK_LOOK_MS));
+    void this.#watcher.start();
+    this.#quickTimer = setInterval(() => void this.#quickLook(), QUICK_LOOK_MS);
   }
 
   /** Stops reporting. */
   stop(): void {
-    this.#stopped = true;
-    for (const timer of this.#timers) clearInterval(timer);
+    void this.#watcher.stop();
+    clearInterval(this.#quickTimer);
     for (const probed of this.#probes.values()) probed.loop.stop();
     this.#probes.clear();
   }
@@ -96,9 +98,9 @@ export class Observer {
     this.refresh();
   }
 
-  /** Forces a report after the next check, even without a change. */
-  forget(): void {
-    this.#reported = '';
+  /** Schedules a check that reports even without a change. */
+  observeAgain(): void {
+    void this.#watcher.observeAgain();
   }
 
   /** Schedules a check soon. */
@@ -108,28 +110,10 @@ export class Observer {
 
   /** Checks the host, and resolves once its current state is reported. */
   observe(): Promise<void> {
-    if (this.#looking !== null) {
-      // A running check may have missed the latest changes, so another one must follow.
-      this.#again = true;
-      return this.#looking;
-    }
-    this.#looking = this.#lookWhileNeeded();
-    return this.#looking;
+    return this.#watcher.observe();
   }
 
-  async #lookWhileNeeded(): Promise<void> {
-    do {
-      this.#again = false;
-      try {
-        if (!this.#stopped) await this.#look();
-      } catch (error) {
-        this.#options.onError(error);
-      }
-    } while (this.#again);
-    this.#looking = null;
-  }
-
-  async #look(): Promise<void> {
+  async #look(): Promise<ObservedVm[]> {
     const { layout } = this.#options;
     const found: ObservedVm[] = [];
     const running = new Map<string, number>();
@@ -150,7 +134,7 @@ export class Observer {
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );
     this.#stalled.keep(new Set(running.values()));
-    this.#report(found);
+    return found;
   }
 
   async #lookAt(name: string): Promise<ObservedVm | undefined> {
@@ -313,13 +297,6 @@ export class Observer {
     } catch (error) {
       this.#options.onError(error);
     }
-  }
-
-  #report(vms: readonly ObservedVm[]): void {
-    const text = JSON.stringify(vms);
-    if (this.#stopped || text === this.#reported) return;
-    this.#reported = text;
-    this.#options.onObserved(vms);
   }
 }
 

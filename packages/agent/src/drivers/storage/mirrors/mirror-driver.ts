@@ -1,10 +1,12 @@
 /** The mirror driver of a host. It performs the loop's actions with the engine of each pool, and reports what it finds. */
+
 import { join } from 'node:path';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FoundMirrors, MirrorAction, MirrorPort, ObservedMirror } from '@n3x/core/ports/mirrors';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
+import { Watcher } from '../../../base/watcher.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import type { Pool } from '../pools/pool.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
@@ -36,13 +38,13 @@ export interface MirrorDriverOptions {
 export class MirrorDriver implements MirrorPort {
   readonly #options: MirrorDriverOptions;
   readonly #pools = new Map<string, { readonly engine: Engine; readonly type: string; readonly path: string }>();
-  #timer: NodeJS.Timeout | undefined;
-  /** Looks run one after the other, so that an older one never overwrites a newer one. */
-  #looks: Promise<void> = Promise.resolve();
-  #isLookWaiting = false;
-  #reported = '';
-  #failure = '';
-  #closed = false;
+  readonly #watcher = new Watcher({
+    look: () => this.#look(),
+    report: (found) => this.#options.onObserved(found),
+    onError: (error) => this.#options.journal.log('error', 'mirror.lookFailed', { error: String(error) }),
+    // On a host where a look takes long, looks leave time for the rest.
+    pollMs: (tookMs) => Math.min(Math.max(LOOK_MS, 2 * tookMs), LOOK_MAX_MS),
+  });
 
   constructor(options: MirrorDriverOptions) {
     this.#options = options;
@@ -60,15 +62,12 @@ export class MirrorDriver implements MirrorPort {
 
   /** Reports all mirrors now, because there is a new receiver, and from then on when they change. */
   watch(): void {
-    if (this.#pools.size === 0 || this.#closed) return;
-    this.#reported = '';
-    void this.#observe();
+    if (this.#pools.size > 0 && !this.#watcher.isStopped) void this.#watcher.start();
   }
 
   /** Stops reporting. Mirrors stay as they are, and running guests keep them. */
   close(): void {
-    this.#closed = true;
-    clearTimeout(this.#timer);
+    void this.#watcher.stop();
   }
 
   perform(token: number, action: MirrorAction): void {
@@ -92,8 +91,8 @@ export class MirrorDriver implements MirrorPort {
     } catch (error) {
       outcome = failedOutcome(error);
     }
-    await this.#observe();
-    if (!this.#closed) this.#options.onDone(token, outcome);
+    await this.#watcher.observe();
+    if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
   }
 
   async #act(action: MirrorAction): Promise<void> {
@@ -111,30 +110,7 @@ export class MirrorDriver implements MirrorPort {
     await stampMirror(join(pool.path, name), { isFormatted: true });
   }
 
-  /** Resolves after a look that began after the call. */
-  #observe(): Promise<void> {
-    if (this.#isLookWaiting) return this.#looks;
-    this.#isLookWaiting = true;
-    this.#looks = this.#looks.then(async () => {
-      this.#isLookWaiting = false;
-      const beganMs = performance.now();
-      try {
-        await this.#look();
-        this.#failure = '';
-      } catch (error) {
-        const text = String(error);
-        if (text !== this.#failure) this.#options.journal.log('error', 'mirror.lookFailed', { error: text });
-        this.#failure = text;
-      }
-      // On a host where a look takes long, looks leave time for the rest.
-      clearTimeout(this.#timer);
-      const pauseMs = Math.max(LOOK_MS, 2 * (performance.now() - beganMs));
-      if (!this.#closed) this.#timer = setTimeout(() => void this.#observe(), Math.min(pauseMs, LOOK_MAX_MS));
-    });
-    return this.#looks;
-  }
-
-  async #look(): Promise<void> {
+  async #look(): Promise<FoundMirrors> {
     const mirrors: ObservedMirror[] = [];
     for (const { engine } of this.#pools.values()) {
       for (const { device: _, ...found } of await engine.look()) {
@@ -142,11 +118,7 @@ export class MirrorDriver implements MirrorPort {
       }
     }
     const { storage } = this.#options;
-    const found = { mirrors, ...(storage === null ? {} : { storageAddress: addressOf(storage) }) };
-    const text = JSON.stringify(found);
-    if (this.#closed || text === this.#reported) return;
-    this.#reported = text;
-    this.#options.onObserved(found);
+    return { mirrors, ...(storage === null ? {} : { storageAddress: addressOf(storage) }) };
   }
 }
 

@@ -1,10 +1,12 @@
 /** The snapshot driver of a host. It performs the loop's actions on snapshots and reports what it finds. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { ObservedSnapshot, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { Watcher } from '../../../base/watcher.ts';
 import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
@@ -29,11 +31,12 @@ export class SnapshotDriver implements SnapshotPort {
   /** Fetches that run or wait. */
   readonly #fetches = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #unreadable = new Set<string>();
-  #timer: NodeJS.Timeout | null = null;
-  #reported = '';
-  #looking: Promise<void> = Promise.resolve();
-  #nextLook: Promise<void> | null = null;
-  #closed = false;
+  readonly #watcher = new Watcher({
+    look: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
+    report: (found) => this.#options.onObserved(found),
+    onError: (error) => this.#options.journal.log('error', 'snapshot.lookFailed', { error: String(error) }),
+    pollMs: LOOK_MS,
+  });
 
   constructor(options: SnapshotDriverOptions) {
     this.#options = options;
@@ -44,19 +47,17 @@ export class SnapshotDriver implements SnapshotPort {
   start(): void {
     const { snapshots, journal } = this.#options;
     snapshots.sweep().catch((error: unknown) => journal.log('error', 'snapshot.sweepFailed', { error: String(error) }));
-    void this.observe();
-    this.#timer = setInterval(() => void this.observe(), LOOK_MS);
+    void this.#watcher.start();
   }
 
   /** Reports the snapshots even if nothing has changed, because there is a new receiver. */
   observeAgain(): void {
-    this.#reported = '';
-    void this.observe();
+    void this.#watcher.observeAgain();
   }
 
   perform(token: number, action: SnapshotAction): void {
     // The next daemon will do it.
-    if (this.#closed) return;
+    if (this.#watcher.isStopped) return;
     const { id } = action;
     const running = { id, abort: new AbortController() };
     if (action.type === 'drop') for (const fetch of this.#fetches) if (fetch.id === id) fetch.abort.abort();
@@ -75,19 +76,13 @@ export class SnapshotDriver implements SnapshotPort {
       this.#fetches.delete(running);
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.observe();
-      if (!this.#closed) this.#options.onDone(token, outcome);
+      if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
     });
   }
 
   /** Checks the pools, and resolves once their current content is reported. */
   observe(): Promise<void> {
-    // A running check may have missed the latest changes, so another one must follow.
-    this.#nextLook ??= this.#looking.then(() => {
-      this.#nextLook = null;
-      this.#looking = this.#look();
-      return this.#looking;
-    });
-    return this.#nextLook;
+    return this.#watcher.observe();
   }
 
   /** Aborts running fetches. Their durable parts stay. Resolves once no action is left. */
@@ -101,8 +96,7 @@ export class SnapshotDriver implements SnapshotPort {
    * host's lease runs out. The next daemon repeats that.
    */
   async close(): Promise<void> {
-    this.#closed = true;
-    if (this.#timer !== null) clearInterval(this.#timer);
+    void this.#watcher.stop();
     await Promise.race([this.abortFetches(), sleep(CLOSE_MS, undefined, { ref: false })]);
   }
 
@@ -114,18 +108,6 @@ export class SnapshotDriver implements SnapshotPort {
         return await this.#options.fetch(action, signal);
       case 'drop':
         return await this.#options.snapshots.drop(action.id);
-    }
-  }
-
-  async #look(): Promise<void> {
-    try {
-      const found = await this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error));
-      const text = JSON.stringify(found);
-      if (this.#closed || text === this.#reported) return;
-      this.#reported = text;
-      this.#options.onObserved(found);
-    } catch (error) {
-      this.#options.journal.log('error', 'snapshot.lookFailed', { error: String(error) });
     }
   }
 
