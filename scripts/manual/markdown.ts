@@ -110,9 +110,11 @@ export function render(path: string, markdown: string, pages: ReadonlySet<string
       },
       table({ header, rows }) {
         const row = (cells: typeof header) => {
-          const tags = cells.map(({ tokens, header: isHead }) => {
+          const tags = cells.map(({ tokens, header: isHead }, at) => {
             const tag = isHead && tokens.length > 0 ? 'th' : 'td';
-            return `<${tag}>${this.parser.parseInline(tokens)}</${tag}>`;
+            // A phone shows the cells below each other, with these labels.
+            const label = at > 0 && header.length > 2 ? plain(header[at]?.tokens ?? []) : '';
+            return `<${tag}${label && ` data-label="${html(label)}"`}>${this.parser.parseInline(tokens)}</${tag}>`;
           });
           return `<tr>${tags.join('')}</tr>\n`;
         };

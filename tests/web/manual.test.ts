@@ -68,7 +68,7 @@ for (const [name, colorScheme, width] of [
     };
     await search('snapshot');
     await check('search');
-    for (const file of ['first-cluster', 'errors']) {
+    for (const file of ['first-cluster', 'status']) {
       await page.goto(urlOf(`${file}.html`));
       await check(file);
     }

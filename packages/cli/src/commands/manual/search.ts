@@ -43,6 +43,8 @@ const EXCERPT = { before: 40, length: 150 };
 const WORD = /([\p{L}\p{N}]+)/u;
 const STOP_WORDS = new Set('a an and are can do does how i in is it my of on the to what when where why'.split(' '));
 const BOOST = { title: 4, topics: 3, heading: 3, text: 1 };
+/** For a heading that has the words of the query in a row. */
+const PHRASE_WEIGHT = 3;
 /** Most readers look for a guide. Other parts count 1. */
 const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5, Internals: 0.6 };
 
@@ -51,9 +53,19 @@ function stem(word: string): string | null {
   const lower = word.toLowerCase();
   if (STOP_WORDS.has(lower)) return null;
   return lower
+    .replace(/^taken$/, 'take')
     .replace(/(?<=.[^s])s$/, '')
     .replace(/(?<=...)(ing|ed|e)$/, '')
     .replace(/(?<=..)y$/, 'i');
+}
+
+const wordsOf = (text: string): string[] => text.match(new RegExp(WORD, 'gu')) ?? [];
+
+/** The stems of a text, each between spaces. */
+function phraseOf(text: string): string {
+  return ` ${wordsOf(text)
+    .flatMap((word) => stem(word) ?? [])
+    .join(' ')} `;
 }
 
 function excerptOf(text: string, terms: readonly string[]): string[] {
@@ -74,13 +86,13 @@ function excerptOf(text: string, terms: readonly string[]): string[] {
 /** Indexes all pages but the table of contents. The function that it returns finds pages, the best first. */
 export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
   const places = pages.slice(1).flatMap((page) => page.sections.map((section) => ({ page, section })));
+  const headings = places.map(({ section }) => phraseOf(section.heading));
   const index = new MiniSearch({
     fields: Object.keys(BOOST),
-    tokenize: (text) => text.match(new RegExp(WORD, 'gu')) ?? [],
+    tokenize: wordsOf,
     processTerm: stem,
     searchOptions: {
       boost: BOOST,
-      boostDocument: (id: number) => PART_WEIGHTS[places[id]?.page.part ?? ''] ?? 1,
       // The last word may be incomplete.
       prefix: (term, at, terms) => at === terms.length - 1 && term.length > 2,
     },
@@ -91,8 +103,13 @@ export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
     ),
   );
   return (query) => {
-    let results = index.search(query, { combineWith: 'AND' });
-    if (results.length === 0) results = index.search(query, { fuzzy: 0.2 });
+    const phrase = phraseOf(query);
+    const boostDocument = (id: number): number => {
+      const isInHeading = headings[id]?.includes(phrase) === true;
+      return (PART_WEIGHTS[places[id]?.page.part ?? ''] ?? 1) * (isInHeading ? PHRASE_WEIGHT : 1);
+    };
+    let results = index.search(query, { boostDocument, combineWith: 'AND' });
+    if (results.length === 0) results = index.search(query, { boostDocument, fuzzy: 0.2 });
     const hits: Hit[] = [];
     for (const { id, terms } of results) {
       const place = places[id];
