@@ -150,7 +150,7 @@ let
       # As in microvm.nix, the hypervisor's user owns the tap. Some kernels let nobody else open it.
       + "owner=$(id -u microvm 2>/dev/null || id -u)\n"
       + lib.concatMapStrings (i: ''
-        if [ -e /sys/class/net/${i.id} ]; then ip link delete ${i.id}; fi
+        if [ -e /proc/sys/net/ipv4/conf/${i.id} ]; then ip link delete ${i.id}; fi
         ip tuntap add name ${i.id} mode tap user "$owner"
         ip link set ${i.id} up
       '') taps

@@ -143,7 +143,8 @@ function networkFiles(ports: readonly Port[], input: FlakeInput, notes: RunnerNo
   const text = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
   const script = (options: string, lines: readonly string[]): string =>
     text([`#!${notes.shell}`, `set -${options}`, `PATH='${notes.path}' ip=ip`, ...lines]);
-  const gone = (id: string): string => `[ ! -e /sys/class/net/${id} ] || $ip link delete ${id}`;
+  // /sys shows the links of the network namespace in which it was mounted.
+  const gone = (id: string): string => `[ ! -e /proc/sys/net/ipv4/conf/${id} ] || $ip link delete ${id}`;
   const files: Record<string, string> = { 'share/microvm/tap-flags': text(flags) };
   const add = (kind: string, ids: readonly string[], listed: readonly string[], up: readonly string[]): void => {
     if (ids.length === 0) return;

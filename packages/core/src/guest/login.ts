@@ -15,8 +15,8 @@ export function opensSshPort({ sshKeys, interfaces, hypervisor }: InlineSource):
 }
 
 /**
- * The module of the login. The user's modules can override it. A comment stands for the VM's keys among those of root.
- * So a module that replaces root's keys shuts them out, and one that copies them to another user passes them on.
+ * The module of the login. The user's modules can override it. A comment stands for the VM's keys among root's keys.
+ * So a module removes them when it replaces root's keys, and passes them on when it copies root's keys to a user.
  */
 export const LOGIN_MODULE = `# Lets the keys in this VM's settings log in as root.
 { config, lib, pkgs, ... }:

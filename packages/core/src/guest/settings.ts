@@ -62,7 +62,7 @@ export function portsOfFirewalld(source: InlineSource): NixExpression {
 
 /**
  * The module that reads the disk. NixOS enables a firewall by default, and a forwarded port behind it would be
- * unreachable. `ip46tables` and the chains are those of NixOS's firewall-iptables.nix.
+ * unreachable. `ip46tables` and the chains come from NixOS's firewall-iptables.nix.
  */
 export const SETTINGS_MODULE = `# Unpacks the settings of this VM into /run, before the network and the firewall start.
 { config, lib, options, ... }:

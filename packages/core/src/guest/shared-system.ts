@@ -2,7 +2,7 @@
 
 /**
  * `networking.hostName` and `microvm.machineId` keep their true values. Only the places where NixOS and microvm.nix
- * write them into the system are replaced. So a module that uses one of them still gets a right system, of its own.
+ * write them into the system are replaced. So a module that uses one of them still gets a correct, separate system.
  */
 export const IDENTITY_MODULE = `# Takes the name and the machine id of this VM from its kernel line, so that they are no part of its system.
 { config, lib, pkgs, ... }:

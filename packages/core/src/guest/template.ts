@@ -1,7 +1,7 @@
 /**
  * A template is the runner that microvm.nix makes for a made-up VM, whose values are placeholders. All VMs with the same
  * sources, modules and volumes have the same template. `fill-template.ts` makes their runners from it, which needs no
- * evaluation of NixOS. Only QEMU has templates. A VM without one is evaluated, and shares its system all the same.
+ * evaluation of NixOS. Only QEMU has templates. A VM without one is evaluated, but still shares its system.
  */
 import type { InlineSource } from '../model/vm.ts';
 import { type FlakeInput, inlineOf, isKernelWord, ownOptions, type WrittenFlake, writeFlake } from './flake-writer.ts';

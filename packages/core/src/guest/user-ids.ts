@@ -1,6 +1,6 @@
 /**
  * Keeps the ids of a guest's users and groups. NixOS allocates them at the first boot and remembers them in
- * `/var/lib/nixos` (update-users-groups.pl). A guest whose root is in memory would allocate them anew at each start, and
+ * `/var/lib/nixos` (update-users-groups.pl). A guest whose root is in memory would allocate them again at each start, and
  * a new user could then take the id that owns another one's files on a volume.
  */
 import type { Volume } from '../model/vm.ts';

@@ -63,7 +63,7 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     this.host = host;
   }
 
-  /** Gets every input from the drivers, and ignores those that are not its business. */
+  /** Gets every input from the drivers, also the inputs for other workers. */
   handle(_input: DriverInput, _nowMs: number): void {
     // A worker without a driver has no inputs.
   }

@@ -66,7 +66,7 @@ export function* namedPins(state: ClusterState): Generator<Pin> {
 }
 
 /**
- * The sources that a host must keep. It copies the cluster's and those of its own inline VMs in advance, so that they
+ * The sources that a host must keep. It copies the sources of the cluster and of its inline VMs in advance, so that they
  * outlive the host that found them.
  */
 export function keptSources(state: ClusterState, hostId: number): KeptSources {

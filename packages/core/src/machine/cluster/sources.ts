@@ -29,7 +29,7 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
 }
 
 /**
- * The pins of a set's revision. A set from before format 6 has none on record, so those of a member count. Confined
+ * The pins of a set's revision. A set from before format 6 has none on record, so a member's pins count. Confined
  * hosts have no say in what other hosts build.
  */
 export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
@@ -43,7 +43,7 @@ export function revisionPins(state: ClusterState, set: VmSet, revision: Template
   return [];
 }
 
-/** The pins of a new revision: those of the one before, or the cluster's for a new set and for a rebuild. */
+/** The pins of a new revision: the previous revision's, or the cluster's for a new set and for a rebuild. */
 export function firstPins(
   state: ClusterState,
   template: VmSpec,
