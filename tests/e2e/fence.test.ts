@@ -109,3 +109,13 @@ await t.test(
     t.match(await once(), { status: { reason: 'Exited' } });
   },
 );
+
+await t.test('no host keeps a runner of a deleted VM', async (t) => {
+  for (const name of ['web', 'kept', 'once']) t.equal((await hosts[0]?.ctl(['vm', 'delete', name]))?.code, 0);
+  for (const { name, rootsDirectory } of hosts) {
+    await until(`${name} holds no runner`, LEASE_MS, async () => {
+      const roots = await readdir(rootsDirectory, { recursive: true });
+      return roots.every((entry) => entry === '.standby' || /^\.sources(\/|$)/.test(entry));
+    });
+  }
+});

@@ -1,16 +1,10 @@
 /** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup. */
+
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import {
-  INDEX_FILE,
-  MANIFEST_BYTES_MAX,
-  MANIFEST_FILE,
-  readTarHeader,
-  TAR_BLOCK,
-  tarHeader,
-  tarPadding,
-} from '@n3x/core/api/vm-archive';
+import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
+import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { jsonIn } from './catalog.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';

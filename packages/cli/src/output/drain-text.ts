@@ -1,6 +1,8 @@
 /** Drains and plans as text for people. */
+
 import type { DrainView, RebalancePlanView } from '@n3x/core/api/move-routes';
 import type { HostView } from '@n3x/core/api/schemas';
+import { firstFew } from '@n3x/core/base/first-few';
 import { formatAge } from './age.ts';
 import { type Column, printable, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
@@ -38,9 +40,8 @@ export function drainLine(view: DrainView): string {
 /** A note about detached volumes on a drained host. Empty if there are none. */
 export function volumesLeftText({ volumes }: DrainView): string {
   if (volumes.length === 0) return '';
-  const [shown, more] = [volumes.slice(0, 8).join(', '), volumes.length > 8 ? ` and ${volumes.length - 8} more` : ''];
   const [word, them] = volumes.length === 1 ? ['detached volume stays', 'it'] : ['detached volumes stay', 'them'];
-  return `${volumes.length} ${word} on the host (${shown}${more}); to move ${them}: n3xctl volume move\n`;
+  return `${volumes.length} ${word} on the host (${firstFew(volumes, 8)}); to move ${them}: n3xctl volume move\n`;
 }
 
 /** What stays and why, one line a VM. */

@@ -1,5 +1,7 @@
 /** Locks as text for people. */
+
 import type { LockView } from '@n3x/core/api/lock-schemas';
+import { firstFew } from '@n3x/core/base/first-few';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
@@ -11,8 +13,8 @@ type Claim = LockView['waiters'][number];
 type Hold = LockView['holders'][number];
 
 function named(claims: readonly Claim[]): string {
-  const names = claims.slice(0, NAMED).map((claim) => claim.holder);
-  return claims.length > NAMED ? `${names.join(', ')} and ${claims.length - NAMED} more` : names.join(', ');
+  const names = claims.map((claim) => claim.holder);
+  return firstFew(names, NAMED);
 }
 
 function reasons(lock: LockView): string {

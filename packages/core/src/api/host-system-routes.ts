@@ -28,8 +28,6 @@ export const generationSchema = systemSchema.extend({
   /** The next boot starts it. */
   bootDefault: z.boolean(),
 });
-/** A generation of a host's system profile. */
-export type GenerationView = z.infer<typeof generationSchema>;
 
 /** The generations of a host, and its present systems, which need not be generations. */
 export const generationsSchema = z.object({

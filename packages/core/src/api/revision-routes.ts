@@ -46,8 +46,6 @@ export const vmHistorySchema = z.object({
   index: z.int(),
   stale: z.boolean(),
 });
-/** The builds of a VM. */
-export type VmHistory = z.infer<typeof vmHistorySchema>;
 
 /** The routes by operation id. */
 export const REVISION_ROUTES = {

@@ -1,4 +1,5 @@
 /** Explains why the cluster has fewer live voters than it wants, and what an operator can do about it. */
+import { firstFew } from '../base/first-few.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
 
@@ -8,8 +9,7 @@ const SHOWN = 4;
 /** The names of the first hosts, and the number of the others. */
 export function hostNames(hosts: readonly Pick<Host, 'name'>[]): string {
   const names = hosts.map(({ name }) => name);
-  const more = names.length - SHOWN;
-  return names.slice(0, SHOWN).join(', ') + (more > 0 ? ` and ${more} more` : '');
+  return firstFew(names, SHOWN);
 }
 
 function is(hosts: readonly Host[]): string {

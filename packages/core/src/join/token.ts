@@ -7,6 +7,7 @@
  * `n3x2.` fits several addresses per member. After the cluster id come the number of members (1) and, for each member,
  * its key, the number of its addresses (1) and the addresses. Older builds read `n3x1.` only.
  */
+import { crc32 } from '../base/crc32.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { keyToPeerId, PEER_KEY_BYTES, peerIdToKey } from './base58.ts';
 import { fromBase64url, toBase64url } from './base64url.ts';
@@ -104,7 +105,7 @@ export function encodeToken(token: JoinToken): string {
     bytes.push(members.size);
     for (const [peerId, own] of members) bytes.push(...keyBytes(peerId), own.length, ...own.flatMap(addressBytes));
   }
-  const checksum = crc32(bytes);
+  const checksum = crc32(Uint8Array.from(bytes));
   for (let shift = 24; shift >= 0; shift -= 8) bytes.push((checksum >>> shift) & 0xff);
   return (plain ? PLAIN : GROUPED) + toBase64url(Uint8Array.from(bytes));
 }
@@ -132,7 +133,7 @@ export function parseToken(text: string): TokenResult {
   const body = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
   let checksum = 0;
   for (const byte of bytes.subarray(body.length)) checksum = ((checksum << 8) | byte) >>> 0;
-  if (body.length === 0 || crc32(body) !== checksum) {
+  if (body.length === 0 || crc32(Uint8Array.from(body)) !== checksum) {
     return problem('checksum', 'the join token has a typo or is cut short: paste it whole');
   }
   return readBody(body, grouped);
@@ -223,14 +224,4 @@ function problem(reason: TokenProblem['reason'], message: string): TokenResult {
 
 function invalid(message: string): N3xError {
   return new N3xError(ERROR_CODES.invalid, message);
-}
-
-/** CRC-32 (ISO 3309). It works bit by bit without a table, because the input is short. */
-function crc32(bytes: Iterable<number>): number {
-  let crc = 0xffffffff;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc & 1) === 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
-  }
-  return (crc ^ 0xffffffff) >>> 0;
 }

@@ -24,8 +24,6 @@ export const drainParallelSchema = z.int().min(1).max(DRAIN_PARALLEL_MAX);
  * they do. `expired`: the deadline passed and the remaining VMs stay.
  */
 export const drainOutcomeSchema = z.enum(['drained', 'stuck', 'expired']);
-/** How a drain ended. */
-export type DrainOutcome = z.infer<typeof drainOutcomeSchema>;
 
 /** A drain. It is stored with the host, so that a new leader continues it. */
 export const drainSchema = z.strictObject({

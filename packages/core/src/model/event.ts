@@ -5,8 +5,6 @@ import { SUBJECT_KINDS } from './object-kinds.ts';
 
 /** What an event is about. Events about a host of a rollout are about the rollout. */
 export const eventKindSchema = z.enum(SUBJECT_KINDS).exclude(['rollouthost']);
-/** What an event is about. */
-export type EventKind = z.infer<typeof eventKindSchema>;
 
 /** One event in the history. */
 export const eventSchema = z.strictObject({

@@ -64,8 +64,6 @@ export type Health = z.infer<typeof healthSchema>;
 
 /** Whether a VM is restarted after its process ends. */
 export const restartPolicySchema = z.enum(['always', 'on-failure', 'never']);
-/** Whether a VM is restarted after its process ends. */
-export type RestartPolicy = z.infer<typeof restartPolicySchema>;
 
 /** What happens when a VM's process ends unexpectedly. */
 export const restartSchema = z

@@ -54,8 +54,6 @@ export const moveFailureSchema = z.strictObject({
   /** Wall clock of the failure. Drains and plans leave the VM alone for a while after it. */
   atMs: z.number(),
 });
-/** Why the last move of a VM failed. */
-export type MoveFailure = z.infer<typeof moveFailureSchema>;
 
 /** Most VMs that move together. */
 export const TOGETHER_MAX = 16;

@@ -45,8 +45,6 @@ export type Labels = z.infer<typeof labelsSchema>;
 export const labelChangesSchema = z
   .record(labelKeySchema, labelValueSchema.nullable())
   .refine((changes) => Object.keys(changes).length <= LABELS_MAX, `at most ${LABELS_MAX} labels`);
-/** Changes of labels. */
-export type LabelChanges = z.infer<typeof labelChangesSchema>;
 
 /** Most annotations of one object. */
 export const ANNOTATIONS_MAX = 64;

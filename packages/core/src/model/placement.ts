@@ -50,8 +50,6 @@ export const limitSchema = z.strictObject({
   per: domainSchema,
   max: z.int().min(1).max(10_000),
 });
-/** At most `max` VMs with this label per host or zone. */
-export type PlacementLimit = z.infer<typeof limitSchema>;
 
 /** A preference for few or many VMs with this label on the same host or in the same zone. */
 export const companySchema = z.strictObject({ label: labelPairSchema, per: domainSchema, weight });

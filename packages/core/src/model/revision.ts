@@ -63,8 +63,6 @@ export type Revision = z.infer<typeof revisionSchema>;
 
 /** How a past revision ended. `replaced`: a newer one was requested before its guest was ready. */
 export const revisionOutcomeSchema = z.enum(['ready', 'failed', 'replaced']);
-/** How a past revision ended. */
-export type RevisionOutcome = z.infer<typeof revisionOutcomeSchema>;
 
 /** Fields of a past revision, except the spec. */
 export const pastRevisionFields = {

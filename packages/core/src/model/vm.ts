@@ -122,8 +122,6 @@ export type Allocation = z.infer<typeof allocationSchema>;
 
 /** The host of a VM. `epoch` is the Raft index of the decision. */
 export const assignmentSchema = z.strictObject({ hostId: z.int().min(1), epoch: z.int().min(1) });
-/** The host of a VM, with the epoch of the decision. */
-export type Assignment = z.infer<typeof assignmentSchema>;
 
 /** The states of a VM that users see. */
 export const vmPhaseSchema = z.enum([

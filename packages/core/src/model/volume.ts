@@ -37,8 +37,6 @@ export const volumeOriginSchema = z.discriminatedUnion('type', [
   /** A backup or a file. Whoever reads that creates the image, and the host only waits for it. */
   z.strictObject({ type: z.literal('outside') }),
 ]);
-/** Where a volume gets its first data from. */
-export type VolumeOrigin = z.infer<typeof volumeOriginSchema>;
 
 /** Where the data of a volume is. */
 export const volumePlaceSchema = z.strictObject({

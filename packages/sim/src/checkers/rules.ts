@@ -2,5 +2,3 @@
 
 /** A daemon ended because of a broken invariant or an unexpected error. */
 export const NO_CRASH = 'no-crash';
-/** A committed entry is unreadable. */
-export const NO_MALFORMED_ENTRY = 'no-malformed-entry';

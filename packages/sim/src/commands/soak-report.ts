@@ -1,4 +1,5 @@
 /** Formats the progress and the summary of a soak. */
+import { firstFew } from '@n3x/core/base/first-few';
 /** The result of one seed. */
 export interface SoakResult {
   readonly seed: number;
@@ -99,8 +100,7 @@ export function describeSummary(summary: SoakSummary): string {
   const { seeds, passed, end, rules, profiles, violated } = summary;
   const lines = [`${rate(summary)}${ENDS[end]}: ${passed} passed, ${seeds - passed} violated`];
   for (const { rule, seeds } of rules) {
-    const more = seeds.length > SEEDS_SHOWN ? ` and ${seeds.length - SEEDS_SHOWN} more` : '';
-    lines.push(`  ${rule}: seeds ${seeds.slice(0, SEEDS_SHOWN).join(', ')}${more}`);
+    lines.push(`  ${rule}: seeds ${firstFew(seeds, SEEDS_SHOWN)}`);
   }
   for (const { profile, runs, virtualMs, realMs, ...figures } of profiles) {
     const counts = FIGURES.map((name) => `${name} ${figures[name]}`).join(', ');

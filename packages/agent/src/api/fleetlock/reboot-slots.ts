@@ -1,5 +1,7 @@
 /** Claims of machines that reboot without n3x. They are ordinary claims on the lock of the machine's group. */
+
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { firstFew } from '@n3x/core/base/first-few';
 import type { Command } from '@n3x/core/machine/command';
 import type { Host } from '@n3x/core/model/host';
 import type { Lock } from '@n3x/core/model/lock';
@@ -22,9 +24,8 @@ export type SlotBackend = Pick<ApiBackend, 'state' | 'command' | 'readBarrier'>;
 
 /** The holders of a lock, and since when they have it. */
 function heldBy({ name, holders }: Lock): string {
-  const named = holders.slice(0, NAMED).map((one) => `${one.holder} since ${new Date(one.acquiredAtMs).toISOString()}`);
-  const more = holders.length - named.length;
-  return `lock ${name} is held by ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const named = holders.map((one) => `${one.holder} since ${new Date(one.acquiredAtMs).toISOString()}`);
+  return `lock ${name} is held by ${firstFew(named, NAMED)}`;
 }
 
 /** Gives machines slots, and takes them back. */

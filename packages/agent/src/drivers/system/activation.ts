@@ -2,7 +2,9 @@
  * Activates the new system in a separate service, which continues when n3xd is replaced. `change.sh` takes the host back
  * if the switch itself fails. This file judges what it leaves: the link to the running system, and the units.
  */
+
 import { describeError } from '@n3x/core/base/errors';
+import { firstFew } from '@n3x/core/base/first-few';
 import type { PartOutcome } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { pause } from '../../base/waiting.ts';
@@ -131,7 +133,5 @@ export function leftStopped(stopped: readonly { readonly unit: string }[]): stri
 }
 
 function named(what: string, units: readonly string[]): string | undefined {
-  if (units.length === 0) return undefined;
-  const more = units.length > 5 ? ` and ${units.length - 5} more` : '';
-  return `${what}: ${units.slice(0, 5).join(', ')}${more}`;
+  return units.length === 0 ? undefined : `${what}: ${firstFew(units, 5)}`;
 }

@@ -1,12 +1,14 @@
 /** `vm export` and `vm import`. The host checks the content of a file, so these only carry it. */
+
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { IMPORT_UPGRADE, MANIFEST_BYTES_MAX, MANIFEST_FILE, readTarHeader, TAR_BLOCK } from '@n3x/core/api/vm-archive';
+import { IMPORT_UPGRADE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { readTarHeader, TAR_BLOCK } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { reasonOf } from '../../arguments/file-error.ts';
 import { nameInProject, vmNameIn } from '../../arguments/project-name.ts';

@@ -1,27 +1,10 @@
 /** Writes a gzipped tar archive, in the pax format of POSIX. */
+
 import { gzipSync } from 'node:zlib';
+import { TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 
-const BLOCK = 512;
-
-function entry(type: '0' | 'x', path: string, content: Buffer): Buffer[] {
-  const header = Buffer.alloc(BLOCK);
-  const octal = (value: number, at: number, digits: number) =>
-    header.write(`${value.toString(8).padStart(digits, '0')}\0`, at);
-  header.write(path, 0, 100);
-  octal(0o600, 100, 7);
-  octal(0, 108, 7);
-  octal(0, 116, 7);
-  octal(content.length, 124, 11);
-  octal(Math.floor(Date.now() / 1000), 136, 11);
-  // The checksum counts its own field as spaces.
-  header.write(`${' '.repeat(8)}${type}`, 148);
-  header.write('ustar\x0000', 257);
-  octal(
-    header.reduce((sum, byte) => sum + byte, 0),
-    148,
-    6,
-  );
-  return [header, content, Buffer.alloc((BLOCK - (content.length % BLOCK)) % BLOCK)];
+function entry(type: '0' | 'x', path: string, content: Buffer): Uint8Array[] {
+  return [tarHeader(path, content.length, Date.now(), { type }), content, Buffer.alloc(tarPadding(content.length))];
 }
 
 /** An archive with the files in one folder. Paths are ASCII, and shorter than 500 characters. */
@@ -32,5 +15,5 @@ export function archive(folder: string, files: ReadonlyMap<string, Buffer>): Buf
     const long = path.length > 100 ? entry('x', folder, Buffer.from(`${path.length + 10} path=${path}\n`)) : [];
     return [...long, ...entry('0', path, content)];
   });
-  return gzipSync(Buffer.concat([...entries, Buffer.alloc(2 * BLOCK)]));
+  return gzipSync(Buffer.concat([...entries, Buffer.alloc(2 * TAR_BLOCK)]));
 }

@@ -1,4 +1,5 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import { firstFew } from '@n3x/core/base/first-few';
 import type { Context } from '../../context.ts';
 import { formatAge } from '../../output/age.ts';
 import { agree } from '../../output/consent.ts';
@@ -47,14 +48,11 @@ async function warning(context: Context, name: string, force: boolean): Promise<
   }
   const { items } = await context.client.call('listVms', { deadline: context.requestDeadline(), query });
   const vms = items.filter((vm) => vm.hostName === name).map((vm) => vm.name);
-  const more = vms.length > SHOWN_VMS ? ` and ${vms.length - SHOWN_VMS} more` : '';
   const seen = host.reachable
     ? 'It is up'
     : `It has been unreachable for ${formatAge(host.reachableSinceMs, Date.now())}`;
   const fate =
-    vms.length === 0
-      ? 'It has no VMs.'
-      : `Its VMs and their disks are lost with it: ${vms.slice(0, SHOWN_VMS).join(', ')}${more}.`;
+    vms.length === 0 ? 'It has no VMs.' : `Its VMs and their disks are lost with it: ${firstFew(vms, SHOWN_VMS)}.`;
   const runs = 'Make sure that the machine is off: otherwise its VMs keep running there, unmanaged.';
   const first = `This removes host ${name} permanently. ${seen}. ${fate}${vms.length === 0 ? '' : ` ${runs}`}`;
   const replicated = items.filter((vm) => vm.hostName === name && vm.replication !== undefined);
@@ -77,6 +75,5 @@ async function warning(context: Context, name: string, force: boolean): Promise<
 
 /** A sentence with the first few names; none without names. */
 function listed(start: string, names: readonly string[] = []): string[] {
-  const more = names.length > SHOWN_VMS ? ` and ${names.length - SHOWN_VMS} more` : '';
-  return names.length === 0 ? [] : [`${start}: ${names.slice(0, SHOWN_VMS).join(', ')}${more}.`];
+  return names.length === 0 ? [] : [`${start}: ${firstFew(names, SHOWN_VMS)}.`];
 }

@@ -1,6 +1,7 @@
 /** Hosts that leave the cluster or are removed from it. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
@@ -25,11 +26,6 @@ const KEPT = 64;
 
 function about(host: Host): { kind: 'host'; name: string } {
   return { kind: 'host', name: host.name };
-}
-
-function listed(names: readonly string[]): string {
-  const more = names.length - SHOWN;
-  return names.slice(0, SHOWN).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 /**
@@ -75,7 +71,7 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
   const one = down.length === 1;
   return no(
     ERROR_CODES.refused,
-    `host ${name} is needed: ${listed(down)} ${one ? 'is' : 'are'} not heard from, and without ${name} the other voters would be no quorum. Bring ${one ? 'it' : 'them'} back, or remove ${one ? 'it' : 'them'} with \`n3xctl host remove\` first`,
+    `host ${name} is needed: ${firstFew(down, SHOWN)} ${one ? 'is' : 'are'} not heard from, and without ${name} the other voters would be no quorum. Bring ${one ? 'it' : 'them'} back, or remove ${one ? 'it' : 'them'} with \`n3xctl host remove\` first`,
     { name, unreachable: down.slice(0, KEPT) },
   );
 }
@@ -109,7 +105,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
     const lost = host.reachable ? '' : `, or give it up with \`n3xctl host remove ${host.name}\``;
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} still has the VMs ${listed(vms)}: move them off with \`n3xctl host drain ${host.name}\`, or delete them, before it leaves${lost}`,
+      `host ${host.name} still has the VMs ${firstFew(vms, SHOWN)}: move them off with \`n3xctl host drain ${host.name}\`, or delete them, before it leaves${lost}`,
       { name: host.name, vms: vms.slice(0, KEPT) },
     );
   }
@@ -117,7 +113,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   if (volumes.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} still has the volumes ${listed(volumes)}: move them with \`n3xctl volume move\`, or delete them, before it leaves`,
+      `host ${host.name} still has the volumes ${firstFew(volumes, SHOWN)}: move them with \`n3xctl volume move\`, or delete them, before it leaves`,
       { name: host.name, volumes: volumes.slice(0, KEPT) },
     );
   }
@@ -125,7 +121,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   if (held.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `only host ${host.name} has ${listed(held)}: drain it and wait until other hosts have copies, or delete snapshots and end replication, before it leaves`,
+      `only host ${host.name} has ${firstFew(held, SHOWN)}: drain it and wait until other hosts have copies, or delete snapshots and end replication, before it leaves`,
       { name: host.name },
     );
   }
@@ -186,8 +182,20 @@ function fateText(tx: Transaction, host: Host): string {
   if (vms.length === 0) return 'it had no VMs';
   const [moving, lost] = [vms.filter(({ spec }) => isFenced(spec)), vms.filter(({ spec }) => !isFenced(spec))];
   const parts: string[] = [];
-  if (moving.length > 0) parts.push(`its VMs go elsewhere: ${listed(moving.map(({ name }) => name))}`);
-  if (lost.length > 0) parts.push(`its VMs are lost with it: ${listed(lost.map(({ name }) => name))}`);
+  if (moving.length > 0)
+    parts.push(
+      `its VMs go elsewhere: ${firstFew(
+        moving.map(({ name }) => name),
+        SHOWN,
+      )}`,
+    );
+  if (lost.length > 0)
+    parts.push(
+      `its VMs are lost with it: ${firstFew(
+        lost.map(({ name }) => name),
+        SHOWN,
+      )}`,
+    );
   return parts.join('; ');
 }
 

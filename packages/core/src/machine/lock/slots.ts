@@ -1,4 +1,5 @@
 /** The slots of locks: their holders, the queue, and the slots that rollouts take for their hosts. */
+import { firstFew } from '../../base/first-few.ts';
 import { LOCK_LIMIT, type Lock, type LockHold } from '../../model/lock.ts';
 import { LOCK_TTL_MS_RANGE } from '../../model/lock-timing.ts';
 import type { Rollout } from '../../model/rollout.ts';
@@ -21,9 +22,8 @@ export function forWhat(reason: string): string {
 
 /** The holders of a lock with their reasons, the first few of them. */
 export function holdersText(lock: Lock): string {
-  const shown = lock.holders.slice(0, SHOWN_HOLDERS).map(({ holder, reason }) => `${holder}${forWhat(reason)}`);
-  const more = lock.holders.length - shown.length;
-  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ');
+  const holders = lock.holders.map(({ holder, reason }) => `${holder}${forWhat(reason)}`);
+  return firstFew(holders, SHOWN_HOLDERS);
 }
 
 /** Why no further lock can be used, in one line; undefined when one can. */

@@ -2,6 +2,7 @@
  * Decides whether the cluster can spare a host now, for a rollout or for a claim on a lock. Also finds the records of a
  * rollout's hosts.
  */
+import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost, rolloutHostName } from '../../model/rollout-host.ts';
@@ -12,8 +13,7 @@ const SHOWN = 8;
 
 /** Names as text, the first few of them. */
 export function listed(names: readonly string[]): string {
-  const more = names.length - SHOWN;
-  return names.slice(0, SHOWN).join(', ') + (more > 0 ? ` and ${more} more` : '');
+  return firstFew(names, SHOWN);
 }
 
 /** The records of a rollout's hosts. */

@@ -2,6 +2,7 @@
  * The progress of a VM set, and the rules for its next step. The controller uses them to propose a step, `apply` to
  * check it again, and the API to explain what the set is waiting for.
  */
+import { firstFew } from '../../base/first-few.ts';
 import { isLeaving } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { isMember, memberName, templateRevision, type VmSet } from '../../model/vm-set.ts';
@@ -143,7 +144,7 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
 
 function named(places: readonly Place[]): string {
   const names = places.map(({ name }) => name);
-  return names.length <= 3 ? names.join(', ') : `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`;
+  return firstFew(names, 3);
 }
 
 /**

@@ -59,8 +59,3 @@ export class KeyedObjects<T> {
     this.#version += 1;
   }
 }
-
-/** A table of objects keyed by their name. */
-export function namedObjects<T extends { readonly name: string }>(): KeyedObjects<T> {
-  return new KeyedObjects(({ name }) => name);
-}

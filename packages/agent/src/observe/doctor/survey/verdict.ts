@@ -1,5 +1,7 @@
 /** What checks return. */
+
 import type { Finding } from '@n3x/core/api/doctor-routes';
+import { firstFew } from '@n3x/core/base/first-few';
 
 /** One result of a check. The worst one becomes its finding. */
 export interface Verdict extends Omit<Finding, 'id'> {
@@ -27,5 +29,5 @@ export function word(text: string): string {
 
 /** The first few names. */
 export function some(names: readonly string[]): string {
-  return names.slice(0, 4).join(', ') + (names.length > 4 ? ` and ${names.length - 4} more` : '');
+  return firstFew(names, 4);
 }
