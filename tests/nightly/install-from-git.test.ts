@@ -22,7 +22,7 @@ t.test('the programs work after npm has deleted its clone', async (t) => {
   for (const name of ['n3xctl', 'n3xd']) {
     t.match(await run(join(prefix, 'bin', name), ['--version'], { env }), { stdout: /^\d+\.\d+\.\d+$/m }, name);
   }
-  for (const file of ['agent/systemd/n3xd.service', 'agent/monitoring/alerts.yml', 'node_modules/level']) {
+  for (const file of ['agent/systemd/n3xd.service', 'agent/monitoring/alerts.yml', 'cli/dist/manual/index.html']) {
     t.ok(existsSync(join(prefix, 'lib/node_modules/n3x/packages', file)), file);
   }
 });
