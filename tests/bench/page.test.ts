@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ROOT, read } from '../architecture/sources.ts';
-import { loadBetween } from './machine.ts';
+import { foreignLoad, loadBetween, processes } from './machine.ts';
 import { FILES, pageOf, readResults, record } from './page.ts';
 
 if (process.env['N3X_REWRITE'] === '1') writeFileSync(join(ROOT, FILES.page), pageOf(readResults(ROOT)));
@@ -70,4 +70,31 @@ t.test('the load counts all time but idle time, in cores', async (t) => {
   const before = stat('100 0 50 1000 10 0 0 0 0 0');
   t.equal(loadBetween(before, stat('100 0 50 1600 10 0 0 0 0 0')), 0);
   t.equal(loadBetween(before, stat('160 30 80 1420 40 0 0 30 60 0')), 0.6, 'the time of guests is part of user time');
+});
+
+t.test('the load during a part counts other programs, also those that have ended, and not its own work', async (t) => {
+  const list = (...rows: [pid: number, name: string, parent: number, ticks: number][]) =>
+    new Map(rows.map(([pid, name, parent, ticks]) => [pid, { name, parent, ticks }]));
+  const before = list(
+    [1, 'init', 0, 0],
+    [2, 'kthreadd', 0, 0],
+    [3, 'nix-daemon', 1, 0],
+    [4, 'sh', 1, 10],
+    [5, 'bench', 4, 0],
+    [6, 'test', 4, 90],
+  );
+  const after = list(
+    [1, 'init', 0, 900],
+    [2, 'kthreadd', 0, 0],
+    [3, 'nix-daemon', 1, 900],
+    // The test has ended after 300 more ticks, and another one has begun.
+    [4, 'sh', 1, 400],
+    [7, 'test', 4, 200],
+    [5, 'bench', 4, 900],
+    [8, 'n3xd', 5, 900],
+    [9, 'qemu', 1, 900],
+    [10, 'kworker', 2, 900],
+  );
+  t.equal(foreignLoad(before, after, 10, 5), 0.5);
+  t.match(processes().get(process.pid), { parent: process.ppid, ticks: Number });
 });

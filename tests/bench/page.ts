@@ -30,8 +30,8 @@ const HEAD = `# Measurements
 \`npm run bench -- --write\` measures all parts and writes this page. With \`--only PART\` it replaces one section. It needs
 root on Debian, and \`etcd\` on \`PATH\`. Without \`--write\` it only prints. \`${FILES.data}\` has more figures.
 
-*Load* is the number of cores that other programs kept busy. The command writes nothing if the load before or after a part
-is above ${LOAD_MAX}. In a section with a higher load, compare figures only with each other.
+*Load* is the number of cores that other programs kept busy. The command writes nothing if the load before, during or after
+a part is above ${LOAD_MAX}. In a section with a higher load, compare figures only with each other.
 `;
 
 function valueText({ value, unit, aim }: Figure): string {

@@ -20,7 +20,7 @@ import type { Figure } from './figure.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
 import { benchList } from './list.ts';
-import { machineText, restingLoad } from './machine.ts';
+import { foreignLoad, machineText, processes, restingLoad } from './machine.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
 import { benchNames } from './names.ts';
@@ -99,11 +99,12 @@ async function measureAndRecord(part: Part): Promise<Figure[]> {
   const commit = git('rev-parse', '--short=8', 'HEAD');
   const before = await restingLoad();
   if (before > LOAD_MAX) refuse(`the load before ${part} is ${before}, above ${LOAD_MAX}: stop other programs`);
-  const began = performance.now();
+  const [others, began] = [processes(), performance.now()];
   const figures = await measure(part);
-  const seconds = Math.round((performance.now() - began) / 1_000);
+  const seconds = Math.ceil((performance.now() - began) / 1_000);
+  const load = Math.max(before, foreignLoad(others, processes(), seconds), await restingLoad());
   const machine = machineText() + (needsEtcd(part) ? `, etcd ${etcdVersion()}` : '');
-  record(ROOT, part, { commit, machine, load: Math.max(before, await restingLoad()), seconds, figures });
+  record(ROOT, part, { commit, machine, load, seconds, figures });
   process.stderr.write(`${part} took ${seconds} s, and is in ${FILES.page}\n`);
   return figures;
 }
