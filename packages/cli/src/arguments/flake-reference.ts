@@ -95,3 +95,9 @@ export function parseFlake(flag: string, text: string, base: PathBase): FlakeAtt
   const ref = absoluteFlake(flag, hash === 0 ? '.' : text.slice(0, hash), base);
   return { ref, attribute: written === '' ? undefined : written };
 }
+
+/** Reads a reference to a whole flake, without an attribute. Throws `UsageError`. */
+export function parseWholeFlake(flag: string, text: string, base: PathBase): string {
+  if (text.includes('#')) throw new UsageError(`${flag}: "${text}" has an attribute; name only the flake`);
+  return absoluteFlake(flag, text, base);
+}

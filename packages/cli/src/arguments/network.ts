@@ -95,3 +95,10 @@ export function parseForward(text: string): ForwardInput {
     guestPort: parsePort('--forward', guest ?? ''),
   };
 }
+
+/** Reads all values of `--net`: interfaces, or the one word that says that there are none. Throws `UsageError`. */
+export function parseInterfaces(flag: string, texts: readonly string[]): InterfaceInput[] {
+  if (!texts.includes('none')) return texts.map(parseInterface);
+  if (texts.length > 1) throw new UsageError(`${flag}: none cannot go with other interfaces`);
+  return [];
+}

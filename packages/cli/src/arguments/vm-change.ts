@@ -1,23 +1,68 @@
 /** The flags of `vm update`, applied to an existing spec. */
 import { formatSizeMib } from '@n3x/core/model/quantity';
+import { parseAnnotations } from './annotations.ts';
+import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
-import { parsePlacement } from './placement.ts';
-import { editedLabels, splitRemovals, type VmChangeFlags, without } from './removals.ts';
 import { UsageError } from './usage-error.ts';
-import { flakeSource, INLINE_FLAGS, inlineSource, otherFields, written } from './vm-request.ts';
+import { textsOf, VM_FLAGS } from './vm-flags.ts';
+import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
 import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 
 /** A spec as the API gives it. */
 type Spec = import('@n3x/core/api/schemas').VmView['spec'];
 type SpecInput = import('@n3x/core/api/schemas').VmCreateRequest['spec'];
 
-function describesGuest(flags: VmChangeFlags): string[] {
-  const inline: string[] = INLINE_FLAGS.filter((flag) => flags[flag] !== undefined);
-  return flags.ssh === false ? [...inline, 'noSsh'] : inline;
+function describesGuest(flags: VmFlags): string[] {
+  return [...guestFlags(flags), ...(flags.ssh === false ? ['--no-ssh'] : [])];
 }
 
-function changedSource(spec: Spec, name: string, flags: VmChangeFlags, base: PathBase): SpecInput['source'] {
-  const { source } = spec;
+/** Separates the flags that set something from the settings that others remove, as in `--host any`. Throws `UsageError`. */
+function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly string[])[] } {
+  const flags = { ...given };
+  const paths: (readonly string[])[] = [];
+  for (const { name, long, path, removes } of VM_FLAGS) {
+    const texts = textsOf(given, name);
+    const word = removes.find((one) => texts.includes(one));
+    if (word === undefined) continue;
+    if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
+    Reflect.deleteProperty(flags, name);
+    paths.push(path);
+  }
+  return { flags, paths };
+}
+
+/** `value` without the field at `path`. */
+function without(value: unknown, [field, ...rest]: readonly string[]): unknown {
+  if (typeof value !== 'object' || value === null || field === undefined) return value;
+  const fields = new Map<string, unknown>(Object.entries(value));
+  if (!fields.has(field)) return value;
+  if (rest.length === 0) fields.delete(field);
+  else fields.set(field, without(fields.get(field), rest));
+  return Object.fromEntries(fields);
+}
+
+/** `KEY-` among labels removes that one and keeps the others. Without one the texts replace all labels: undefined. */
+function editedLabels(
+  flag: string,
+  texts: readonly string[] | undefined,
+  before: Readonly<Record<string, string>>,
+): Record<string, string> | undefined {
+  if (texts?.some((text) => text.endsWith('-') && !text.includes('=')) !== true) return undefined;
+  const labels = new Map(Object.entries(before));
+  for (const [key, value] of Object.entries(parseAnnotations(texts, flag, 'label'))) {
+    if (value === null) labels.delete(key);
+    else labels.set(key, value);
+  }
+  return Object.fromEntries(labels);
+}
+
+function changedSource(
+  { source }: Spec,
+  name: string,
+  flags: VmFlags,
+  { source: set }: Fields,
+  base: PathBase,
+): SpecInput['source'] {
   if (flags.flake !== undefined) {
     const before = source.kind === 'flake' ? source : undefined;
     const { networks } = before ?? {};
@@ -27,14 +72,16 @@ function changedSource(spec: Spec, name: string, flags: VmChangeFlags, base: Pat
     };
   }
   if (source.kind === 'flake' || describesGuest(flags).length === 0) return source;
-  const { disk, ...others } = flags;
-  const { interfaces, volumes, ...named } = inlineSource(others, base);
+  const { interfaces, volumes, ...named } = set;
   // Ports need an interface for them, and the VM may have one already.
   const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
   const all = flags.net === undefined && has ? source.interfaces : interfaces;
   const { sshKeys, ...kept } = source;
   const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
-  const lists = { volumes: changedVolumes(name, source.volumes, disk, volumes), interfaces: all ?? source.interfaces };
+  const lists = {
+    volumes: changedVolumes(name, source.volumes, flags.disk, volumes),
+    interfaces: all ?? source.interfaces,
+  };
   return { ...kept, ...login, ...named, ...lists };
 }
 
@@ -68,13 +115,13 @@ function changedVolumes(
  * The spec with the changes that the flags name; the rest stays. A list is replaced as a whole. The result is still to be
  * checked. Throws `UsageError` that names the flag.
  */
-export function changedSpec(spec: Spec, name: string, given: VmChangeFlags, base: PathBase): unknown {
+export function changedSpec(spec: Spec, name: string, given: VmFlags, base: PathBase): unknown {
   const guest = describesGuest(given);
   if (spec.source.kind === 'flake' && given.flake === undefined && guest.length > 0) {
-    throw new UsageError(`the guest of ${name} is defined by its flake: ${written(guest)} cannot change it`);
+    throw new UsageError(`the guest of ${name} is defined by its flake: ${guest.join(', ')} cannot change it`);
   }
   const { flags, paths } = splitRemovals(given);
-  const { label, require, ...others } = flags;
+  const { label, require, disk: _, ...others } = flags;
   const before = spec.placement.requireLabels;
   const labels = editedLabels('--label', label, spec.labels);
   const required = editedLabels('--require', require, before);
@@ -83,19 +130,19 @@ export function changedSpec(spec: Spec, name: string, given: VmChangeFlags, base
     ...(label === undefined || labels !== undefined ? {} : { label }),
     ...(require === undefined || required !== undefined ? {} : { require }),
   };
-  const fields = otherFields(whole);
-  const placement = parsePlacement(whole);
+  const fields = fieldsOf(whole, base);
+  const { placement, health, restart } = fields;
   // --zone changes that one label only.
   const kept = whole.require === undefined ? (required ?? before) : {};
   const changed = {
     ...spec,
-    source: changedSource(spec, name, flags, base),
-    ...fields,
+    source: changedSource(spec, name, flags, fields, base),
+    ...fields.spec,
     ...(labels === undefined ? {} : { labels }),
     // Each of them has several flags, and the parts that are not named stay.
-    ...(fields.health === undefined ? {} : { health: { ...spec.health, ...fields.health } }),
-    ...(fields.restart === undefined ? {} : { restart: { ...spec.restart, ...fields.restart } }),
-    placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement?.requireLabels } },
+    ...(isSet(health) && { health: { ...spec.health, ...health } }),
+    ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
+    placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
   };
   return paths.reduce<unknown>(without, changed);
 }

@@ -15,7 +15,6 @@ const WITH_USER_NETWORK: readonly string[] = ['qemu', 'kvmtool'];
 
 /** Flags that replace a default. */
 interface SayingFlags {
-  readonly flake?: string;
   readonly memory?: string;
   readonly net?: readonly string[];
   readonly forward?: readonly string[];

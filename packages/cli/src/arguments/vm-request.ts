@@ -2,69 +2,43 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
-import { FAILOVER_MODES, HYPERVISORS, parseChoice } from './choices.ts';
-import { parseSeconds } from './duration.ts';
-import { absoluteFlake, type PathBase, parseFlake } from './flake-reference.ts';
-import { parseModule } from './guest-module.ts';
-import { careFlag, type HealthFlags, parseCare } from './health.ts';
-import { parseLabels } from './labels.ts';
-import { type InterfaceInput, parseForward, parseInterface, parseNetworkChoice } from './network.ts';
-import { parseWholeNumber } from './number.ts';
-import { type PlacementFlags, parsePlacement, parsePriority, placementFlag } from './placement.ts';
+import type { Fields } from './flag-kinds.ts';
+import { type PathBase, parseFlake } from './flake-reference.ts';
+import { parseNetworkChoice } from './network.ts';
 import { nameInProject } from './project-name.ts';
-import { parseSshKeys } from './ssh-keys.ts';
 import { UsageError } from './usage-error.ts';
 import { withDefaults } from './vm-defaults.ts';
-import { type AskedVolume, parseDisk, parseSize, parseVolume, type VolumeInput } from './volume.ts';
+import { textsOf, VM_FLAGS } from './vm-flags.ts';
+import { type AskedVolume, parseDisk, parseVolume, type VolumeInput } from './volume.ts';
 
-/** Flags of `vm create` that say what is asked for, as written. */
-export interface VmCreateFlags extends PlacementFlags, HealthFlags {
+/** The flags of a VM as written. Only those are named that code reads beside the table. */
+export interface VmFlags {
   readonly flake?: string;
-  readonly vcpu?: string;
   readonly memory?: string;
-  readonly hypervisor?: string;
   readonly disk?: string;
   readonly volume?: readonly string[];
   readonly net?: readonly string[];
   readonly forward?: readonly string[];
   readonly network?: readonly string[];
-  readonly module?: readonly string[];
-  readonly nixpkgs?: string;
-  readonly microvm?: string;
   readonly sshKey?: readonly string[];
   /** False with `--no-ssh`. */
   readonly ssh?: boolean;
   readonly label?: readonly string[];
-  readonly secret?: readonly string[];
-  readonly priority?: string;
-  /** False with `--no-disposable`. */
-  readonly disposable?: boolean;
-  readonly failover?: string;
-  readonly hostLossGrace?: string;
-  readonly maxLoss?: string;
+  readonly require?: readonly string[];
+  readonly zone?: string;
+}
+
+/** Flags of `vm create` that say what is asked for. */
+export interface VmCreateFlags extends VmFlags {
   readonly start: boolean;
 }
 
 type Source = VmCreateRequest['spec']['source'];
-type InlineSource = Extract<Source, { kind: 'inline' }>;
 type SpecInput = VmCreateRequest['spec'];
 
-/** Flags that describe a guest inline, by the name of their value. */
-export const INLINE_FLAGS = [
-  'hypervisor',
-  'disk',
-  'volume',
-  'net',
-  'forward',
-  'module',
-  'nixpkgs',
-  'microvm',
-  'sshKey',
-] as const;
-
-/** Flags as they are written, for messages. */
-export function written(flags: readonly string[]): string {
-  return flags.map((flag) => `--${flag.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`).join(', ');
+/** The given flags that describe the guest, as they are written. */
+export function guestFlags(flags: VmFlags): string[] {
+  return VM_FLAGS.filter(({ inline, name }) => inline && textsOf(flags, name).length > 0).map(({ long }) => long);
 }
 
 /** What is known of a volume that a new one is made from. */
@@ -95,40 +69,41 @@ async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): 
   return found;
 }
 
-/** The guest that the flags describe. Throws `UsageError`. */
-export function inlineSource(
-  flags: Omit<VmCreateFlags, 'start'>,
-  base: PathBase,
-  found: KnownVolumes = new Map(),
-): InlineSource {
-  const interfaces = flags.net === undefined ? undefined : interfacesOf(flags.net, flags.forward);
-  const forwards = flags.forward?.map(parseForward);
+/** The fields that the flags set, without those of a flake. Throws `UsageError` that names the flag. */
+export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
+  const fields: Fields = { spec: {}, source: {}, placement: {}, health: {}, restart: {} };
+  const { spec, source } = fields;
+  const given = {
+    ...flags,
+    require: [...(flags.require ?? []), ...textsOf(flags, 'zone').map((zone) => `zone=${zone}`)],
+  };
+  for (const { name, write } of VM_FLAGS) {
+    const texts = textsOf(given, name);
+    if (texts.length > 0) write?.(fields, texts, base);
+  }
   const volumes = withDisk(
     flags.disk,
     flags.volume?.map((text) => volumeInput(parseVolume(text), found)),
   );
-  const reference = (flag: string, ref: string) => {
-    if (ref.includes('#')) throw new UsageError(`${flag}: "${ref}" has an attribute; name only the flake`);
-    return absoluteFlake(flag, ref, base);
-  };
-  return {
-    kind: 'inline',
-    ...(flags.hypervisor === undefined
-      ? {}
-      : { hypervisor: parseChoice('--hypervisor', flags.hypervisor, HYPERVISORS) }),
-    ...(volumes === undefined ? {} : { volumes }),
+  if (volumes !== undefined) source.volumes = volumes;
+  if (source.forwards !== undefined) {
     // Ports are forwarded through user networking only, so to ask for one is to ask for the other.
-    ...(interfaces === undefined
-      ? forwards === undefined
-        ? {}
-        : { interfaces: [{ type: 'user' as const }] }
-      : { interfaces }),
-    ...(forwards === undefined ? {} : { forwards }),
-    ...(flags.module === undefined ? {} : { modules: flags.module.map((module) => parseModule(module, base)) }),
-    ...(flags.nixpkgs === undefined ? {} : { nixpkgs: reference('--nixpkgs', flags.nixpkgs) }),
-    ...(flags.microvm === undefined ? {} : { microvm: reference('--microvm', flags.microvm) }),
-    ...(flags.sshKey === undefined ? {} : { sshKeys: parseSshKeys(flags.sshKey, base) }),
-  };
+    source.interfaces ??= [{ type: 'user' }];
+    if (source.interfaces.length === 0)
+      throw new UsageError('--forward needs a network interface, and --net none removes it');
+  }
+  if (spec.maxLossSeconds !== undefined) {
+    if (spec.failover === 'stay') {
+      throw new UsageError('--max-loss lets a VM fail over automatically, so it cannot go with --failover stay');
+    }
+    spec.failover = 'restart';
+  }
+  return fields;
+}
+
+/** Whether flags have set a field of this part. */
+export function isSet(part: object): boolean {
+  return Object.keys(part).length > 0;
 }
 
 /** The volumes with the one of `--disk` in front. */
@@ -140,14 +115,6 @@ function withDisk(text: string | undefined, volumes: VolumeInput[] | undefined):
   throw new UsageError(
     `--disk is the volume ${disk.name} at /, so it cannot go with --volume ${twin.name}: leave one out`,
   );
-}
-
-/** The values of `--net`: interfaces, or the one word that says that there are none. */
-function interfacesOf(net: readonly string[], forwards: readonly string[] | undefined): InterfaceInput[] {
-  if (!net.includes('none')) return net.map(parseInterface);
-  if (net.length > 1) throw new UsageError('--net: none cannot go with other interfaces');
-  if (forwards !== undefined) throw new UsageError('--forward needs a network interface, and --net none removes it');
-  return [];
 }
 
 /** The flake that the flags name. Throws `UsageError`. */
@@ -170,64 +137,11 @@ export function flagOf(path: readonly PropertyKey[]): string {
   const [first, second, third] = path.map(String);
   if (first === 'name') return 'name';
   if (first !== 'spec' || second === undefined) return path.join('.');
-  if (second === 'source') {
-    const flags: Readonly<Record<string, string>> = {
-      ref: '--flake',
-      attribute: '--flake',
-      volumes: '--volume',
-      interfaces: '--net',
-      networks: '--network',
-      forwards: '--forward',
-      modules: '--module',
-      sshKeys: '--ssh-key',
-    };
-    return flags[third ?? ''] ?? `--${third ?? 'flake'}`;
-  }
-  const flags: Readonly<Record<string, string>> = {
-    memoryMib: '--memory, in MiB',
-    hostLossGraceSeconds: '--host-loss-grace',
-    maxLossSeconds: '--max-loss',
-    labels: '--label',
-    secrets: '--secret',
-    readiness: '--ready',
-    readyTimeoutSeconds: '--ready-timeout',
-    stopTimeoutSeconds: '--stop-timeout',
-  };
-  if (second === 'health' || second === 'restart') return careFlag(second, third);
-  if (second === 'placement') return placementFlag(third ?? 'require');
-  return flags[second] ?? `--${second}`;
-}
-
-/** What the flags say beside the guest and its place. Throws `UsageError`. */
-export function otherFields(flags: Omit<VmCreateFlags, 'start'>): Omit<SpecInput, 'source' | 'placement'> {
-  return {
-    ...(flags.vcpu === undefined ? {} : { vcpu: parseWholeNumber('--vcpu', flags.vcpu, 1, 1024) }),
-    ...(flags.memory === undefined ? {} : { memoryMib: parseSize('--memory', flags.memory) }),
-    ...(flags.label === undefined ? {} : { labels: parseLabels('--label', flags.label) }),
-    ...(flags.secret === undefined ? {} : { secrets: [...new Set(flags.secret)].sort() }),
-    ...(flags.priority === undefined ? {} : { priority: parsePriority(flags.priority) }),
-    ...(flags.disposable === true ? { disposable: true } : {}),
-    ...(flags.failover === undefined ? {} : { failover: parseChoice('--failover', flags.failover, FAILOVER_MODES) }),
-    ...(flags.hostLossGrace === undefined
-      ? {}
-      : { hostLossGraceSeconds: parseSeconds('--host-loss-grace', flags.hostLossGrace) }),
-    ...parseMaxLoss(flags),
-    ...parseCare(flags),
-  };
-}
-
-/** `--max-loss`, which implies `--failover restart`. */
-function parseMaxLoss({
-  maxLoss,
-  failover,
-}: Omit<VmCreateFlags, 'start'>): Pick<SpecInput, 'maxLossSeconds' | 'failover'> {
-  if (maxLoss === undefined) return {};
-  if (failover === 'stay') {
-    throw new UsageError('--max-loss lets a VM fail over automatically, so it cannot go with --failover stay');
-  }
-  const maxLossSeconds = /^0+[a-z]*$/.test(maxLoss) ? 0 : parseSeconds('--max-loss', maxLoss);
-  if (maxLossSeconds < 15) throw new UsageError(`--max-loss: "${maxLoss}" is too short for replicas: the least is 15s`);
-  return { maxLossSeconds, failover: 'restart' };
+  const isOf = (row: readonly string[]) => row.join() === second || row.join() === `${second},${third}`;
+  const flag = VM_FLAGS.find((row) => isOf(row.path))?.long;
+  if (flag !== undefined) return flag === '--memory' ? '--memory, in MiB' : flag;
+  if (second === 'source') return third === undefined || third === 'attribute' ? '--flake' : `--${third}`;
+  return `--${second === 'placement' ? (third ?? 'require') : second}`;
 }
 
 /** A spec checked as the API will check it, with its defaults. Throws `UsageError` that names the flag or field. */
@@ -250,21 +164,21 @@ export async function vmRequest(
   findVolume?: FindVolume,
   findKeys: () => Promise<readonly string[]> = async () => [],
 ): Promise<VmCreateRequest> {
-  const inline = INLINE_FLAGS.filter((flag) => flags[flag] !== undefined);
+  const inline = guestFlags(flags);
   if (flags.flake !== undefined && inline.length > 0) {
-    throw new UsageError(`--flake defines the whole guest and cannot go with ${written(inline)}`);
+    throw new UsageError(`--flake defines the whole guest and cannot go with ${inline.join(', ')}`);
   }
   if (flags.flake === undefined && flags.network !== undefined) {
     throw new UsageError('--network goes with --flake; without a flake use --net network=NAME');
   }
-  const placement = parsePlacement(flags);
+  const { spec, source, placement, health, restart } = fieldsOf(flags, base, await findVolumes(flags, findVolume));
   const asked: SpecInput = {
     source:
-      flags.flake === undefined
-        ? inlineSource(flags, base, await findVolumes(flags, findVolume))
-        : flakeSource(name, flags.flake, flags.network, base),
-    ...(placement === undefined ? {} : { placement }),
-    ...otherFields(flags),
+      flags.flake === undefined ? { kind: 'inline', ...source } : flakeSource(name, flags.flake, flags.network, base),
+    ...(isSet(placement) && { placement }),
+    ...spec,
+    ...(isSet(health) && { health }),
+    ...(isSet(restart) && { restart }),
   };
   const needsKeys = flags.flake === undefined && flags.sshKey === undefined && flags.ssh !== false;
   return {

@@ -11,7 +11,7 @@ import { atOption } from '../moment.ts';
 import { acceptFlag } from '../spellings.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
-import { withRemovingChoices, withSetFlags, withSpecFlags } from './spec-flags.ts';
+import { withVmFlags } from './spec-flags.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
 const VM_OR_SET = ['<vm>', 'name of the VM or set'] as const;
@@ -40,24 +40,23 @@ export function addVms(program: Command, terminal: Terminal): void {
 }
 
 function addDaily(add: AddVerb): void {
-  withSetFlags(
-    withSpecFlags(
-      add({
-        name: 'create',
-        description: 'create a VM, or a set of VMs with --replicas',
-        work: { until: 'the guest has booted' },
-        examples: [
-          'n3xctl vm create web --wait',
-          'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
-          'n3xctl vm create site --flake github:me/vms#site --wait',
-          'n3xctl vm create web --replicas 3 --apart app=web --label app=web',
-        ],
-        notes: `A VM without --flake gets user networking and a login for your ssh keys.
+  withVmFlags(
+    add({
+      name: 'create',
+      description: 'create a VM, or a set of VMs with --replicas',
+      work: { until: 'the guest has booted' },
+      examples: [
+        'n3xctl vm create web --wait',
+        'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
+        'n3xctl vm create site --flake github:me/vms#site --wait',
+        'n3xctl vm create web --replicas 3 --apart app=web --label app=web',
+      ],
+      notes: `A VM without --flake gets user networking and a login for your ssh keys.
 Repeating the command changes nothing. "n3xctl vm update" changes a VM.
 A path given as a flake must exist at the same place on the host that builds the guest.`,
-        load: async () => (await import('./create.ts')).create,
-      }).argument('<name>', 'name of the new VM or set'),
-    ),
+      load: async () => (await import('./create.ts')).create,
+    }).argument('<name>', 'name of the new VM or set'),
+    'create',
   )
     .option('--no-start', 'create the VM, but do not start it')
     .addOption(new Option('--dry-run', 'show the host that the VM would get, and change nothing').conflicts('wait'))
@@ -146,33 +145,30 @@ function addAccess(add: AddVerb): void {
 }
 
 function addChanges(add: AddVerb): void {
-  withRemovingChoices(
-    withSetFlags(
-      withSpecFlags(
-        add({
-          name: 'update',
-          description: 'change a VM or set',
-          means: 'set',
-          work: READY,
-          examples: [
-            'n3xctl vm update web --memory 2G --wait',
-            'n3xctl vm update web --label env=test --label old-',
-            'n3xctl vm update web --host any --forward none',
-            'n3xctl vm update site --rebuild --wait',
-          ],
-          notes: `What you leave out stays as it is. If a new build does not get ready, the VM goes back to the last one.
+  withVmFlags(
+    add({
+      name: 'update',
+      description: 'change a VM or set',
+      means: 'set',
+      work: READY,
+      examples: [
+        'n3xctl vm update web --memory 2G --wait',
+        'n3xctl vm update web --label env=test --label old-',
+        'n3xctl vm update web --host any --forward none',
+        'n3xctl vm update site --rebuild --wait',
+      ],
+      notes: `What you leave out stays as it is. If a new build does not get ready, the VM goes back to the last one.
 An option replaces the whole setting: --label app=web leaves that label only. To remove a setting:
   --label KEY-, --require KEY-        remove one label and keep the others
   --host any, --zone any, --system any
   --forward none                      also for every other option that is repeatable
   --max-loss none
   --strategy default                  also for every other option with a default`,
-          load: async () => (await import('./update.ts')).update,
-        })
-          .argument(...VM_OR_SET)
-          .option('--rebuild', 'build again, for a flake that has changed'),
-      ),
-    ),
+      load: async () => (await import('./update.ts')).update,
+    })
+      .argument(...VM_OR_SET)
+      .option('--rebuild', 'build again, for a flake that has changed'),
+    'update',
   ).option('--no-disposable', 'remove --disposable');
   add({
     name: 'edit',

@@ -3,17 +3,16 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
-import type { VmChangeFlags } from '../../arguments/removals.ts';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { changedSpec } from '../../arguments/vm-change.ts';
-import { checkedSpec } from '../../arguments/vm-request.ts';
+import { checkedSpec, type VmFlags } from '../../arguments/vm-request.ts';
 import type { Context } from '../../context.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { findEither, showSet, showVm } from './vm-or-set.ts';
 
 /** Flags of `vm update`. */
-export interface VmUpdateOptions extends VmChangeFlags, SetFlags {
+export interface VmUpdateOptions extends VmFlags, SetFlags {
   readonly rebuild?: true;
   readonly wait?: boolean;
 }

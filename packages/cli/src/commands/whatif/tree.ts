@@ -3,7 +3,7 @@ import { Argument, type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
 import { withRules } from '../rollout/tree.ts';
 import { verbsOf } from '../verb.ts';
-import { withRemovingChoices, withSetFlags, withSpecFlags } from '../vm/spec-flags.ts';
+import { withVmFlags } from '../vm/spec-flags.ts';
 
 function withSimulation(command: Command): Command {
   return command
@@ -39,7 +39,7 @@ export function addWhatif(program: Command, terminal: Terminal): void {
     .argument('<vm>', 'name of the VM or set')
     .addArgument(new Argument('<event>', 'what happens to it').choices(['updates']))
     .option('--rebuild', 'build again, for a flake that has changed');
-  withRemovingChoices(withSetFlags(withSpecFlags(withSimulation(vm))));
+  withVmFlags(withSimulation(vm), 'update');
   const rollout = add({
     name: 'rollout',
     description: 'show what a rollout would do, also if a host is lost during it',

@@ -1,0 +1,225 @@
+/** Every flag of a VM: its help, its place in a spec, its parser, and the word that removes it. A new flag is one row. */
+import { FAILOVER_MODES, HYPERVISORS, PROBE_FORMS, RESTART_POLICIES, STRATEGIES, SYSTEMS } from './choices.ts';
+import { parseSeconds } from './duration.ts';
+import { all, each, one, oneOf, VmFlag, whole } from './flag-kinds.ts';
+import { parseWholeFlake } from './flake-reference.ts';
+import { parseModule } from './guest-module.ts';
+import { parseLabels } from './labels.ts';
+import { parseForward, parseInterfaces } from './network.ts';
+import {
+  parseCompany,
+  parseLimit,
+  parseMaxLoss,
+  parsePair,
+  parsePrefer,
+  parsePriority,
+  WEIGHT_MAX,
+} from './placement.ts';
+import { parseProbe } from './probe.ts';
+import { parseSshKeys } from './ssh-keys.ts';
+import { parseSize } from './volume.ts';
+
+const flag = (usage: string, help: string) => new VmFlag(usage, help);
+const SECONDS = one(parseSeconds);
+const plain = (_flag: string, text: string) => text;
+const pair = (name: string, text: string) => parsePair(name, text, 'app=web');
+
+/** The flags, by their heading in help. */
+export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
+  'Options:': [
+    flag('--flake <ref>', 'flake that defines the guest: REF[#NAME], where NAME defaults to the name of the VM').at(
+      'source',
+      'ref',
+    ),
+    flag('--vcpu <n>', 'virtual CPUs (default: 1)').sets('spec', 'vcpu', whole(1, 1024)),
+    flag('--memory <size>', 'memory, for example 512M or 4G (default: 1G)').sets('spec', 'memoryMib', one(parseSize)),
+    flag(
+      '--disk <size>',
+      'a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time)',
+    ).ofGuest(),
+    flag(
+      '--volume <volume>',
+      'further disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, from=VOLUME, keep',
+    )
+      .at('source', 'volumes')
+      .written({ repeats: true })
+      .removedBy('none')
+      .ofGuest(),
+    flag('--forward <ports>', 'forward a port of the host to the guest: [HOST:]GUEST[/udp]')
+      .sets(
+        'source',
+        'forwards',
+        each((_, text) => parseForward(text)),
+      )
+      .removedBy('none')
+      .ofGuest(),
+    flag('--module <module>', 'NixOS module for the guest: a file, or FLAKE#ATTRIBUTE')
+      .sets(
+        'source',
+        'modules',
+        each((_, text, base) => parseModule(text, base)),
+      )
+      .removedBy('none')
+      .ofGuest(),
+    flag('--ssh-key <key>', 'public key that may log in as root: a file or the key (default: your own keys)')
+      .sets(
+        'source',
+        'sshKeys',
+        all((_, texts, base) => parseSshKeys(texts, base)),
+      )
+      .ofGuest(),
+    flag('--no-ssh', 'no ssh server and no login'),
+    flag('--host <host>', 'run only on this host').sets('placement', 'host', one(plain)).removedBy('any'),
+    flag('--label <key=value>', 'label of the VM').sets('spec', 'labels', all(parseLabels)).removedBy('none'),
+  ],
+  'Guest:': [
+    flag('--hypervisor <name>', 'hypervisor (default: qemu)')
+      .sets('source', 'hypervisor', oneOf(HYPERVISORS))
+      .ofGuest(),
+    flag('--secret <secret-name>', "secret of the VM's project, as a file in /run/n3x/secrets")
+      .sets(
+        'spec',
+        'secrets',
+        all((_, names) => [...new Set(names)].sort()),
+      )
+      .removedBy('none'),
+    flag('--nixpkgs <ref>', 'nixpkgs to build the guest from')
+      .sets('source', 'nixpkgs', one(parseWholeFlake))
+      .removedBy('default')
+      .ofGuest(),
+    flag('--microvm <ref>', 'microvm.nix to build the guest with')
+      .sets('source', 'microvm', one(parseWholeFlake))
+      .removedBy('default')
+      .ofGuest(),
+  ],
+  'Network:': [
+    flag(
+      '--net <interface>',
+      'interface: user, network=NAME, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, and ,routed to tap',
+    )
+      .sets('source', 'interfaces', all(parseInterfaces))
+      .ofGuest(),
+    flag('--network <network>', 'with --flake: reserve addresses of a network, NAME[,address=IP]')
+      .at('source', 'networks')
+      .written({ repeats: true })
+      .removedBy('none'),
+  ],
+  'Placement:': [
+    flag('--zone <zone>', 'run only in this zone; short for --require zone=ZONE')
+      .at('placement', 'requireLabels', 'zone')
+      .removedBy('any'),
+    flag('--require <key=value>', 'run only on hosts with this label')
+      .sets('placement', 'requireLabels', all(parseLabels))
+      .removedBy('none'),
+    flag('--system <system>', 'run only on hosts of this system')
+      .sets('placement', 'system', oneOf(SYSTEMS))
+      .removedBy('any'),
+    flag('--feature <feature>', 'run only on hosts with this feature, for example kvm')
+      .sets('placement', 'features', each(plain))
+      .removedBy('none'),
+    flag('--near <key=value>', 'affinity: run only beside another VM with this label')
+      .sets('placement', 'near', each(pair))
+      .removedBy('none'),
+    flag('--apart <key=value>', 'anti-affinity: never run beside another VM with this label')
+      .sets('placement', 'apart', each(pair))
+      .removedBy('none'),
+    flag('--at-most <limit>', 'limit VMs with a label per host or zone: N:KEY=VALUE[:host|zone]')
+      .sets('placement', 'limits', each(parseLimit))
+      .removedBy('none'),
+    flag('--strategy <strategy>', "how to choose the host (default: the cluster's)")
+      .sets('placement', 'strategy', oneOf(STRATEGIES))
+      .removedBy('default'),
+    flag('--prefer <label>', 'prefer hosts with this label: KEY=VALUE[:WEIGHT]')
+      .sets('placement', 'prefer', each(parsePrefer))
+      .removedBy('none'),
+    flag('--spread <label>', 'prefer to spread VMs with this label: KEY=VALUE[:host|zone][:WEIGHT]')
+      .sets('placement', 'spread', each(parseCompany))
+      .removedBy('none'),
+    flag('--pack <label>', 'prefer to pack VMs with this label together, written like --spread')
+      .sets('placement', 'pack', each(parseCompany))
+      .removedBy('none'),
+    flag('--cost-weight <weight>', 'prefer cheap hosts, 1 to 1000')
+      .sets('placement', 'costWeight', whole(1, WEIGHT_MAX))
+      .removedBy('default'),
+  ],
+  'When room is short or a host fails:': [
+    flag('--priority <n>', 'scheduling priority, -1000 to 1000; higher may preempt lower (default: 0)')
+      .sets('spec', 'priority', one(parsePriority))
+      .removedBy('default'),
+    flag('--disposable', 'may lose its disks if a VM with a higher priority preempts it')
+      .sets(
+        'spec',
+        'disposable',
+        one(() => true),
+      )
+      .removedBy('false'),
+    flag(
+      '--failover <mode>',
+      'after its host fails, restart elsewhere or stay (default: restart; stay for VMs with volumes, their own flake or --host)',
+    )
+      .sets('spec', 'failover', oneOf(FAILOVER_MODES))
+      .removedBy('default'),
+    flag('--host-loss-grace <duration>', 'how long to wait for a failed host before the restart elsewhere')
+      .sets('spec', 'hostLossGraceSeconds', SECONDS)
+      .removedBy('default'),
+    flag(
+      '--max-loss <duration>',
+      'replicate its volumes, and restart elsewhere if at most this much of its writes is lost',
+    )
+      .sets('spec', 'maxLossSeconds', one(parseMaxLoss))
+      .removedBy('none', 'off', 'default'),
+  ],
+  'Health and restarts:': [
+    flag('--ready <probe>', `how to tell that the guest has booted: ${PROBE_FORMS}`)
+      .sets('spec', 'readiness', one(parseProbe))
+      .removedBy('default'),
+    flag('--ready-timeout <duration>', 'time limit for the boot; then the VM is unhealthy (default: 2m)')
+      .sets('spec', 'readyTimeoutSeconds', SECONDS)
+      .removedBy('default'),
+    flag('--health <probe>', 'how to tell that a booted guest is healthy (default: same as --ready)')
+      .sets('health', 'probe', one(parseProbe))
+      .removedBy('default'),
+    flag('--health-interval <duration>', 'time between two health checks (default: 5s)')
+      .sets('health', 'intervalSeconds', SECONDS)
+      .removedBy('default'),
+    flag('--health-timeout <duration>', 'time limit of one health check (default: 2s)')
+      .sets('health', 'timeoutSeconds', SECONDS)
+      .removedBy('default'),
+    flag('--health-failures <n>', 'failed checks in a row until the VM is unhealthy (default: 3)')
+      .sets('health', 'failures', whole(1, 100))
+      .removedBy('default'),
+    flag('--health-successes <n>', 'successful checks in a row until it is healthy again (default: 1)')
+      .sets('health', 'successes', whole(1, 100))
+      .removedBy('default'),
+    flag('--restart <policy>', 'when to restart a VM whose process ended (default: always)')
+      .sets('restart', 'policy', oneOf(RESTART_POLICIES))
+      .removedBy('default'),
+    flag('--restart-max <n>', 'give up after this many restarts within the window (default: 10)')
+      .sets('restart', 'maxRestarts', whole(1, 64))
+      .removedBy('default'),
+    flag('--restart-window <duration>', 'window in which restarts are counted (default: 10m)')
+      .sets('restart', 'windowSeconds', SECONDS)
+      .removedBy('default'),
+    flag('--restart-unhealthy <duration>', 'restart a VM that has been unhealthy this long (default: never)')
+      .sets('restart', 'unhealthySeconds', SECONDS)
+      .removedBy('default'),
+    flag('--stop-timeout <duration>', 'time limit for a shutdown; then the VM is killed (default: 1m)')
+      .sets('spec', 'stopTimeoutSeconds', SECONDS)
+      .removedBy('default'),
+  ],
+  'Sets of VMs:': [
+    flag('--max-unavailable <n>', 'how many VMs of a set an update may stop at the same time (new sets: 1)'),
+    flag(
+      '--on-failure <action>',
+      'if an update fails on one VM, roll all back or stop there (new sets: rollback)',
+    ).written({ choices: ['rollback', 'pause'] }),
+  ],
+};
+
+/** All flags. */
+export const VM_FLAGS = Object.values(VM_FLAG_GROUPS).flat();
+
+/** The texts that a flag was given. A flag without a value gives `true`, and its negation `false`. */
+export function textsOf(flags: object, name: string): string[] {
+  return [Reflect.get(flags, name) ?? []].flat().map(String);
+}
