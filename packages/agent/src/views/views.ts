@@ -70,6 +70,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     vcpu,
     memoryMib,
     labels: vm.spec.labels,
+    revision: vm.revision && { state: vm.revision.state },
     set: vm.memberOf?.set,
     replicaProblem: vm.replication?.problem,
   };

@@ -49,7 +49,7 @@ export async function answerError(answer: HttpAnswer): Promise<N3xError> {
   return new N3xError(
     BY_STATUS[status] ?? ERROR_CODES.internal,
     `${who} answered with HTTP status ${status} and without an error message`,
-    status === 429 ? { details: { retryAfterSeconds: Number(headers['retry-after']) || 1 } } : {},
+    { details: status === 429 ? { retryAfterSeconds: Number(headers['retry-after']) || 1 } : { status } },
   );
 }
 

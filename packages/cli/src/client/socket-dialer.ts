@@ -34,10 +34,10 @@ export class SocketDialer implements Dialer {
     this.#current = (this.#current + 1) % this.count;
   }
 
-  unreached(last: ConnectionError | undefined): ConnectionError {
+  unreached(last: ConnectionError | undefined, start = 'cannot reach n3xd on '): ConnectionError {
     const reason = reasonOf(last?.cause);
     const where = this.#sockets.join(', ');
-    return new ConnectionError(`cannot reach n3xd on ${where}${reason === undefined ? '' : `: ${reason}`}`, {
+    return new ConnectionError(`${start}${where}${reason === undefined ? '' : `: ${reason}`}`, {
       connected: last?.connected ?? false,
       hint:
         codeOf(last?.cause) === 'EACCES'

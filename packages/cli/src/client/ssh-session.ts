@@ -5,6 +5,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { Duplex, type Readable, type Writable } from 'node:stream';
+import { EXIT_CODES } from '../output/exit-codes.ts';
 import { ConnectionError } from './connection-error.ts';
 import { codeOf } from './dialer.ts';
 
@@ -140,10 +141,10 @@ export class SshSession {
 
   #whyEnded(code: number | null): ConnectionError {
     if (code === NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
-    if (this.#complaints.includes("unknown command 'api'")) {
-      return this.#failure('n3xctl on the host is too old for ssh://: upgrade n3x there');
-    }
     const lines = this.#complaints.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
+    if (code === EXIT_CODES.usage) {
+      return this.#failure(`the host's n3xctl is too old for ssh://, or its settings are wrong: ${lines.at(-1)}`);
+    }
     const login = this.#url.split('/', 3).join('/');
     return this.#failure(lines.at(-1) ?? 'ssh ended without an answer', `try: ssh ${login} n3xctl version`);
   }

@@ -26,6 +26,7 @@ import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 import { addWhatif } from './whatif/tree.ts';
+import { addWork } from './work/tree.ts';
 
 const NOUNS = [
   ...[
@@ -39,6 +40,7 @@ const NOUNS = [
     addHosts,
     addCluster,
     addRollouts,
+    addWork,
     addWhatif,
     addTokens,
     addLocks,

@@ -30,7 +30,7 @@ function meant(parent: Command, word: string): string | undefined {
   return [word, ...(SYNONYMS.get(word) ?? [])].map((name) => commandNamed(parent, name)?.name()).find(Boolean);
 }
 
-/** What the user probably meant. A verb without a noun is mostly one of VMs: `n3xctl ls`. */
+/** What the user probably meant. A verb without a noun is mostly one of VMs, like `ls`. */
 function suggestion(parent: Command, word: string): string | undefined {
   const direct = meant(parent, word);
   if (direct !== undefined) return direct;

@@ -1,4 +1,5 @@
 /** Objects of the API for tests: whole and valid, with what a test wants different. */
+
 import { type NetworkView, networkViewSchema } from '@n3x/core/api/network-schemas';
 import {
   type ClusterStatus,
@@ -11,6 +12,7 @@ import {
   vmViewSchema,
 } from '@n3x/core/api/schemas';
 import { type SetView, setViewSchema } from '@n3x/core/api/set-routes';
+import { type VolumeView, volumeViewSchema } from '@n3x/core/api/volume-routes';
 import { type ClusterEvent, eventSchema } from '@n3x/core/model/event';
 import { vmSpecSchema } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
@@ -203,5 +205,15 @@ export function makeNetwork(): NetworkView {
     },
     ...{ last: { ipv4: '10.0.0.11' }, released: 1, freed: 0, uses: 1, held: 1 },
     free: { ipv4: 243, ipv6: Number.MAX_SAFE_INTEGER },
+  });
+}
+
+/** An attached volume. */
+export function makeVolume(change: Partial<VolumeView> = {}): VolumeView {
+  return volumeViewSchema.parse({
+    ...{ uid: 'v1', name: 'data', state: 'attached', vm: 'db', formerVm: null, host: 'n1', reachable: true },
+    ...{ pool: 'default', sizeMib: 10_240, fsType: 'ext4', usedBytes: 3 * 1_048_576, writer: 7, since: 5, keep: true },
+    ...{ copiedFrom: null, move: null, moveFailure: null },
+    ...change,
   });
 }

@@ -1,6 +1,7 @@
 /** Whether a VM is where a command wants it: a pure judgement of one state of it. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { reasonText } from '../output/vm-text.ts';
+import { vmWork } from '../output/work.ts';
 
 /** The state that a wait is for. */
 export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated';
@@ -27,7 +28,10 @@ const PROCESS_REASONS: ReadonlySet<string> = new Set(['Exited', 'GaveUp', 'Start
 export function stateText(vm: VmView): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const why = reasonText(vm.status);
-  return `${vm.phase}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
+  // Until its host has stopped it, the phase would say the opposite of what was asked for.
+  const work = vmWork(vm);
+  const state = work === 'stopping' || (work === 'deleting' && vm.phase === 'running') ? work : vm.phase;
+  return `${state}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
 }
 
 /** Judges the build that a change asked for; undefined when it asked for none, or that has proved itself. */

@@ -1,5 +1,6 @@
 /** The short form of a VM, for tables of thousands. */
 import { z } from 'zod';
+import { revisionStateSchema } from '../model/revision.ts';
 import { vmStatusSchema } from '../model/vm.ts';
 import { listSchema, vmViewSchema } from './schemas.ts';
 
@@ -13,6 +14,8 @@ export const vmBriefSchema = vmViewSchema
     vcpu: z.int(),
     memoryMib: z.int(),
     labels: z.record(z.string(), z.string()),
+    /** The state of its latest build. */
+    revision: z.object({ state: revisionStateSchema }).optional(),
     /** The set that it belongs to. */
     set: z.string().optional(),
     /** Why it has too few hosts for its replicas. */

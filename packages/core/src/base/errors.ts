@@ -89,6 +89,11 @@ export class N3xError extends Error {
   }
 }
 
+/** Whether n3xd lacks the route, because it is older. In every release, an object that is not found has details. */
+export function isUnknownRoute(error: unknown): boolean {
+  return error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details === undefined;
+}
+
 /** Joins the messages of an error and its causes with `: `, at most eight deep. */
 export function describeError(error: unknown): string {
   const parts: string[] = [];

@@ -13,6 +13,8 @@ export interface Issue {
   readonly steps: readonly (string | number)[];
   /** What is wrong, and how to fix it. */
   readonly message: string;
+  /** Set for a value of another type than the schema's. */
+  readonly mistyped?: { readonly expected: string; readonly value: unknown };
   /** Set for a field that the schema lacks. `near` is the field that was probably meant. */
   readonly unknownField?: { readonly near: string | undefined };
 }
@@ -45,7 +47,9 @@ export function issueLine(issues: readonly Issue[]): string {
 function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.core.$ZodType, input: unknown): Issue[] {
   const steps = [...prefix, ...issue.path].map((step) => (typeof step === 'number' ? step : String(step)));
   const value = valueAt(input, steps);
-  const one = (message: string): Issue[] => [{ path: pathText(steps), steps, message }];
+  const one = (message: string, more: Partial<Issue> = {}): Issue[] => [
+    { path: pathText(steps), steps, message, ...more },
+  ];
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.map((key) => {
@@ -56,7 +60,9 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
       });
     case 'invalid_type':
       if (value === undefined) return one('is missing');
-      return one(`must be ${kindText(issue.expected)} (got ${show(value)})`);
+      return one(`must be ${kindText(issue.expected)} (got ${show(value)})`, {
+        mistyped: { expected: issue.expected, value },
+      });
     case 'invalid_value':
       return one(choiceText(issue.values.map(String), value));
     case 'too_small':

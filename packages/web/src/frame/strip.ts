@@ -1,49 +1,55 @@
 /** The strip at the bottom of every page: the work that runs in the cluster. */
-import type { VmBrief } from '@n3x/core/api/brief';
+import { type Work, workOf } from '@n3x/cli/output/work';
 import { h } from 'preact';
+import { LOCAL } from '../api/client.ts';
 import { session } from '../api/session.ts';
 import { caller } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
 import { cluster, rollouts } from '../live/cluster.ts';
 import { outage } from '../live/connection.ts';
+import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { badge, dim, link, type View } from '../parts/elements.ts';
-import { hostState, hostsThrough, objectLink, PHASES, ROLLOUT_STATES } from '../parts/objects.ts';
+import { objectLink, PHASES } from '../parts/objects.ts';
 import { count } from '../parts/words.ts';
 
-/** More VMs with the same work are only counted. */
+/** More objects with the same work are only counted. */
 const NAMES_MAX = 3;
+const NOUNS: Partial<Record<Work['kind'], string>> = { vm: 'VM', vmset: 'set', backup: 'job' };
 
-function workOf({ deleting, movingTo, phase }: VmBrief): string {
-  if (deleting) return 'deleting';
-  if (movingTo !== undefined) return 'moving';
-  return PHASES[phase] === 'busy' ? phase : '';
+/** Objects of one kind with the same work. A VM's own page has its details. */
+function objects(kind: Work['kind'], work: string, group: readonly Work[]): View[] {
+  if (group.length <= NAMES_MAX) {
+    return group.flatMap(({ name, detail }) => [
+      objectLink(kind, name),
+      kind !== 'vm' && kind !== 'vmset' && detail && dim(detail),
+    ]);
+  }
+  const counted = count(group.length, NOUNS[kind] ?? kind);
+  return [kind === 'vm' ? link(work in PHASES ? `/vms?state=${work}` : '/vms', counted) : counted];
 }
 
 /** The strip. */
 export function Strip(): View {
-  const item = (work: string, ...what: View[]) =>
-    h(
-      'li',
-      null,
-      badge('busy', work),
-      what.map((one) => [' ', one]),
-    );
-  const items = [
-    ...(useCell(rollouts).data?.items ?? [])
-      .filter(({ state }) => ROLLOUT_STATES[state] === 'busy')
-      .map((one) => item('rollout', objectLink('rollout', one.name), dim(`${hostsThrough(one)} of ${one.total}`))),
-    ...(useCell(cluster).data?.hosts ?? [])
-      .filter((host) => hostState(host)[0] === 'busy')
-      .map((host) =>
-        item(hostState(host)[1], objectLink('host', host.name), host.drain && dim(`${count(host.vms, 'VM')} left`)),
+  const all = workOf({
+    rollout: useCell(rollouts).data?.items,
+    host: useCell(cluster).data?.hosts,
+    vm: useCell(vms).data,
+    vmset: useRead('listSets', { query: LOCAL }, ['vmset', 'vm']).data?.items,
+    volume: useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items,
+    snapshot: useRead('listSnapshots', { query: LOCAL }, ['snapshot']).data?.items,
+    backup: useRead('listBackupJobs', { query: LOCAL }, ['backup']).data?.items,
+  });
+  const items = [...Map.groupBy(all, ({ kind }) => kind)].flatMap(([kind, ofKind]) =>
+    [...Map.groupBy(ofKind, ({ work }) => work)].map(([work, group]) =>
+      h(
+        'li',
+        null,
+        badge('busy', work),
+        objects(kind, work, group).map((one) => one && [' ', one]),
       ),
-    ...[...Map.groupBy(useCell(vms).data?.filter(workOf) ?? [], workOf)].map(([work, group]) =>
-      group.length > NAMES_MAX
-        ? item(work, link(work in PHASES ? `/vms?state=${work}` : '/vms', count(group.length, 'VM')))
-        : item(work, ...group.map(({ name }) => objectLink('vm', name))),
     ),
-  ];
+  );
   return h(
     'footer',
     { class: 'strip' },

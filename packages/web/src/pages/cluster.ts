@@ -14,7 +14,7 @@ import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { ctl } from '../parts/command.ts';
 import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
-import { hostState, isTroubled, objectLink, reasonOf, vmBadge } from '../parts/objects.ts';
+import { hostState, isTroubled, objectLink, vmBadge } from '../parts/objects.ts';
 import { loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { count, figure, sentence, some } from '../parts/words.ts';
@@ -48,7 +48,7 @@ function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes:
     ...hosts.flatMap(hostConcerns),
     ...groups
       .flatMap(([, group]) => group.slice(0, VMS_SHOWN))
-      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: reasonOf(vm.message) })),
+      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: box('reason', vm.message) })),
     ...all
       .filter((vm) => vm.replicaProblem !== undefined && !isTroubled(vm))
       .slice(0, VMS_SHOWN)

@@ -1,4 +1,5 @@
 /** The list of rollouts, and the page of one. */
+import { hostsThrough } from '@n3x/cli/output/work';
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { h } from 'preact';
 import { call, LOCAL, send } from '../api/client.ts';
@@ -24,7 +25,7 @@ import {
 } from '../parts/elements.ts';
 import { useListing } from '../parts/listing.ts';
 import { Log, TAIL } from '../parts/log.ts';
-import { hostsThrough, objectLink, ROLLOUT_STATES } from '../parts/objects.ts';
+import { objectLink, ROLLOUT_STATES } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { count } from '../parts/words.ts';

@@ -1,7 +1,7 @@
 /** Usage of hosts and VMs. It needs no quorum. Another host is believed only about itself and the VMs assigned to it. */
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
-import { N3xError } from '@n3x/core/base/errors';
+import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { Host } from '@n3x/core/model/host';
 import { type Vm, vmResources } from '@n3x/core/model/vm';
@@ -42,8 +42,7 @@ async function ask<T>(call: AnyCall, { id, name }: Host, schema: z.ZodType<T>, l
     if (answer.success) return answer.data;
     throw failure('sent figures that are not valid');
   } catch (error) {
-    const isOld = error instanceof N3xError && error.message.includes('is not a route of this API');
-    throw isOld ? failure('runs an older n3xd that measures no usage: upgrade it') : error;
+    throw isUnknownRoute(error) ? failure('runs an older n3xd that measures no usage: upgrade it') : error;
   } finally {
     tunnel.destroy();
   }

@@ -13,13 +13,13 @@ import type { Terminal } from '../../output/terminal.ts';
 const CONNECT_MS = 10_000;
 const STREAMS_MAX = 256;
 
-async function open(dialer: SocketDialer): Promise<Duplex | ConnectionError> {
+async function open(dialer: SocketDialer, start?: string): Promise<Duplex | ConnectionError> {
   for (let tried = 1; ; tried++) {
     try {
       return (await dialer.connect(AbortSignal.timeout(CONNECT_MS))).stream;
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      if (tried >= dialer.count) return dialer.unreached(error);
+      if (tried >= dialer.count) return dialer.unreached(error, start);
       dialer.moveOn();
     }
   }
@@ -27,10 +27,11 @@ async function open(dialer: SocketDialer): Promise<Duplex | ConnectionError> {
 
 async function carry(dialer: SocketDialer, stream: ServerHttp2Stream): Promise<void> {
   stream.on('error', () => stream.destroy());
-  const socket = await open(dialer);
+  // The other n3xctl begins the sentence.
+  const socket = await open(dialer, '');
   const isGone = stream.destroyed || stream.closed;
   if (socket instanceof ConnectionError) {
-    const problem = encodeURIComponent(`${socket.message.replace('cannot reach n3xd on ', '')}; ${socket.hint}`);
+    const problem = encodeURIComponent(`${socket.message}; ${socket.hint}`);
     if (!isGone) stream.respond({ ':status': 502, [PROBLEM_HEADER]: problem }, { endStream: true });
   } else if (isGone) socket.destroy();
   else {

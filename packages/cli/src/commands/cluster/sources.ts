@@ -2,8 +2,7 @@
 
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
 import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
-import { absoluteFlake } from '../../arguments/flake-reference.ts';
-import { UsageError } from '../../arguments/usage-error.ts';
+import { parseWholeFlake } from '../../arguments/flake-reference.ts';
 import type { Context } from '../../context.ts';
 import { printable } from '../../output/table.ts';
 
@@ -20,8 +19,7 @@ export async function updateSources(
   const body: { [Role in SourceRole]?: string } = {};
   for (const role of SOURCE_ROLES) {
     const ref = options[role];
-    if (ref?.includes('#')) throw new UsageError(`--${role}: "${ref}" has an attribute; name only the flake`);
-    if (ref !== undefined) body[role] = absoluteFlake(`--${role}`, ref, context.pathBase);
+    if (ref !== undefined) body[role] = parseWholeFlake(`--${role}`, ref, context.pathBase);
   }
   const answer = await context.client.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
   const text = (): string => {

@@ -1,6 +1,6 @@
 /** The verbs of the cluster. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { describeError, N3xError } from '@n3x/core/base/errors';
+import { describeError, isUnknownRoute } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { parseClusterSettings } from '../../arguments/cluster-settings.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -72,7 +72,7 @@ async function coverageOf({ client }: Context): Promise<string | undefined> {
     const query = { consistency: 'stale' } as const;
     return (await client.call('getCoverage', { deadline: new Deadline(COVERAGE_MS), query })).summary;
   } catch (error) {
-    return error instanceof N3xError && error.code === 'N3X_NOT_FOUND' ? undefined : `unknown: ${describeError(error)}`;
+    return isUnknownRoute(error) ? undefined : `unknown: ${describeError(error)}`;
   }
 }
 

@@ -3,7 +3,7 @@ import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstTwins } from '@n3x/core/api/collection-routes';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
-import { describeIssues, issueLine } from '@n3x/core/model/issues';
+import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
 import { reasonOf } from '../../arguments/file-error.ts';
 import { vmNameIn } from '../../arguments/project-name.ts';
@@ -20,11 +20,14 @@ const BYTES_MAX = 1_048_000;
 const OURS = /\.(ya?ml|json)$/i;
 
 /** Advice for values that YAML reads as another type than their author meant. */
-const WAYS_OUT = [
-  [/^must be a string \(got (-?\d|true|false|Infinity)/, 'put it in quotes'],
-  [/^must be a boolean/, 'write true or false'],
-  [/^must be a (whole )?number \(got "\d/, 'write it without quotes or a unit'],
-] as const;
+function wayOutOf({ mistyped }: Issue): string | undefined {
+  const { expected, value } = mistyped ?? {};
+  if (expected === 'boolean') return 'write true or false';
+  if (expected === 'string')
+    return typeof value === 'number' || typeof value === 'boolean' ? 'put it in quotes' : undefined;
+  const isNumber = expected === 'int' || expected === 'number';
+  return isNumber && typeof value === 'string' && /^\d/.test(value) ? 'write it without quotes or a unit' : undefined;
+}
 
 const headerSchema = z.strictObject({ collection: collectionNameSchema });
 
@@ -91,9 +94,9 @@ function checked<Schema extends z.ZodType>(schema: Schema, { value, place }: Fou
   if (parsed.success) return parsed.data;
   const issues = describeIssues(parsed.error, schema, value);
   // A mistyped field is also a missing one, but the typo says more.
-  const [first] = [...issues.filter(({ message }) => message.startsWith('unknown field')), ...issues];
+  const [first] = [...issues.filter(({ unknownField }) => unknownField), ...issues];
   const line = printable(issueLine(first === undefined ? [] : [first]));
-  const wayOut = WAYS_OUT.find(([message]) => message.test(first?.message ?? ''))?.[1];
+  const wayOut = first && wayOutOf(first);
   throw new UsageError(`${place(first?.steps)}: ${line}${wayOut === undefined ? '' : `: ${wayOut}`}`);
 }
 

@@ -1,7 +1,7 @@
 /** `doctor [HOST]` */
 import { type Examination, examinationSchema, type Finding } from '@n3x/core/api/doctor-routes';
 import { examinationText, isBad } from '@n3x/core/api/doctor-text';
-import { N3xError } from '@n3x/core/base/errors';
+import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
@@ -28,7 +28,7 @@ async function examineHost(context: Context, name: string, isOneOfMany: boolean)
     return await context.client.call('examineHost', { ...limits(context), params: { name } });
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
-    if (error.code === 'N3X_NOT_FOUND' && error.message.includes('is not a route')) {
+    if (isUnknownRoute(error)) {
       throw new N3xError(
         'N3X_VERSION',
         'this n3xd is too old for doctor: upgrade it, or run "n3xd doctor" of a newer version',

@@ -96,8 +96,9 @@ async function transfer(
       context.warn([`files changed during the copy: ${ssh.said()}`]);
       return 0;
     }
-    const isCause = ofSsh !== 0 && !/broken pipe/i.test(ssh.said());
-    if (codes.some((one) => one !== 0)) problem = (isCause && ssh.said()) || tar.said() || 'the connection broke';
+    // Each side also complains when the other has failed, so only an exit code can tell the cause.
+    const said = [ofSsh === 0 ? '' : ssh.said(), ofSsh === NO_SUCH_PATH ? '' : tar.said()].filter(Boolean);
+    if (codes.some((one) => one !== 0)) problem = said.join('; ') || 'the connection broke';
     return ofSsh;
   });
   if (problem === undefined) return;

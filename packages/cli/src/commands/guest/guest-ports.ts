@@ -28,7 +28,7 @@ export function isFinal(error: unknown): boolean {
 
 /** Whether the guest has refused. A busy service does not answer at all, and may do so later. */
 function isClosedPort(error: unknown): boolean {
-  return error instanceof N3xError && 'ways' in (error.details ?? {}) && !error.message.includes('no answer within');
+  return error instanceof N3xError && 'ways' in (error.details ?? {}) && error.details?.['silent'] !== true;
 }
 
 const bootOf = ({ uid, assignment, status }: VmView): string => `${uid} ${assignment?.epoch} ${status.pid}`;

@@ -31,7 +31,7 @@ export const OPEN_MS = 12_000;
 const YOUNG_MS = 60_000;
 const RETRY_MS = 500;
 /** Phases before `running` that need no help. */
-const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting']);
+const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting', 'stopping']);
 /** Phases in which a guest may answer. */
 export const UP: ReadonlySet<string> = new Set(['running', 'unhealthy']);
 /** Flags for runs without a login shell. They override the user's settings, and notice a guest that has gone. */
@@ -117,7 +117,9 @@ export async function runningVm(context: Context, name: string): Promise<VmView>
   const { vm } = found;
   const wanted = vm.power === 'running' && !vm.deleting;
   if (wanted && UP.has(vm.phase)) return vm;
-  if (wanted && ON_ITS_WAY.has(vm.phase)) {
+  // Its host has not seen the start yet, or it is in the middle of a restart.
+  const isAsked = vm.status.observedGeneration < vm.generation || vm.status.observedRestarts < vm.restarts;
+  if (wanted && (ON_ITS_WAY.has(vm.phase) || (vm.phase === 'stopped' && isAsked))) {
     // A VM may never get a host, and only a terminal has a progress line.
     if (vm.phase === 'pending' && context.terminal.stderr.isTTY !== true) {
       context.tell(`waiting for vm ${name}, which is ${stateText(vm)}`);

@@ -178,6 +178,10 @@ t.test('a guest that lets nobody in', async (t) => {
     `  users.users.root.openssh.authorizedKeys.keys = [ "${KEY}" ];`,
     '',
   ]);
+  vm = makeVm({ power: 'stopped' });
+  t.match(await ssh(), { code: 7, stderr: /vm web is not running: stopping on n1\n/ });
+  vm = makeVm({ deleting: true });
+  t.match(await ssh(), { code: 7, stderr: /vm web is not running: deleting on n1\n$/ });
   vm = makeVm({ power: 'stopped', phase: 'stopped' });
   t.match(await ssh(), { code: 7, stderr: /vm web is not running: stopped.*\nhint: n3xctl vm start web --wait\n$/ });
   api.onTunnel = () => {

@@ -1,6 +1,6 @@
 /** `top`: the usage of hosts and VMs, once or live. */
 import type { Usage } from '@n3x/core/api/usage-routes';
-import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { parseDuration } from '../../arguments/duration.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { Deadline } from '../../client/deadline.ts';
@@ -49,7 +49,7 @@ export async function top(context: Context, names: readonly string[], options: T
     return { ...usage, items: usage.items.filter(({ name }) => isWanted(name)) };
   };
   const first = await measure(terminal.interrupted).catch((error: unknown) => {
-    if (!(error instanceof N3xError) || !error.message.includes('is not a route of this API')) throw error;
+    if (!isUnknownRoute(error)) throw error;
     throw new N3xError(ERROR_CODES.version, 'this n3xd is too old for top: upgrade it, or ask another host');
   });
   const isTerminal = terminal.stdout.isTTY === true && terminal.stdin.isTTY === true && !context.hidesProgress;

@@ -11,7 +11,7 @@ export function addUi(program: Command, terminal: Terminal): void {
     name: 'ui',
     description: 'open the web page of the cluster in your browser',
     examples: ['n3xctl ui', 'n3xctl ui vms/web', 'n3xctl ui --read-only --no-open --port 8420'],
-    notes: `n3xctl serves the page on 127.0.0.1 until Ctrl-C. The page has your permissions.
+    notes: `It serves the page on 127.0.0.1 until Ctrl-C. The page has your permissions.
 Each link works once. Enter prints a new one. BROWSER chooses the browser.`,
     load: async () => (await import('./open.ts')).open,
   })

@@ -11,6 +11,7 @@ import { snapshotDetails, snapshotLine, snapshotTable, snapshotTitle } from '../
 import { printable } from '../../output/table.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { followList } from '../follow-list.ts';
 import { showList } from '../listing.ts';
 import { refuseSet } from '../vm/vm-or-set.ts';
 import { volumeRef } from './reference.ts';
@@ -76,8 +77,15 @@ export async function list(context: Context, [volume]: readonly string[], flags:
     );
     return { ...answer, items };
   };
-  if (flags.follow === true) return await (await import('./snapshot-watch.ts')).watchSnapshots(context, read);
-  await showList(context, await read(), { name: ({ id }) => id, table: snapshotTable });
+  const rows = { name: ({ id }: SnapshotView) => id, table: snapshotTable };
+  if (flags.follow !== true) return await showList(context, await read(), rows);
+  await followList(context, {
+    ...rows,
+    read,
+    kinds: () => ['snapshot'],
+    line: snapshotLine,
+    gone: (one) => [{ ...one, state: 'deleted' }, `${snapshotTitle(one)}: deleted\n`],
+  });
 }
 
 /** The snapshot that the arguments `[VOLUME] SNAPSHOT` name, and that volume as the API takes it. */

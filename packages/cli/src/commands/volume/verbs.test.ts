@@ -1,18 +1,8 @@
-import { type VolumeView, volumeViewSchema } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
-import { makeVm } from '../../testing/objects.ts';
+import { makeVm, makeVolume } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
-
-function makeVolume(change: Partial<VolumeView> = {}): VolumeView {
-  return volumeViewSchema.parse({
-    ...{ uid: 'v1', name: 'data', state: 'attached', vm: 'db', formerVm: null, host: 'n1', reachable: true },
-    ...{ pool: 'default', sizeMib: 10_240, fsType: 'ext4', usedBytes: 3 * 1_048_576, writer: 7, since: 5, keep: true },
-    ...{ copiedFrom: null, move: null, moveFailure: null },
-    ...change,
-  });
-}
 
 const attached = makeVolume();
 const planned = makeVolume({

@@ -12,7 +12,7 @@ import { useRead } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import { age, box, card, choice, code, dim, fields, link, notice, tags, type View } from '../../parts/elements.ts';
 import { Log, TAIL } from '../../parts/log.ts';
-import { objectLink, PHASES, reasonOf, vmBadge } from '../../parts/objects.ts';
+import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
 import { onDemand } from '../../parts/on-demand.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
@@ -42,7 +42,7 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replac
       notice(
         PHASES[phase],
         `${name} ${phase === 'failed' ? 'has' : 'is'} ${phase}`,
-        reasonOf(status.message),
+        box('reason', status.message),
         hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
       ),
     movingTo && notice('busy', `It moves to ${movingTo}`),

@@ -36,13 +36,22 @@ export interface GuestPortContext {
   readonly vhostVsock?: string;
 }
 
+/** The guest has neither accepted nor refused. A busy one may still do so. */
+class Silence extends Error {
+  constructor() {
+    super(`no answer within ${WAY_MS / 1000} s`);
+  }
+}
+
 /** Opens a connection to a TCP port of the guest. Rejects with `N3X_UNREACHABLE`, which says why each way failed. */
 export async function openGuestPort(context: GuestPortContext, port: number): Promise<Duplex> {
   const failures: string[] = [];
+  let silent = false;
   for (const [way, open] of waysTo(context, port)) {
     try {
       return await open();
     } catch (error) {
+      silent ||= error instanceof Silence;
       failures.push(`${way}: ${describeError(error)}`);
     }
   }
@@ -51,7 +60,7 @@ export async function openGuestPort(context: GuestPortContext, port: number): Pr
   const lacksVsock = vsockCid === undefined && hypervisor !== 'stratovirt';
   const why = failures.join('; ') || 'its host knows no address of the guest';
   throw new N3xError('N3X_UNREACHABLE', `port ${port} of VM ${name} cannot be reached: ${why}`, {
-    details: { name, port, ways: failures, ...(lacksVsock ? { lacksVsock } : {}) },
+    details: { name, port, ways: failures, ...(lacksVsock && { lacksVsock }), ...(silent && { silent }) },
   });
 }
 
@@ -89,7 +98,7 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
 function dial(target: { readonly host: string; readonly port: number } | { readonly path: string }): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(target);
-    const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${WAY_MS / 1000} s`)), WAY_MS);
+    const timer = setTimeout(() => socket.destroy(new Silence()), WAY_MS);
     const failed = (error: NodeJS.ErrnoException) => {
       clearTimeout(timer);
       reject(error);
@@ -154,12 +163,12 @@ async function throughKernel(cid: number, port: number, device: string): Promise
   stream.once('close', () => child.kill());
   return await new Promise((resolve, reject) => {
     let said = '';
-    const fail = (why: string) => {
+    const fail = (why: string | Silence) => {
       clearTimeout(timer);
       stream.destroy();
-      reject(new Error(why));
+      reject(typeof why === 'string' ? new Error(why) : why);
     };
-    const timer = setTimeout(() => fail(`no answer within ${WAY_MS / 1000} s`), WAY_MS);
+    const timer = setTimeout(() => fail(new Silence()), WAY_MS);
     child.once('error', (error: NodeJS.ErrnoException) =>
       fail(error.code === 'ENOENT' ? 'socat is not in the PATH of n3xd' : describeError(error)),
     );

@@ -1,0 +1,81 @@
+import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import type { Context, StaleMark } from '../../context.ts';
+import { formatAge } from '../../output/age.ts';
+import { type Column, printable, renderTable } from '../../output/table.ts';
+import { type Work, type Workers, workOf } from '../../output/work.ts';
+import { followList } from '../follow-list.ts';
+import { type Rows, showList } from '../listing.ts';
+
+const ROWS: Rows<Work> = {
+  name: ({ kind, name }) => `${kind}/${name}`,
+  table: (items, _paint, nowMs, wide) => {
+    const columns: Column<Work>[] = [
+      { head: 'OBJECT', cell: ROWS.name },
+      { head: 'WORK', cell: ({ work }) => work },
+      { head: 'HOST', cell: ({ host }) => host ?? '-' },
+      { head: 'AGE', cell: ({ sinceMs }) => (sinceMs === null ? '-' : formatAge(sinceMs, nowMs)) },
+      { head: 'DETAIL', cell: ({ detail }) => printable(detail) },
+    ];
+    return items.length === 0 ? 'no work is under way\n' : renderTable(columns, items, wide);
+  },
+};
+
+function workLine(item: Work): string {
+  const { work, host, detail } = item;
+  return `${ROWS.name(item)}: ${work}${host === null ? '' : ` on ${host}`}${detail && `: ${printable(detail)}`}\n`;
+}
+
+/** `work list`. */
+export async function list(
+  context: Context,
+  _args: readonly string[],
+  flags: { readonly follow?: true },
+): Promise<void> {
+  const { client } = context;
+  /** Kinds that the user may not list, or that this n3xd does not know. Each refusal is audited, so it is asked once. */
+  const hidden = new Set<keyof Workers>();
+  const kinds = new Set<keyof Workers>();
+  const read = async () => {
+    const request = { deadline: context.requestDeadline(), query: context.consistency };
+    const marks: StaleMark[] = [];
+    const items = async <Item>(kind: keyof Workers, ask: () => Promise<StaleMark & { items: Item[] }>) => {
+      try {
+        if (hidden.has(kind)) return [];
+        const answer = await ask();
+        marks.push(answer);
+        kinds.add(kind);
+        return answer.items;
+      } catch (error) {
+        const isForbidden = error instanceof N3xError && error.code === ERROR_CODES.forbidden;
+        if (kind === 'vm' || !(isForbidden || isUnknownRoute(error))) throw error;
+        hidden.add(kind);
+        return [];
+      }
+    };
+    // This comes first and alone: a cluster that cannot answer is then asked only once.
+    const vms = await items('vm', () => client.call('listVms', request));
+    const [rollout, host, vmset, volume, snapshot, backup] = await Promise.all([
+      items('rollout', () => client.call('listRollouts', request)),
+      items('host', () => client.call('listHosts', request)),
+      items('vmset', () => client.call('listSets', request)),
+      items('volume', () => client.call('listVolumes', request)),
+      items('snapshot', () => client.call('listSnapshots', request)),
+      items('backup', () => client.call('listBackupJobs', request)),
+    ]);
+    const vm = vms.map((one) => ({ ...one.status, ...one }));
+    return {
+      items: workOf({ rollout, host, vmset, vm, volume, snapshot, backup }),
+      index: Math.min(...marks.map(({ index }) => index)),
+      stale: marks.some(({ stale }) => stale),
+    };
+  };
+  if (!flags.follow) return await showList(context, await read(), ROWS);
+  await followList(context, {
+    ...ROWS,
+    read,
+    // The hosts of a rollout are objects of their own.
+    kinds: () => [...kinds, ...(kinds.has('rollout') ? ['rollouthost'] : [])],
+    line: workLine,
+    gone: (item) => [{ ...item, ended: true }, `${ROWS.name(item)}: ${item.work} has ended\n`],
+  });
+}

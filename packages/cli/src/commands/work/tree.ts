@@ -1,0 +1,18 @@
+/** The verb that lists all work. */
+import type { Command } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { verbsOf } from '../verb.ts';
+
+/** Adds the noun. */
+export function addWork(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program.command('work').description('list all work that is under way'), terminal);
+  add({
+    name: 'list',
+    isDefault: true,
+    description:
+      'list the builds, starts, stops, moves, drains, rollouts, snapshots and backup jobs that are under way',
+    examples: ['n3xctl work list', 'n3xctl work list --follow -o json'],
+    notes: 'It shows the work of all projects and hosts that you may see.',
+    load: async () => (await import('./list.ts')).list,
+  }).option('-f, --follow', 'keep printing work that begins, changes or ends');
+}

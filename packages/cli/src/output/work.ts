@@ -1,0 +1,144 @@
+/** What counts as work that is under way, for `n3xctl work` and for the strip of the web page. It loads no other code. */
+import type { VmBrief } from '@n3x/core/api/brief';
+import type { RolloutView } from '@n3x/core/api/rollout-routes';
+import type { HostView } from '@n3x/core/api/schemas';
+import type { SetView } from '@n3x/core/api/set-routes';
+import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+
+/** The objects that can have work, by their kind in a watch. */
+export interface Workers {
+  rollout: RolloutView;
+  host: HostView;
+  vmset: SetView;
+  vm: Omit<VmBrief, 'vcpu' | 'memoryMib' | 'labels'>;
+  volume: VolumeView;
+  snapshot: SnapshotView;
+  backup: JobView;
+}
+
+/** One piece of work. An object has at most one. */
+export interface Work {
+  readonly kind: keyof Workers;
+  readonly name: string;
+  /** What happens to the object, in one word. */
+  readonly work: string;
+  readonly host: string | null;
+  /** How far it is or what it waits for, for people. May be empty. */
+  readonly detail: string;
+  /** When it began, in ms since 1970; null if the cluster does not record that. */
+  readonly sinceMs: number | null;
+}
+
+type Found = (Pick<Work, 'name' | 'work'> & Partial<Work>) | undefined;
+
+/** What a VM is busy with. Its phase alone does not say: a VM runs until its host has seen the stop. */
+export function vmWork({
+  deleting,
+  movingTo,
+  phase,
+  power,
+  revision,
+}: Pick<VmBrief, 'deleting' | 'movingTo' | 'phase' | 'power' | 'revision'>): string | undefined {
+  if (deleting) return 'deleting';
+  if (movingTo !== undefined) return 'moving';
+  if (phase === 'building' || phase === 'starting' || phase === 'stopping') return phase;
+  if (phase !== 'running' && phase !== 'unhealthy') return undefined;
+  if (power === 'stopped') return 'stopping';
+  return revision?.state === 'pending' ? 'updating' : undefined;
+}
+
+/** What a host is busy with. */
+export function hostWork({ membership, restarting, reachable, drain }: HostView): string | undefined {
+  if (membership !== 'voter' && membership !== 'learner') return membership === 'lost' ? undefined : membership;
+  if (restarting !== undefined) return 'restarting';
+  return reachable && drain !== undefined && drain.outcome === undefined ? 'draining' : undefined;
+}
+
+/** The number of hosts whose part in a rollout is over. */
+export function hostsThrough({ total, steps }: RolloutView): number {
+  const { building = 0, ready = 0, draining = 0, switching = 0, keeping = 0 } = steps;
+  return total - building - ready - draining - switching - keeping;
+}
+
+function ofRollout(rollout: RolloutView): Found {
+  const { name, state, steps, total, createdAtMs: sinceMs } = rollout;
+  if (state === 'planned' && steps.building) {
+    return { name, work: 'planning', detail: `${total - steps.building} of ${total}`, sinceMs };
+  }
+  if (state !== 'running' && state !== 'stopping' && state !== 'returning') return undefined;
+  return { name, work: 'rollout', detail: `${hostsThrough(rollout)} of ${total}`, sinceMs };
+}
+
+function ofHost(host: HostView): Found {
+  const { name, drain, restarting, vms } = host;
+  const work = hostWork(host);
+  if (work !== 'draining')
+    return work === undefined ? undefined : { name, work, host: name, sinceMs: restarting?.sinceMs ?? null };
+  return {
+    name,
+    work,
+    host: name,
+    detail: `${vms} VM${vms === 1 ? '' : 's'} left`,
+    sinceMs: drain?.startedAtMs ?? null,
+  };
+}
+
+function ofSet({ name, state, waitsFor: detail }: SetView): Found {
+  if (state !== 'working' && state !== 'deleting') return undefined;
+  return { name, work: state === 'working' ? 'updating' : state, detail };
+}
+
+function ofVm(vm: Workers['vm']): Found {
+  const { name, hostName: host, movingTo, phase, message, sinceMs } = vm;
+  const work = vmWork(vm);
+  if (work === undefined) return undefined;
+  // The status is about the phase.
+  if (work === phase) return { name, work, host, detail: message, sinceMs };
+  return { name, work, host, detail: work === 'moving' ? `to ${movingTo}` : '' };
+}
+
+function ofVolume({ uid: name, state, host, move, restoring, growing, sizeMib }: VolumeView): Found {
+  if (state === 'deleting') return { name, work: state, host };
+  if (state === 'lost') return undefined;
+  if (move !== null) {
+    const percent = Math.floor((100 * move.copiedBytes) / (sizeMib * 1_048_576));
+    return { name, work: 'moving', host, detail: move.problem ?? `to ${move.to}, ${percent}%` };
+  }
+  const change = restoring ?? growing;
+  return change && { name, work: restoring ? 'restoring' : 'growing', host, detail: change.problem ?? '' };
+}
+
+function ofSnapshot({ id: name, state, vm, hosts, atMs: sinceMs }: SnapshotView): Found {
+  const busy = hosts.find((one) => one.state === (state === 'pending' ? 'taking' : 'copying'));
+  if (state !== 'pending' && (state !== 'ready' || busy === undefined)) return undefined;
+  const work = state === 'pending' ? 'snapshot' : 'replicating';
+  return { name, work, host: busy?.host ?? null, detail: busy?.problem ?? `of ${vm}`, sinceMs };
+}
+
+function ofJob({ name, type, state, host, vm, creates, target, createdAtMs: sinceMs }: JobView): Found {
+  if (state !== 'waiting' && state !== 'running') return undefined;
+  const detail = `of ${creates?.name ?? vm ?? target}${state === 'waiting' ? ', queued' : ''}`;
+  return { name, work: type, host, detail, sinceMs };
+}
+
+/** All work of these objects, the largest kinds of work first. A kind that the user may not see is left out. */
+export function workOf(lists: { readonly [Kind in keyof Workers]?: readonly Workers[Kind][] | undefined }): Work[] {
+  const each = <Kind extends keyof Workers>(kind: Kind, of: (object: Workers[Kind]) => Found): Work[] =>
+    (lists[kind] ?? []).flatMap((object) => {
+      const found = of(object);
+      if (found === undefined) return [];
+      const { name, work, host = null, detail = '', sinceMs = null } = found;
+      return { kind, name, work, host, detail, sinceMs };
+    });
+  return [
+    each('rollout', ofRollout),
+    each('host', ofHost),
+    each('backup', ofJob),
+    each('vmset', ofSet),
+    each('vm', ofVm),
+    each('volume', ofVolume),
+    each('snapshot', ofSnapshot),
+  ].flat();
+}
