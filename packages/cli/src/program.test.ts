@@ -154,7 +154,7 @@ t.test('the documentation has every verb, every flag and every exit code', async
   const file = new URL('../../../docs/cli.md', import.meta.url);
   const program = commandTree();
   const [guide = ''] = readFileSync(file, 'utf8').split(/(?<=\n<!-- Generated .* -->\n)/);
-  const whole = `${guide}\n${reference(program)}\n`;
+  const whole = `${guide}\n${reference()}\n`;
   if (process.env['N3X_REWRITE'] === '1') writeFileSync(file, whole);
   t.equal(readFileSync(file, 'utf8'), whole, 'N3X_REWRITE=1 writes the reference again');
   for (const { long } of program.options) t.ok(guide.includes(`\`${long}`), `${long} is in the guide`);

@@ -1,16 +1,25 @@
 /** The reference in `docs/cli.md`, from the command tree. */
-import type { Argument, Command, Option } from 'commander';
+import { type Argument, Command, type Option } from 'commander';
+import { VM_FLAG_GROUPS, VM_FLAGS } from '../arguments/vm-flags.ts';
+import { withRules } from '../commands/rollout/tree.ts';
+import { allVerbs, type FoundVerb } from './tree.ts';
 
-/** From this number of own flags on, a verb gets a table of them. */
-const MANY_FLAGS = 12;
+const ROLLOUT_FLAGS = withRules(new Command()).options;
+/** Flags that several verbs have in common. They have one table each. */
+const SHARED = [
+  ['options of a VM', VM_FLAGS.map(({ long }) => long)],
+  ['options of a rollout', ROLLOUT_FLAGS.map(({ long = '' }) => long)],
+] as const;
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]) =>
+    `|${cells.map((cell) => ` ${cell.replaceAll('|', '\\|')} |`.replace('  |', ' |')).join('')}`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
 
 function argumentText(argument: Argument): string {
   const name = `${argument.name()}${argument.variadic ? '...' : ''}`;
   return argument.required ? `<${name}>` : `[${name}]`;
-}
-
-function cell(text: string): string {
-  return text.replaceAll('|', '\\|');
 }
 
 function flagText({ flags, mandatory }: Option): string {
@@ -18,62 +27,44 @@ function flagText({ flags, mandatory }: Option): string {
   return mandatory ? long : `[${long}]`;
 }
 
-function verbRow(path: readonly string[], command: Command): string {
-  const isLong = command.options.length >= MANY_FLAGS;
-  const flags = isLong ? ['[options]'] : command.options.map(flagText);
-  // A command to run stands behind all flags.
-  const isCommand = (argument: Argument) => argument.name() === 'command' && path.length > 1;
-  const [own, run] = [false, true].map((runs) => command.registeredArguments.filter((one) => isCommand(one) === runs));
-  const isOptional = command.usage().includes('[-- ');
-  const last = run?.length === 0 ? [] : [isOptional ? '[-- <command...>]' : '-- <command...>'];
-  const usage = ['n3xctl', ...path, ...(own ?? []).map(argumentText), ...flags, ...last].join(' ');
-  return `| \`${cell(usage)}\` | ${cell(command.description())} |`;
-}
-
-/** One table for verbs that share most of their flags. */
-function flagTable(noun: Command, verbs: readonly Command[]): string {
-  const title = `Options of ${verbs.map((verb) => `${noun.name()} ${verb.name()}`).join(' and ')}`;
-  const options = new Map(
-    verbs.toReversed().flatMap((verb) => verb.options.map((option) => [option.long, option] as const)),
+function verbRow({ path, command, work }: FoundVerb): string[] {
+  const shown = command.options.filter(
+    ({ hidden, long }) => !hidden && long !== (work?.waits ? '--wait' : '--no-wait'),
   );
-  const groups = new Map<string, Option[]>();
-  for (const option of options.values()) {
-    const group = (option.helpGroupHeading ?? 'Options:').replace(/:$/, '');
-    groups.set(group, [...(groups.get(group) ?? []), option]);
-  }
-  const lines = [...groups].flatMap(([group, own]) => [
-    `| **${group}** | |`,
-    ...own.map(({ flags, description }) => `| \`${cell(flags)}\` | ${cell(description)} |`),
+  const [title, shared] =
+    SHARED.find(([, longs]) => longs.every((long) => shown.some((one) => one.long === long))) ?? [];
+  const flags = shown.filter(({ long = '' }) => !shared?.includes(long)).map(flagText);
+  // A command to run stands behind all flags.
+  const isCommand = (argument: Argument) => argument.name() === 'command' && path.includes(' ');
+  const own = command.registeredArguments.filter((one) => !isCommand(one)).map(argumentText);
+  const run = command.usage().includes('[-- ') ? '[-- <command...>]' : '-- <command...>';
+  const last = command.registeredArguments.some(isCommand) ? [run] : [];
+  const more = title === undefined ? '' : ` and the [${title}](#${title.toLowerCase().replaceAll(' ', '-')})`;
+  return [`\`${['n3xctl', path, ...own, ...flags, ...last].join(' ')}\`${more}`, command.description()];
+}
+
+function vmTable(): string {
+  const rows = Object.entries(VM_FLAG_GROUPS).flatMap(([heading, flags]) => [
+    ...(heading === 'Options:' ? [] : [[`**${heading.slice(0, -1)}**`, '', '']]),
+    ...flags.map(({ usage, long, help, form, removes: [word] }) => [
+      `\`${usage}\``,
+      `${help}${form.choices ? `. One of ${form.choices.join(', ')}` : ''}${form.repeats ? ' (repeatable)' : ''}`,
+      word === undefined ? '' : `\`${usage === long ? long.replace('--', '--no-') : word}\``,
+    ]),
   ]);
-  return [`#### ${title}`, '', '| option | |', '|---|---|', ...lines].join('\n');
+  return table(['option', '', 'removed by'], rows);
 }
 
-function visible(command: Command): readonly Command[] {
-  return command.commands.filter((one) => !one.name().startsWith('__'));
-}
-
-/** Every verb of a noun, with those below them. */
-function rows(path: readonly string[], noun: Command): string[] {
-  return visible(noun).flatMap((verb) => {
-    const own = [...path, verb.name()];
-    return [verbRow(own, verb), ...rows(own, verb)];
-  });
-}
-
-/** Every verb by noun, and the flags of the verbs that have many. */
-export function reference(program: Command): string {
-  const nouns = visible(program).filter(({ commands }) => commands.length > 0);
-  const others = visible(program).filter(({ commands }) => commands.length === 0);
-  const table = (lines: readonly string[]) => ['| command | |', '|---|---|', ...lines].join('\n');
-  const sections = nouns.flatMap((noun) => {
-    const long = visible(noun).filter(({ options }) => options.length >= MANY_FLAGS);
-    // A noun with flags or arguments is a verb too.
-    const own = noun.options.length + noun.registeredArguments.length > 0 ? [verbRow([noun.name()], noun)] : [];
-    return [
-      `### ${noun.name()}\n\n${table([...own, ...rows([noun.name()], noun)])}`,
-      ...(long.length === 0 ? [] : [flagTable(noun, long)]),
-    ];
-  });
-  const last = `### Other commands\n\n${table(others.map((verb) => verbRow([verb.name()], verb)))}`;
-  return [...sections, last].join('\n\n');
+/** Every verb by noun, and the flags that verbs share. */
+export function reference(): string {
+  const verbs = allVerbs();
+  const nounOf = ({ path, command }: FoundVerb) =>
+    path.includes(' ') || command.commands.length > 0 ? path.replace(/ .*/, '') : 'Other commands';
+  const nouns = [...Map.groupBy(verbs, nounOf)].sort(([a], [b]) => Number(a.includes(' ')) - Number(b.includes(' ')));
+  const rollout = ROLLOUT_FLAGS.map(({ flags, description }) => [`\`${flags}\``, description]);
+  return [
+    ...nouns.map(([noun, own]) => `### ${noun}\n\n${table(['command', ''], own.map(verbRow))}`),
+    `### Options of a VM\n\n${vmTable()}`,
+    `### Options of a rollout\n\n${table(['option', ''], rollout)}`,
+  ].join('\n\n');
 }
