@@ -18,6 +18,7 @@ import { addNetworks } from './network/tree.ts';
 import { addPolicies } from './policy/tree.ts';
 import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
+import { addWork } from './running-work/tree.ts';
 import { addSecrets } from './secret/tree.ts';
 import { addTokens } from './token/tree.ts';
 import { addTop } from './top/tree.ts';
@@ -26,7 +27,6 @@ import { addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 import { addWhatif } from './whatif/tree.ts';
-import { addWork } from './work/tree.ts';
 
 const NOUNS = [
   ...[
