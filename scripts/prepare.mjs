@@ -26,7 +26,7 @@ const read = (path) => JSON.parse(fs.readFileSync(path, 'utf8'));
 /** Installs the packages of the lockfile, unless the setup has done that. */
 function install() {
   if (fs.existsSync(join(ROOT, 'node_modules/.pnpm'))) return;
-  const env = { ...process.env, CI: 'true', npm_config_global: 'false' };
+  const env = { ...process.env, CI: 'true', npm_config_global: 'false', npm_config_location: 'project' };
   const args = ['-y', 'pnpm@12', 'install', '--frozen-lockfile', '--ignore-scripts'];
   execFileSync('npx', args, { cwd: ROOT, env, stdio: ['ignore', 2, 2] });
 }
@@ -73,7 +73,9 @@ async function pack() {
   await bundle();
   for (const name of LOADED) ship(name, MANIFEST);
   // npm warns about a package with a `prepare` script, although it runs none from a tarball.
-  const { scripts, workspaces, devDependencies, ...manifest } = read(MANIFEST);
+  // All else stays: after a failure npm runs no `postpack`, and the clone must still work.
+  const manifest = read(MANIFEST);
+  delete manifest.scripts.prepare;
   fs.renameSync(MANIFEST, SAVED);
   fs.writeFileSync(MANIFEST, `${JSON.stringify(manifest, null, 2)}\n`);
 }
@@ -88,8 +90,8 @@ function restore() {
  * clone where npm is about to unpack the package, which would be deleted with the clone.
  */
 function replaceLinkToClone() {
-  const { npm_config_global: isGlobal, npm_config_global_prefix: prefix } = process.env;
-  if (isGlobal !== 'true' || prefix === undefined) return;
+  const { npm_config_global: isGlobal, npm_config_location: location, npm_config_global_prefix: prefix } = process.env;
+  if ((isGlobal !== 'true' && location !== 'global') || prefix === undefined) return;
   const installed = join(prefix, 'lib/node_modules/n3x');
   if (!fs.existsSync(installed) || fs.realpathSync(installed) !== ROOT) return;
   fs.unlinkSync(installed);

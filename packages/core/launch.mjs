@@ -27,6 +27,16 @@ function catchUp() {
     parts.promise = new this((resolve, reject) => Object.assign(parts, { resolve, reject }));
     return parts;
   };
+  Map.groupBy ??= (items, keyOf) => {
+    const groups = new Map();
+    for (const [at, item] of [...items].entries()) {
+      const key = keyOf(item, at);
+      if (!groups.has(key)) groups.set(key, []);
+      groups.get(key).push(item);
+    }
+    return groups;
+  };
+  Object.groupBy ??= (items, keyOf) => Object.setPrototypeOf(Object.fromEntries(Map.groupBy(items, keyOf)), null);
 }
 
 /**

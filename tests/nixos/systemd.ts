@@ -65,7 +65,7 @@ export function runJobs(job: 'stop' | 'start' | 'restart' | 'reload', units: Ite
   });
 }
 
-/** A command to systemd that ends before this returns. */
-export function tell(...command: string[]): void {
-  spawnSync('systemctl', [`--${SCOPE}`, ...command], { stdio: ['ignore', 'inherit', 'inherit'] });
+/** A command to systemd that ends before this returns. Returns whether it succeeded. */
+export function tell(...command: string[]): boolean {
+  return spawnSync('systemctl', [`--${SCOPE}`, ...command], { stdio: ['ignore', 'inherit', 'inherit'] }).status === 0;
 }

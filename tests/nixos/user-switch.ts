@@ -8,7 +8,8 @@ const changes = new UnitChanges(false);
 changes.collect(process.env['TOPLEVEL'] ?? '', activeUnits(), process.env['OLD_TOPLEVEL']);
 const failures = runJobs('stop', changes.stop);
 tell('reset-failed');
-tell('daemon-reload');
+// The real program ends too when it cannot reach the user's manager.
+if (!tell('daemon-reload')) process.exit(1);
 for (const job of ['reload', 'restart', 'start'] as const) {
   failures.push(...runJobs(job, changes[job].units));
   changes[job].done();

@@ -29,11 +29,13 @@ t.test('a bundle finds what an old Node lacks', async (t) => {
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await mkdir(join(directory, 'dist'));
   await mkdir(join(directory, 'src'));
-  const program =
-    'const { promise, resolve } = Promise.withResolvers();\nresolve("it runs");\nconsole.log(await promise);\n';
+  // The type checker allows ES2024, of which Node 20 lacks these.
+  const program = `const { promise, resolve } = Promise.withResolvers();
+    resolve([[...Map.groupBy(new Set([1, 2, 3]), (n) => n % 2)], Object.groupBy('ab', (_, at) => at)]);
+    console.log(JSON.stringify(await promise));`;
   await writeFile(join(directory, 'dist/x.mjs'), program);
   const launch = new URL(`file://${ROOT}/packages/core/launch.mjs`);
-  const script = `delete Promise.withResolvers; const { launch } = await import('${launch}'); await launch(new URL('file://${directory}/'), 'x');`;
+  const script = `delete Promise.withResolvers; delete Map.groupBy; delete Object.groupBy; const { launch } = await import('${launch}'); await launch(new URL('file://${directory}/'), 'x');`;
   const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', script]);
-  t.equal(stdout, 'it runs\n');
+  t.equal(stdout, '[[[1,[1,3]],[0,[2]]],{"0":["a"],"1":["b"]}]\n');
 });

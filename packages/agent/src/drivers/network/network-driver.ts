@@ -135,6 +135,9 @@ export class NetworkDriver implements NetworkPort {
   async #look(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
     const wanted = this.#wanted;
     if (wanted === undefined) return undefined;
+    // Before anything can fail, so that a failed look is repeated.
+    this.#timer ??= setInterval(() => void this.#watch(), LOOK_MS).unref();
+    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
     // Read first, so that a link which comes meanwhile leads to another look.
     this.#links = await linkNames(wanted);
     const observed = await this.#apply(wanted);
@@ -143,7 +146,7 @@ export class NetworkDriver implements NetworkPort {
     if (wanted.networks.length === 0 && this.#options.trunk === undefined) {
       clearInterval(this.#timer);
       this.#timer = undefined;
-    } else this.#timer ??= setInterval(() => void this.#watch(), LOOK_MS).unref();
+    }
     return { observed, facts: this.#facts };
   }
 

@@ -144,7 +144,12 @@ read_activation() {
       *'stopping the following units'* | *'activating the configuration...') [ $stage = complete ] || stage=begun ;;
       *'restarting sysinit-reactivation.target') stage=complete fatal= ;;
       'warning: the following units failed'*) explained=yes ;;
-      *'Failed to run activate script' | 'Failed to '*' user unit '* | 'warning: user activation '*) failure ;;
+      *'Failed to run activate script' | 'Failed to '*' user unit '*) failure ;;
+      # The switch cannot reach a user whose manager had failed before.
+      'warning: user activation for '*)
+        user=${line#* for }
+        if grep -qxF "user@$(id -u -- "${user% failed}" 2>/dev/null).service" "$here/failed"; then explained=yes; else failure; fi
+        ;;
       'Failed to start '* | 'Failed to stop '* | 'Failed to restart '* | 'Failed to reload '*)
         unit=${line#Failed to * }
         unit=${unit%%: *}

@@ -1,5 +1,5 @@
 /** Switches that are not kept. The lines of output are those of NixOS's switch-to-configuration. */
-import { appendFile, chmod, rm } from 'node:fs/promises';
+import { appendFile, chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RolloutSpec } from '@n3x/core/model/rollout';
 import t from 'tap';
@@ -59,6 +59,12 @@ for (const [what, misdeed, reason] of SWITCHES) {
     t.match(await verdict(host, misdeed), reason);
   });
 }
+
+t.test('a user whose manager had failed before does not count', { buffered: true }, async (t) => {
+  await using host = await TestNixos.create();
+  await writeFile(join(host.directory, 'states', 'user@0.service'), 'failed\n');
+  t.equal(await verdict(host, `${NO_FAILED_UNIT}; ${says('warning: user activation for root failed')}`), '');
+});
 
 t.test('a change that an older n3xd began is judged without the help of its script', { buffered: true }, async (t) => {
   for (const [misdeed, reason] of [
