@@ -57,6 +57,7 @@ function program(name: string, args: readonly string[]) {
 
 t.test('the programs start', async (t) => {
   t.match((await program('n3xctl', ['--help'])).stdout, /Usage: n3xctl/);
+  t.equal((await program('n3x-sim', ['--version'])).stdout, `${version}\n`);
   t.match((await program('n3x-sim', ['list'])).stdout, /planted bugs/);
 });
 

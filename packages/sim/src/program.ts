@@ -6,6 +6,7 @@
 import { buffer } from 'node:stream/consumers';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { Command, CommanderError } from 'commander';
+import manifest from '../package.json' with { type: 'json' };
 import { runExplain } from './commands/explain.ts';
 import { type ExploreFlags, runExplore, withExploreFlags } from './commands/explore.ts';
 import { caseOf, type GivenCase, type OneRunFlags, withOneRunFlags, withRunFlags } from './commands/flags.ts';
@@ -32,6 +33,7 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
   let code: number = EXIT.passed;
   const program = new Command('n3x-sim')
     .description('runs n3x clusters in virtual time, with faults drawn from a seed')
+    .version(manifest.version)
     .addHelpText(
       'after',
       '\nExit codes: 0 passed, 1 a rule was violated or a planted bug was missed, 2 wrong usage, 3 the simulator failed.\nMore in docs/simulation.md.',
