@@ -193,6 +193,8 @@ export function fillTemplate(template: Template, input: FlakeInput): string | un
     ...paths.map((path, at) => `install -D -m ${path.startsWith('bin/') ? 555 : 444} $file${at}Path $out/${path}`),
     `ln -s $template $out/${TEMPLATE_LINK}`,
     `ln -s $guestSystem $out/${SYSTEM_LINK}`,
+    // Bash replaces itself with a last program. `ln` closes its output before it ends, and Nix then kills the builder.
+    'exit',
   ];
   const settings = settingsDisk(guestFiles(inlineOf(input), input.allocation));
   return `# Written by n3x for the microVM ${input.name}. Changes here are lost at its next build.

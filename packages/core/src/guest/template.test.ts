@@ -86,6 +86,10 @@ t.test('a VM may be named like a placeholder', async (t) => {
   t.match(run, `-name a${P.vcpu} -m 512M -smp 1 `);
 });
 
+t.test('the shell that builds a runner ends last, so that Nix does not kill it', async (t) => {
+  t.match(fillTemplate(template(), testGuest('web')), /args = \[ "-euc" ".*\\nexit" \];/);
+});
+
 t.test('a template of an unknown form is not filled', async (t) => {
   const guest = testGuest('web');
   t.type(fillTemplate(template(), guest), 'string');
