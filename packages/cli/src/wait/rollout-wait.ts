@@ -107,5 +107,5 @@ export function rolloutFailure(first: RolloutDetail['state'], last: RolloutDetai
   const count = bad.length === 1 ? '1 host' : `${bad.length} hosts`;
   if (wasAborted) return fail(`is over, and ${count} did not go back`);
   const isIll = bad.some(({ ill }) => ill === true);
-  return fail(`is over, and ${count} did not ${isIll ? 'stay well with' : 'take'} the new system`);
+  return fail(`is over, and ${count} did not ${isIll ? 'stay healthy with' : 'take'} the new system`);
 }

@@ -126,7 +126,7 @@ export const ROLLOUT_ROUTES = {
     method: 'GET',
     path: '/v1/rollouts/:name/hosts/:host/log',
     tag: 'rollouts',
-    summary: 'Read what a rollout did on a host: the build, the switch, the checks, and the way back',
+    summary: 'Read what a rollout did on a host: the build, the switch, the checks, and a rollback',
     description: "With `follow`, the answer ends when the host's part is over, or when its n3xd restarts.",
     changes: false,
     access: { action: 'read', resource: 'rollout', verb: 'logs' },

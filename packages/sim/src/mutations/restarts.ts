@@ -42,12 +42,8 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'illness-by-the-wall-clock', summary: 'the wall clock tells how long a guest is unhealthy', ...COMMON },
     rewrites: [
       {
-        find: 'this.#agent.observed(input.vms, this.#nowMs);',
-        replace: 'this.#agent.observed(input.vms, this.#wallMs);',
-      },
-      {
-        find: 'this.#agent.driverDone(input.token, input.outcome, this.#nowMs);',
-        replace: 'this.#agent.driverDone(input.token, input.outcome, this.#wallMs);',
+        find: 'worker.handle(input, this.#nowMs);',
+        replace: 'worker.handle(input, worker === this.#vms ? this.#wallMs : this.#nowMs);',
       },
       {
         find: '      nowMs,\n      bootMs: lease.nowMs,',

@@ -166,7 +166,7 @@ export function RolloutPage({ name }: { name: string }): View {
           id: (one) => one.hostId,
           columns: [
             { head: 'Host', cell: (one) => objectLink('host', one.host) },
-            { head: 'Step', cell: (one) => (one.ill ? badge('bad', 'not well') : badge(STEPS[one.step], one.step)) },
+            { head: 'Step', cell: (one) => (one.ill ? badge('bad', 'unhealthy') : badge(STEPS[one.step], one.step)) },
             { head: 'Since', cell: (one) => age(one.sinceMs) },
             { head: 'Way', cell: (one) => one.way },
             { head: 'Details', look: 'prose', cell: (one) => [one.waitsFor || one.message, box('dim', one.changes)] },

@@ -56,7 +56,7 @@ export async function checkHost(
     }
     if (problem !== undefined && problem !== told) {
       told = problem;
-      await tell(host, createdIndex, `not well yet: ${problem}`);
+      await tell(host, createdIndex, `not healthy yet: ${problem}`);
       // The guard leaves the reason as it is.
       if ((await record.decision()) === 'open')
         await record.write('reason', `the checks did not pass in time: ${problem}`);

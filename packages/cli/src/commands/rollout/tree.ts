@@ -57,7 +57,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     .option('-f, --follow', 'print each change until the rollout is over');
   add({
     name: 'logs',
-    description: 'print what a rollout did on a host: the build, the switch, the checks, and the way back',
+    description: 'print what a rollout did on a host: the build, the switch, the checks, and a rollback',
     examples: ['n3xctl rollout logs n2 -f', 'n3xctl rollout logs r42 n2 --lines 50'],
     notes: 'With -f it goes on while the host or its n3xd restarts, and ends when the host is through.',
     load: async () => (await import('./logs.ts')).logs,
@@ -108,9 +108,9 @@ export function withRules(command: Command): Command {
     .addOption(repeated('--select <label>', 'only hosts with this label: KEY=VALUE'))
     .option('--canary <n>', 'how many hosts go first (default: 1 of 3 or more hosts)')
     .option('--max-unavailable <hosts>', 'how many hosts may be away at the same time, like 2 or 25% (default: 1)')
-    .option('--soak <duration>', 'how long an updated host must stay well before others follow (default: 30s)')
+    .option('--soak <duration>', 'how long an updated host must stay healthy before others follow (default: 30s)')
     .addOption(repeated('--health <check>', 'unit:NAME, http://HOST/PATH or command:PROGRAM [ARGUMENT...]'))
-    .option('--host-timeout <duration>', 'a host that is not well after this time goes back (default: 10m)')
+    .option('--host-timeout <duration>', 'a host that is not healthy after this time goes back (default: 10m)')
     .option('--drain <duration>', 'how long VMs may take to leave a host that reboots; 0 keeps them (default: 10m)')
     .addOption(new Option('--offline <mode>', 'skip unreachable hosts, or wait for them').choices(OFFLINE_MODES))
     .option('--retry', 'also switch hosts to a system that they have gone back from before')

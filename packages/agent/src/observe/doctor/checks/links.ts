@@ -38,7 +38,7 @@ const peerPort: Check = async (survey) => {
   const { running, token } = survey.subject;
   const found = await compared(survey, (peers) =>
     running === undefined
-      ? [ok(`this host reaches ${names(peers)}; the way back needs a running n3xd`)]
+      ? [ok(`this host reaches ${names(peers)}; a check of the reverse direction needs a running n3xd`)]
       : [ok(`connections to and from ${names(peers)} work`)],
   );
   const { peers } = await survey.peers();
