@@ -59,6 +59,7 @@ export class Context {
   #client: ApiClient | undefined;
   #lastTrace: string | undefined;
   #chosen: Target | undefined;
+  #restartedAtMs: number | undefined;
 
   /** Throws `UsageError` for a wrong `--timeout` or `--project`. */
   constructor(terminal: Terminal, options: GlobalOptions) {
@@ -178,7 +179,12 @@ export class Context {
   /** What `--timeout` says, counted from the start of the program; `otherwiseMs` from now where it says nothing. */
   deadline(otherwiseMs: number): Deadline {
     if (this.timeoutMs === undefined) return new Deadline(otherwiseMs);
-    return new Deadline(this.timeoutMs, this.terminal.startedAtMs);
+    return new Deadline(this.timeoutMs, this.#restartedAtMs ?? this.terminal.startedAtMs);
+  }
+
+  /** Lets `--timeout` count from now, because the user has just answered a question. */
+  restartClock(): void {
+    this.#restartedAtMs = performance.now();
   }
 
   /** How fresh reads must be. */

@@ -40,6 +40,8 @@ t.test('what may stand at the cursor', async (t) => {
     ['vm create a --hypervisor=c', ['--hypervisor=cloud-hypervisor', '--hypervisor=crosvm']],
     // bash makes three words of it.
     ['vm create a --hypervisor = c', ['cloud-hypervisor', 'crosvm']],
+    ['vm update --label a = b --forward 80 : 80 wo', ['worker', 'workers']],
+    ['apply --file ', [':file']],
     ['vm list -o y', ['yaml']],
     ['vm show wo', ['worker', 'workers']],
     ['vm start web wo', ['worker', 'workers']],
@@ -89,7 +91,7 @@ const SCRIPTS: Readonly<Record<(typeof SHELLS)[number], string>> = {
   bash: `
     source <(n3xctl completion bash)
     try() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _n3xctl; echo "\${COMPREPLY[*]}"; }
-    try n3xctl vm show wo
+    try n3xctl vm show '"wo'
     try n3xctl vm create a --hyp
     try n3xctl vm migrate web --to ''`,
   // The completion system works in a line editor only: its last step is replaced, which would show the words.

@@ -50,7 +50,7 @@ function acceptUsualFlags(verb: Command): void {
   if (!DECLARED.has(verb)) return;
   const has = (flags: string) => verb.options.some((option) => option.flags.endsWith(flags));
   if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
-  if (DECLARED.get(verb)?.destructive && !has('--yes')) acceptFlag(verb, '-y, --yes');
+  if ((DECLARED.get(verb)?.destructive || verb.name() === 'delete') && !has('--yes')) acceptFlag(verb, '-y, --yes');
   // A command to run may have such a flag itself.
   if (verb.registeredArguments.every((one) => one.name() !== 'command')) acceptFlag(verb, '--json', 'output', 'json');
 }

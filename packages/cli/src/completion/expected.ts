@@ -71,7 +71,9 @@ function plain(words: readonly string[] | undefined): Candidate[] {
 }
 
 function valuesOf(option: Option): Pick<Expected, 'candidates' | 'source'> {
-  const source = OWN_NAMES.has(option.long ?? '') ? undefined : SOURCES[/<([\w-]+)>/.exec(option.flags)?.[1] ?? ''];
+  const source = OWN_NAMES.has(option.long ?? '')
+    ? undefined
+    : SOURCES[/<([\w-]+)(?:\.\.\.)?>/.exec(option.flags)?.[1] ?? ''];
   return { candidates: plain(option.argChoices), ...(source === undefined ? {} : { source }) };
 }
 
@@ -126,10 +128,18 @@ function placeAfter(program: Command, words: readonly string[]): Place {
   return { command, position, pending, isLiteral, globals };
 }
 
+/** bash makes a word of each `=` and `:`, as in `--flag=value` or `80:80`. One at the end is dropped. */
+function rejoined(words: readonly string[]): string[] {
+  const text = words
+    .join('\0')
+    .replace(/\0[=:]+$/, '')
+    .replace(/\0([=:]+)\0/g, '$1');
+  return words.length === 0 ? [] : text.split('\0');
+}
+
 /** What may stand in place of the last of `words`, which are those after the name of the program. */
 export function expectedAt(program: Command, words: readonly string[]): Expected {
-  // bash makes a word of the = in --flag=value.
-  const before = words.slice(0, -1).filter((word) => word !== '=');
+  const before = rejoined(words.slice(0, -1));
   const current = words.at(-1) ?? '';
   const { command, position, pending, isLiteral, globals } = placeAfter(program, before);
   if (pending !== undefined) return { ...valuesOf(pending), prefix: '', globals };

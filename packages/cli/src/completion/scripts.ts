@@ -10,6 +10,10 @@ _n3xctl() {
   local line current=\${COMP_WORDS[COMP_CWORD]}
   # bash takes the = of --flag=value for a word.
   [[ $current == '=' ]] && current=''
+  # It also leaves quotes and ~ as they were typed.
+  local words=("\${COMP_WORDS[@]:1:COMP_CWORD}")
+  words=("\${words[@]//[\\"\\']/}")
+  words=("\${words[@]/#\\~\\//$HOME/}")
   COMPREPLY=()
   while IFS= read -r line; do
     case $line in
@@ -17,7 +21,7 @@ _n3xctl() {
       :directory) compopt -o filenames; mapfile -t COMPREPLY < <(compgen -d -- "$current") ;;
       *) COMPREPLY+=("\${line%%$'\\t'*}") ;;
     esac
-  done < <(n3xctl __complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+  done < <(n3xctl __complete -- "\${words[@]}" 2>/dev/null)
 }
 complete -F _n3xctl n3xctl
 `;

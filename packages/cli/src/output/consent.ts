@@ -1,24 +1,34 @@
 /** Asks before something that cannot be taken back. */
 import { createInterface } from 'node:readline/promises';
 import { UsageError } from '../arguments/usage-error.ts';
-import type { Terminal } from './terminal.ts';
+import type { Context } from '../context.ts';
+import { Interrupted } from './error-report.ts';
 
 /**
  * Resolves when the user agrees: immediately with `yes`, else after the user typed `name` at a terminal.
  * Throws `UsageError` when not, or when nobody can be asked; then nothing was changed.
+ * Time limits that are made afterwards count from the answer.
  */
-export async function agree(terminal: Terminal, warning: string, name: string, yes: boolean): Promise<void> {
+export async function agree(context: Context, warning: string, name: string, yes: boolean): Promise<void> {
   if (yes) return;
-  const { stdin, stderr, interrupted } = terminal;
+  const { stdin, stderr, interrupted } = context.terminal;
   if (stdin.isTTY !== true) {
     throw new UsageError(`nothing was changed: ${warning}`, 'to confirm without a terminal, add --yes');
   }
   stderr.write(`${warning}\n`);
   const asking = createInterface({ input: stdin, output: stderr });
-  // Ctrl-C and Ctrl-D end the question without an answer, which is a no.
-  const gone = new Promise<string>((resolve) => asking.once('close', () => resolve('')));
-  const answer = asking.question(`Type ${name} to continue: `, { signal: interrupted }).catch(() => '');
+  // Ctrl-D ends the question without an answer, which is a no. While it asks, Ctrl-C sends no signal.
+  let isInterrupted = false;
+  asking.once('SIGINT', () => {
+    isInterrupted = true;
+    asking.close();
+  });
+  const gone = new Promise<undefined>((resolve) => asking.once('close', () => resolve(undefined)));
+  const answer = asking.question(`Type ${name} to continue: `, { signal: interrupted }).catch(() => undefined);
   const said = await Promise.race([answer, gone]);
   asking.close();
-  if (said.trim() !== name) throw new UsageError(`nothing was changed: you did not type ${name}`);
+  if (said === undefined) stderr.write('\n');
+  if (isInterrupted) throw new Interrupted('nothing was changed', `run it again, and type ${name}`);
+  if (said?.trim() !== name) throw new UsageError(`nothing was changed: you did not type ${name}`);
+  context.restartClock();
 }

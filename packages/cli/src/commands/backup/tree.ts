@@ -1,7 +1,8 @@
 /** The verbs of backups, and the two verbs of VMs that make and read files. */
+
 import type { Command } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, repeated, verbsOf } from '../verb.ts';
+import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 
 const TARGET = ['--target <name>', 'the backup target, if there are several'] as const;
 const ALL = ['-A, --all-projects', 'list all projects'] as const;
@@ -156,7 +157,8 @@ export function addBackups(program: Command, terminal: Terminal): void {
     load: async () => (await import('./verbs.ts')).remove,
   })
     .argument('<id>', 'id of the backup')
-    .option(...TARGET);
+    .option(...TARGET)
+    .option(...YES);
   const addToJobs = verbsOf(noun.command('job').alias('jobs').description('list the jobs'), terminal);
   addToJobs({
     name: 'list',

@@ -1,10 +1,12 @@
 /** The verbs that make, list and read backups. */
+
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { vmNameIn } from '../../arguments/project-name.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { backupTable, jobLine } from '../../output/backup-text.ts';
+import { agree } from '../../output/consent.ts';
 import { showList } from '../listing.ts';
 import { patiently, projectQuery, waitForJob } from './jobs.ts';
 
@@ -15,6 +17,7 @@ export interface Flags extends Partial<Record<'target' | 'as' | 'to' | 'pool', s
   readonly quiesce?: true;
   readonly full?: true;
   readonly force?: true;
+  readonly yes?: true;
   readonly allProjects?: true;
 }
 
@@ -85,7 +88,10 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
 }
 
 /** `backup delete ID`. */
-export function remove(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+export async function remove(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  const [id = ''] = args;
+  // Scripts of earlier releases have no --yes here.
+  await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
   return run(context, flags, () =>
     context.client.call('deleteBackup', { ...patiently(context), body: chosen(context, args, flags) }),
   );

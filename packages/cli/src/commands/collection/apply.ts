@@ -3,7 +3,7 @@ import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { Deadline } from '../../client/deadline.ts';
-import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { planSummary, planText } from '../../output/plan-text.ts';
@@ -80,15 +80,10 @@ async function confirm(context: Context, plan: PlanView, files: Files): Promise<
   );
   if (interrupted.length === 0) return;
   if (files.objects.length === 0) {
-    return await agree(context.terminal, `this deletes everything in collection ${plan.collection}`, 'yes', false);
+    return await agree(context, `this deletes everything in collection ${plan.collection}`, 'yes', false);
   }
   const count = `${interrupted.length} object${interrupted.length === 1 ? '' : 's'}`;
-  await agree(
-    context.terminal,
-    `This restarts, stops or deletes ${count}.`,
-    'yes',
-    context.terminal.stdin.isTTY !== true,
-  );
+  await agree(context, `This restarts, stops or deletes ${count}.`, 'yes', context.terminal.stdin.isTTY !== true);
 }
 
 /** `apply -f PATH`. */
@@ -104,8 +99,7 @@ export async function apply(context: Context, _args: readonly string[], options:
     throw new N3xError(ERROR_CODES.conflict, message);
   }
   if (options.yes !== true && options.plan === undefined) await confirm(context, plan, files);
-  // The time limit begins again, because the user may have read the plan for long.
-  const deadline = new Deadline(context.timeoutMs ?? REQUEST_TIMEOUT_MS);
+  const deadline = context.requestDeadline();
   const body = { ...request.body, plan: plan.id };
   const answer = await context.client.call('applyCollection', { ...request, body, deadline });
   await context.show({ plan, ...answer }, { names: differing(plan), text: () => `${planSummary(plan, true)}\n` });

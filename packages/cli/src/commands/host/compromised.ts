@@ -53,7 +53,7 @@ function clientAvoiding(context: Context, name: string): ApiClient {
 /** `host delete NAME --compromised`. It sends no request after the removal, which may revoke the caller's key. */
 export async function removeCompromised(context: Context, name: string, yes: boolean): Promise<void> {
   const warning = `This removes host ${name} permanently, with the disks of its VMs. It revokes all unused join tokens, and every key that was made or used on ${name}, perhaps also yours.`;
-  await agree(context.terminal, warning, name, yes);
+  await agree(context, warning, name, yes);
   const answer = await clientAvoiding(context, name).call('removeHost', {
     deadline: context.requestDeadline(),
     params: { name },

@@ -128,7 +128,7 @@ async function cleanLeft(
 ): Promise<void> {
   const list = what.map((one) => `${printable(one)}\n`).join('');
   if (dryRun === true) return context.show({ host: name, wouldClean: what }, { names: [...what], text: () => list });
-  await agree(context.terminal, `${list}These are deleted with their data.`, name, yes === true);
+  await agree(context, `${list}These are deleted with their data.`, name, yes === true);
   const answer = await context.client.call('cleanOrphans', {
     ...{ deadline: context.deadline(CLEAN_TIMEOUT_MS), params: { name }, body: { all: false, left: [...what] } },
   });
@@ -156,7 +156,7 @@ export async function clean(context: Context, args: readonly string[], options: 
     const text = () => (goes.length === 0 ? `host ${name}: nothing to clean\n` : table(goes));
     return context.show({ host: name, wouldClean: goes }, { names: goes.map(({ what }) => what), text });
   }
-  await agree(context.terminal, `${table(goes)}These are deleted with their contents.`, name, options.yes === true);
+  await agree(context, `${table(goes)}These are deleted with their contents.`, name, options.yes === true);
   const answer = await context.client.call('cleanOrphans', {
     deadline: context.deadline(CLEAN_TIMEOUT_MS),
     params: { name },

@@ -24,7 +24,7 @@ export async function remove(
     return options.wait ? await waitUntilGone(context, 'host', name) : undefined;
   }
   const force = options.force === true;
-  if (options.yes !== true) await agree(context.terminal, await warning(context, name, force), name, false);
+  if (options.yes !== true) await agree(context, await warning(context, name, force), name, false);
   const answer = await context.client.call('removeHost', {
     deadline: context.requestDeadline(),
     params: { name },

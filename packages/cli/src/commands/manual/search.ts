@@ -108,8 +108,11 @@ export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
       const isInHeading = headings[id]?.includes(phrase) === true;
       return (PART_WEIGHTS[places[id]?.page.part ?? ''] ?? 1) * (isInHeading ? PHRASE_WEIGHT : 1);
     };
-    let results = index.search(query, { boostDocument, combineWith: 'AND' });
-    if (results.length === 0) results = index.search(query, { boostDocument, fuzzy: 0.2 });
+    // A flag must stand in the text with its dashes.
+    const flags = query.match(/(?<!\S)--[\w-]+/g) ?? [];
+    const filter = ({ id }: { id: number }) => flags.every((flag) => places[id]?.section.text.includes(flag));
+    let results = index.search(query, { boostDocument, filter, combineWith: 'AND' });
+    if (results.length === 0) results = index.search(query, { boostDocument, filter, fuzzy: 0.2 });
     const hits: Hit[] = [];
     for (const { id, terms } of results) {
       const place = places[id];

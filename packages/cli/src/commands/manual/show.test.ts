@@ -44,3 +44,9 @@ t.test('on a terminal, a page opens in the browser, unless that fails or is unwa
   const failing = startCli(['manual', 'alerts'], { env: { BROWSER: `${browser}.none` }, stdoutIsTerminal: true });
   await until(() => failing.output().stdout.includes('# Alerts'));
 });
+
+t.test('a flag is searched with its dashes', async (t) => {
+  const { items } = JSON.parse((await manual('--yes', '-o', 'json')).stdout);
+  t.ok(items.length > 0);
+  for (const { path } of items) t.match((await manual(path)).stdout, '--yes', path);
+});

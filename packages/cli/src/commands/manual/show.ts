@@ -15,9 +15,6 @@ export interface ManualFlags {
   readonly open: boolean;
 }
 
-/** The exit code of a shell that has not found its command. */
-const NO_COMMAND = 127;
-
 async function loadPages(): Promise<readonly Page[]> {
   const script = await manualFile(PAGES_FILE.name);
   if (script !== undefined) return JSON.parse(script.toString().slice(PAGES_FILE.prefix.length));
@@ -58,7 +55,7 @@ function isPaged({ terminal: { stdout, env } }: Context, text: string): boolean 
     env,
     stdio: ['pipe', 'inherit', 'inherit'],
   });
-  return pager.status !== NO_COMMAND;
+  return pager.status === 0 || pager.signal !== null;
 }
 
 async function search(context: Context, pages: readonly Page[], query: string): Promise<void> {

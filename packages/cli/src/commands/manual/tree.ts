@@ -15,6 +15,8 @@ It needs no n3xd and no network. BROWSER chooses the browser, and PAGER the page
     load: async () => (await import('./show.ts')).manual,
   })
     .argument('[words...]', 'a page such as backups, a path that a message names, or words to search')
+    // A flag of another command is a word to search.
+    .allowUnknownOption()
     .option('--search', 'search, even if a page has this name')
     .option('--no-open', 'print the page instead of opening a browser');
 }

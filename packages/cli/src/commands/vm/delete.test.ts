@@ -44,6 +44,32 @@ t.test('at a terminal it asks before data is deleted, and names it', async (t) =
   t.match(yes.stdout, /^vm db: delete requested, .*data \(20G\)\n$/);
 });
 
+t.test('the time limit counts from the answer', async (t) => {
+  const api = await cluster(t);
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  const args = ['vm', 'delete', 'db', '--timeout', '1m', '--socket', api.socket];
+  const run = startCli(args, { stdin, stderrIsTerminal: true });
+  await until(() => / to continue: /.test(run.output().stderr));
+  const now = performance.now.bind(performance);
+  t.capture(performance, 'now', () => now() + 3_600_000);
+  stdin.end('db\n');
+  t.match(await run.result, { code: 0, stdout: /^vm db: delete requested/ });
+});
+
+t.test('Ctrl-C at the question is an interrupt', async (t) => {
+  const api = await cluster(t);
+  t.match(await atTerminal(api, ['db'], '\x03'), { code: 130, stderr: /\nn3xctl: nothing was changed/ });
+  t.equal(api.seen('deleteVm').length, 0);
+});
+
+t.test('a backup is asked about too', async (t) => {
+  const api = await cluster(t);
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  stdin.end('no\n');
+  const { result } = startCli(['backup', 'rm', '3f9a01c2', '--socket', api.socket], { stdin, stderrIsTerminal: true });
+  t.match(await result, { code: 2, stderr: /you did not type 3f9a01c2/ });
+});
+
 t.test('it does not announce the end of a volume that the cluster keeps', async (t) => {
   const api = await cluster(t);
   const data = { name: 'data', sizeMib: 20_480 };

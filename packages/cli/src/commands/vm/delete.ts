@@ -42,7 +42,7 @@ async function confirm(context: Context, found: ReadonlyMap<string, Found>): Pro
   if (losses.length === 0) return;
   const [only] = found.keys();
   const warning = `These are deleted with all their data:\n  ${losses.join('\n  ')}`;
-  await agree(context.terminal, warning, found.size === 1 && only !== undefined ? only : 'yes', false);
+  await agree(context, warning, found.size === 1 && only !== undefined ? only : 'yes', false);
 }
 
 /** `vm delete NAME...`: VMs, or sets with their VMs. */
@@ -50,7 +50,7 @@ export async function remove(context: Context, args: readonly string[], options:
   context.refuseStale();
   const keeps = options.keepVolumes === true;
   const waits = options.wait === true;
-  const deadlines = waitDeadlines(context, waits);
+  let deadlines = waitDeadlines(context, waits);
   const found = new Map<string, Found>();
   const find = async (name: string): Promise<Found> => {
     const one = found.get(name) ?? (await findEither(context, name, deadlines.request));
@@ -61,6 +61,7 @@ export async function remove(context: Context, args: readonly string[], options:
     // A name that nothing has is reported below, with the others.
     for (const name of args) await find(name).catch(unlessNotFound);
     await confirm(context, found);
+    deadlines = waitDeadlines(context, waits);
   }
   const query = keeps ? ({ keepVolumes: 'true' } as const) : {};
   await forEachVm(context, args, async (name) => {

@@ -21,7 +21,7 @@ export async function recreate(context: Context, args: readonly string[], flags:
   const left = own.filter((volume) => names === undefined || names.includes(volume.name));
   const what = left.map((volume) => `${volume.name} (on ${volume.host ?? 'no host'}, epoch ${volume.writer})`);
   const warning = `VM ${name} will start over without its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
-  await agree(context.terminal, warning, name, flags.yes === true);
+  await agree(context, warning, name, flags.yes === true);
   const answer = await context.client.call('recreateVolumes', {
     deadline: context.requestDeadline(),
     params: { name },

@@ -149,6 +149,7 @@ function addChanges(add: AddVerb): void {
     add({
       name: 'update',
       description: 'change a VM or set',
+      destructive: true,
       means: 'set',
       work: READY,
       examples: [
@@ -173,6 +174,7 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   add({
     name: 'edit',
     description: 'change a VM or set in your editor ($VISUAL or $EDITOR)',
+    destructive: true,
     work: READY,
     examples: ['n3xctl vm edit web'],
     load: async () => (await import('./update.ts')).edit,
@@ -266,6 +268,7 @@ function addPlacement(add: AddVerb): void {
   add({
     name: 'migrate',
     description: 'move a VM to another host',
+    destructive: true,
     means: 'move',
     work: { until: 'the VM runs on its new host' },
     examples: ['n3xctl vm migrate web --wait', 'n3xctl vm migrate web --to n2', 'n3xctl vm migrate web --cancel'],

@@ -33,7 +33,7 @@ export async function grow(
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
   if (answer.changed && before.vm !== null && !context.structured && !context.quiet) {
-    context.note('note: a guest that n3x describes grows its file system at its next start');
+    context.note('note: a NixOS guest without --flake grows its file system at its next start');
   }
   await context.show({ ...answer, volume }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }

@@ -123,8 +123,7 @@ export async function remove(context: Context, args: readonly string[], flags: C
   const { snapshot } = await findSnapshot(context, args);
   const { id, name } = snapshot;
   const title = snapshotTitle(snapshot);
-  if (context.terminal.stdin.isTTY === true)
-    await agree(context.terminal, `Deleting ${title}.`, name, flags.yes === true);
+  if (context.terminal.stdin.isTTY === true) await agree(context, `Deleting ${title}.`, name, flags.yes === true);
   const answer = await context.client.call('deleteSnapshot', {
     deadline: context.requestDeadline(),
     params: { ref: id },

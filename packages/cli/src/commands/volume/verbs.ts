@@ -74,7 +74,7 @@ export async function remove(
     query,
   });
   const { uid } = volume;
-  if (volume.vm === null) await agree(context.terminal, `Deleting ${dataText(volume)}.`, uid, flags.yes === true);
+  if (volume.vm === null) await agree(context, `Deleting ${dataText(volume)}.`, uid, flags.yes === true);
   const deadline = context.requestDeadline();
   const answer = await context.client.call('deleteVolume', { deadline, params: { ref: uid } });
   if (flags.wait) await waitUntilGone(context, 'volume', uid);
