@@ -28,8 +28,8 @@ function withoutAlias(command: Command, text: string): string {
   return text.replace(`${command.name()}|${command.alias()}`, command.name());
 }
 
-/** Builds the whole command tree over a terminal. */
-export function buildProgram(terminal: Terminal): Command {
+/** Builds the command tree over a terminal: all of it, or enough for a line that begins with `first`. */
+export function buildProgram(terminal: Terminal, first?: string): Command {
   const program = new Command('n3xctl')
     .description('Control an n3x cluster from any of its hosts, or from your laptop.')
     .usage('[options] <command>')
@@ -61,7 +61,7 @@ export function buildProgram(terminal: Terminal): Command {
     .option('-q, --quiet', 'print only names, and no progress')
     .version(ownVersion(), '-V, --version', 'show the version of n3xctl')
     .addHelpText('after', `\nExit codes:\n${EXIT_CODE_HELP}`);
-  addCommands(program, terminal);
+  addCommands(program, terminal, first);
   return program;
 }
 
@@ -116,7 +116,7 @@ function nearMiss(message: string): string {
 
 /** Runs one command line, without the names of the interpreter and the program. Gives the exit code; never rejects. */
 export async function run(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const program = buildProgram(terminal);
+  const program = buildProgram(terminal, argv[0]);
   let failure: unknown;
   try {
     await program.parseAsync([...argv], { from: 'user' });

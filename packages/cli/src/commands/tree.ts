@@ -60,7 +60,17 @@ const NOUNS = [
   ],
 ];
 
-/** Adds every command to the program, in the order of help. */
-export function addCommands(program: Command, terminal: Terminal): void {
-  for (const add of NOUNS) add(program, terminal);
+/** The nouns that scripts use most. A line that begins with one needs no other, and so starts sooner. */
+const FREQUENT = new Map([
+  ['vm', addVms],
+  ['host', addHosts],
+  ['volume', addVolumes],
+  ['cluster', addCluster],
+  ['lock', addLocks],
+]);
+
+/** Adds every command to the program, in the order of help. With the first word of a line, it may add only that noun. */
+export function addCommands(program: Command, terminal: Terminal, first = ''): void {
+  const only = FREQUENT.get(first);
+  for (const add of only === undefined ? NOUNS : [only]) add(program, terminal);
 }
