@@ -1,8 +1,10 @@
 /** The flags of `vm update`, applied to an existing spec. */
+
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { parseAnnotations } from './annotations.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
+import { parseNetworkChoice } from './network.ts';
 import { UsageError } from './usage-error.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
@@ -70,6 +72,10 @@ function changedSource(
       ...(networks === undefined ? {} : { networks }),
       ...flakeSource(before?.attribute ?? name, flags.flake, flags.network, base),
     };
+  }
+  if (flags.network !== undefined) {
+    if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };
+    throw new UsageError(`--network is for a VM with a flake; for ${name} use --net network=NAME`);
   }
   if (source.kind === 'flake' || describesGuest(flags).length === 0) return source;
   const { interfaces, volumes, ...named } = set;
