@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import { constants, setPriority } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { hasCode } from './files.ts';
+import { covering } from './inherited-files.ts';
 
 /** How a program is run. */
 export interface RunOptions {
@@ -105,7 +106,7 @@ export const exec: Exec = (argv, options) => {
     const child = spawn(command, args, {
       cwd: options.cwd,
       env: options.env ?? childEnvironment(),
-      stdio: [options.stdin === 'open' || options.input !== undefined ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+      stdio: covering([options.stdin === 'open' || options.input !== undefined ? 'pipe' : 'ignore', 'pipe', 'pipe']),
       // A separate group, so that the whole group can be ended.
       detached: true,
       ...(options.user === undefined ? {} : options.user),
@@ -217,7 +218,7 @@ export function execSharing(argv: readonly [string, ...string[]], socket: Socket
   const [command, ...args] = argv;
   const child = spawn(command, args, {
     env: toolEnvironment(),
-    stdio: ['pipe', 'ignore', 'ignore', socket],
+    stdio: covering(['pipe', 'ignore', 'ignore', socket]),
     detached: true,
   });
   // Node stops reading from a socket that it has passed on.
@@ -234,7 +235,7 @@ function spawnDetached(
   return spawn(command, args, {
     cwd: options.cwd,
     env: options.env,
-    stdio: [...stdio],
+    stdio: covering(stdio),
     detached: true,
     ...(options.user === undefined ? {} : options.user),
   });
@@ -255,7 +256,8 @@ function untilSpawned(child: ChildProcess): Promise<ChildProcess> {
 /** Starts a program with its input and output connected to the caller. It ends with the caller's streams. */
 export function execPiped(argv: readonly [string, ...string[]]): ChildProcessWithoutNullStreams {
   const [command, ...args] = argv;
-  return spawn(command, args, { env: childEnvironment(), stdio: 'pipe' });
+  const stdio = covering(['pipe', 'pipe', 'pipe']);
+  return spawn(command, args, { env: childEnvironment(), stdio }) as ChildProcessWithoutNullStreams;
 }
 
 /** Signals the process group led by `pid`. False when the group no longer exists. */
