@@ -6,6 +6,7 @@ import { allFiles, read, withoutComments } from './sources.ts';
 const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   Nix: ['nix-build.ts', 'nix-failure.ts', 'configuration.ts'],
   'NixOS, its boot loaders and systemd': ['change.sh', 'boot-loader.ts'],
+  ssh: ['ssh-ports.ts'],
   restic: ['restic.ts'],
   'LVM, ZFS, mkfs and cp': [
     'thin-metadata.ts',
@@ -30,6 +31,8 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
     'error-text.ts',
     'policy-check.ts',
     'agent/src/main.ts',
+    'cli/src/program.ts',
+    'edit-spec.ts',
     'load.ts',
     'profile-file.ts',
   ],
@@ -43,6 +46,9 @@ const STORED: Readonly<Record<string, string>> = {
   'viewer/recorder.ts': 'draws the lines of a trace',
   'story.ts': 'chooses the hosts to show for a violation, which may come from a file',
 };
+
+/** Files that only lay a text out. */
+const SHOWN = ['web/src/parts/page.ts', 'pages/vm/detail.ts', 'pages/vm/placement.ts'];
 
 const MESSAGE = String.raw`(?:\b(?:message|problem|problems\[\w+\]|reason|summary|why)|describeError\(\w+\))`;
 const METHOD = '(?:includes|startsWith|endsWith|indexOf|match|matchAll|search|split)';
@@ -91,9 +97,9 @@ t.test('the rule sees the usual ways to read a message', async (t) => {
 
 t.test('only the named files read words', async (t) => {
   // Planted bugs quote code.
-  const product = /^(?:packages\/(?:core|agent|sim)\/src|nix)\/(?!mutations\/(?!hunt)).*\.(?:ts|sh)$/;
+  const product = /^(?:packages\/\w+\/src|nix)\/(?!mutations\/(?!hunt)).*\.(?:ts|sh)$/;
   const files = allFiles().filter((path) => product.test(path) && !/\.test\.ts$|\/test-[^/]+$/.test(path));
-  const named = [...Object.values(FOREIGN).flat(), ...Object.keys(STORED)];
+  const named = [...Object.values(FOREIGN).flat(), ...Object.keys(STORED), ...SHOWN];
   const readers = files.filter((path) => reading(path, read(path)).length > 0);
   const others = readers.filter((path) => !named.some((name) => path.endsWith(`/${name}`)));
   t.same(

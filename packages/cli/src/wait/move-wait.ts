@@ -11,11 +11,11 @@ import { startProgress } from './progress.ts';
 import { stateText } from './vm-verdict.ts';
 
 /** What one state of a VM says of its move, as of which it was `before`. */
-function judge(before: VmView, vm: VmView): 'arrived' | 'under way' | 'stayed' {
+function judge(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' {
   const hasLeft = vm.assignment?.epoch !== before.assignment?.epoch;
-  if (!hasLeft) return vm.moving === undefined ? 'stayed' : 'under way';
+  if (!hasLeft) return vm.moving === undefined ? 'stayed' : 'moving';
   if (vm.power === 'stopped') return 'arrived';
-  return vm.phase === 'running' ? 'arrived' : 'under way';
+  return vm.phase === 'running' ? 'arrived' : 'moving';
 }
 
 /** Waits until the VM runs on another host, and gives its last state. Rejects with `CommandFailure` when it stays. */
@@ -39,7 +39,7 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
     switch (judge(before, vm)) {
       case 'arrived':
         return vm;
-      case 'under way':
+      case 'moving':
         if (vm.phase !== 'failed') return undefined;
         throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${stateText(vm)}`, {
           hint: `n3xctl vm logs ${name}`,
