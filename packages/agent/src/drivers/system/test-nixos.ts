@@ -2,11 +2,12 @@
  * For tests: a NixOS host in a temporary directory. Its systems, links and records are real files. The programs that
  * change a host are doubles: they start processes and move links as the real ones do, below this directory only.
  */
+
 import { chmod, mkdir, mkdtemp, readdir, readFile, realpath, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ObservedSystem, SystemAction, SystemChange, SystemOutcome } from '@n3x/core/ports/system';
-import { signalGroup } from '../../base/exec.ts';
+import { findMarked, signal, waitForMarked } from '../../../../../scripts/processes/marked.ts';
 import type { SystemPlaces } from './places.ts';
 import { SystemDriver, type SystemDriverOptions } from './system-driver.ts';
 
@@ -24,7 +25,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
     done
     [ -z "$waits" ] || exec "$@"
     runs "$unit" && exit 1
-    setsid "$@" >>"$D/journal-$name" 2>&1 </dev/null &
+    N3X_TEST_HOST=$D setsid "$@" >>"$D/journal-$name" 2>&1 </dev/null &
     echo $! >"$D/units/$unit"`,
   // `states` has a file with the state of each unit, and `units` one with the pid of each transient service.
   // `properties` has further lines of `systemctl show`.
@@ -345,11 +346,12 @@ export class TestNixos {
   }
 
   async #endProcesses(): Promise<void> {
-    for (const unit of await readdir(join(this.directory, 'units'))) {
-      const path = join(this.directory, 'units', unit);
-      signalGroup(Number(await readFile(path, 'utf8')), 'SIGKILL');
-      await rm(path);
+    // A unit's process group is not enough: `timeout` makes its own, and a unit may start another one meanwhile.
+    for (let left = findMarked('N3X_TEST_HOST', this.directory); left.length > 0; ) {
+      for (const found of left) signal(found, 'SIGKILL');
+      left = await waitForMarked('N3X_TEST_HOST', this.directory, 100);
     }
+    for (const unit of await readdir(join(this.directory, 'units'))) await rm(join(this.directory, 'units', unit));
   }
 
   async #program(path: string, text: string): Promise<void> {
