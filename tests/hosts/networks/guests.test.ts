@@ -203,7 +203,7 @@ await t.test('after a reboot the host has its network before its guest', async (
 });
 
 await t.test('a deleted network leaves nothing on its hosts', async (t) => {
-  for (const vm of ['a', 'b', 'own']) t.equal((await n1.ctl(['vm', 'delete', vm, '--wait'])).code, 0);
+  for (const vm of ['a', 'b', 'own']) await n1.must(['n3xctl', 'vm', 'delete', vm, '--wait']);
   t.equal((await n1.ctl(['network', 'set', 'lan', '--hold', '0'])).code, 0);
   t.equal((await n1.ctl(['network', 'delete', 'lan'])).code, 0);
   for (const host of lab.hosts) {
