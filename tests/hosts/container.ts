@@ -29,8 +29,11 @@ export class Container implements MadeOf {
     // systemd moves there from the group above it. A host that hangs before has its first process in that.
     for (const group of ['payload/init.scope', 'payload']) {
       for (const folder of groupFolders(join(this.#group, group))) {
-        const pids = await processesOf(folder);
-        if (pids.length > 0) return Math.min(...pids);
+        // systemd's children begin in its group, and pids wrap around. So only the pid inside tells which one it is.
+        for (const pid of await processesOf(folder)) {
+          const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+          if (/^NSpid:.*\t1$/m.test(status)) return pid;
+        }
       }
     }
     return undefined;
