@@ -52,7 +52,8 @@ export async function tryFence(
 async function startVictim(trial: FenceDirectory): Promise<number | undefined> {
   await using none = await open('/dev/null', 'r+');
   const child = await execDetached(trial.gated(['sleep', '60']), {
-    cwd: '/',
+    // If n3xd and the switch are both killed now, this is the only sign of whose process it is.
+    cwd: trial.path,
     env: childEnvironment(trial.environment),
     stdio: [none.fd, none.fd, none.fd],
   });
