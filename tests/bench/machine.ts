@@ -34,7 +34,7 @@ export async function restingLoad(): Promise<number> {
   }
 }
 
-/** One process. `ticks` is its processor time, with that of its children that have ended. */
+/** One process. `ticks` is its processor time, including its children that have ended. */
 export interface Process {
   readonly name: string;
   readonly parent: number;

@@ -116,7 +116,7 @@ export async function useVerbs({ n3xctl, host, other, directory }: VerbsOptions)
   return failures;
 }
 
-/** Uses those verbs, and then the main ones that b6bebde5 has added. Each run has its own names. */
+/** Uses those verbs, and then the main new verbs of b6bebde5. Each run has its own names. */
 export async function useLaterVerbs(options: VerbsOptions): Promise<readonly string[]> {
   const earlier = await useVerbs(options);
   const { run, failures } = recorded(options.n3xctl);

@@ -3,7 +3,7 @@
  * set that flag nor close a descriptor in a child. So a guest's hypervisor, or Nix under another user, could write to the
  * Raft log, and would keep its deleted files on the disk. Each such descriptor is therefore replaced with `/dev/null`.
  *
- * A file that LevelDB opens between this search and the start of the program, about a millisecond, is still inherited.
+ * A file that LevelDB opens between this search and the start of the program is still inherited.
  */
 import { fstatSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { hasCode } from './files.ts';

@@ -69,7 +69,7 @@ async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): 
   return found;
 }
 
-/** The fields that the flags set, without those of a flake. Throws `UsageError` that names the flag. */
+/** The fields that the flags set, without a flake's fields. Throws `UsageError` that names the flag. */
 export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
   const fields: Fields = { spec: {}, source: {}, placement: {}, health: {}, restart: {} };
   const { spec, source } = fields;

@@ -32,7 +32,7 @@ export function commandNamed(parent: Command, word: string): Command | undefined
 export function acceptFlag(command: Command, flags: string, now?: string, value?: string): Command {
   const option = new Option(flags).hideHelp();
   const event = `option:${option.name()}`;
-  // Handlers must see only the preferred flag, so the hidden one stores no value of its own.
+  // Handlers must see only the preferred flag, so the hidden one stores no value.
   events(command.addOption(option)).removeAllListeners(event);
   return command.on(event, (given?: string) => {
     for (let at: Command | null = command; at !== null && now !== undefined; at = at.parent) {

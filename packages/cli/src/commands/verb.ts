@@ -12,7 +12,7 @@ export type Handler<T> = (context: Context, args: readonly string[], options: T)
 /** One verb. */
 export interface Verb<T extends OptionValues> {
   readonly name: string;
-  /** The common action that it is, if it has a word of its own. The words of that action work too. */
+  /** The common action that it is, if its name is another word. The words of that action work too. */
   readonly means?: Action;
   /** Its name in earlier releases, if that is no word of its action. */
   readonly formerly?: string;

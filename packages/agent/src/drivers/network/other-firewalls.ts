@@ -27,7 +27,7 @@ function droppingTables(chains: string): string[] {
   return [...found];
 }
 
-/** What a user should know about another firewall. `table` is the one that drops packets, as in `ip filter`. */
+/** What a user should know about another firewall. `table` drops the packets, as in `ip filter`. */
 interface Hindrance {
   readonly message: string;
   readonly table?: string;

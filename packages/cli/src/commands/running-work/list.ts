@@ -73,7 +73,7 @@ export async function list(
   await followList(context, {
     ...ROWS,
     read,
-    // The hosts of a rollout are objects of their own.
+    // The hosts of a rollout are separate objects.
     kinds: () => [...kinds, ...(kinds.has('rollout') ? ['rollouthost'] : [])],
     line: workLine,
     gone: (item) => [{ ...item, ended: true }, `${ROWS.name(item)}: ${item.work} has ended\n`],
