@@ -46,11 +46,11 @@ export async function upgradeFrom(release: Release, verbs: { before?: Verbs; aft
     return items.some(({ reason }) => reason === 'CommandFormatRaised');
   }
 
-  /** The hypervisors that run now. */
+  /** The hypervisors that run now. Nix runs in the same directories, and the name of a runner has "qemu" in it too. */
   async function guests(): Promise<string> {
     const pids = await processesIn(cluster.directory);
-    const found = await Promise.all(pids.map(async (pid) => ((await commandOf(pid)).includes('qemu') ? [pid] : [])));
-    return found.flat().sort().join(' ');
+    const commands = await Promise.all(pids.map(commandOf));
+    return pids.filter((_, at) => /^\S*qemu-system-/.test(commands[at] ?? '')).join(' ');
   }
 
   /** Stops n3xd in an orderly way, and starts `program` on the same data directory. Returns once the cluster is whole. */
@@ -90,10 +90,7 @@ export async function upgradeFrom(release: Release, verbs: { before?: Verbs; aft
     );
     if (created.code !== 0) throw new Error(created.stderr);
     // A runner is a shell at first. Its subshells look like further guests, and it has no command line during its exec.
-    await until('the runners have become hypervisors', BOOT_MS, async () => {
-      const commands = await Promise.all((await processesIn(cluster.directory)).map(commandOf));
-      return commands.filter((command) => /^\S*qemu-system-/.test(command)).length === 3;
-    });
+    await until('the runners have become hypervisors', BOOT_MS, async () => (await guests()).split(' ').length === 3);
   });
 
   if (verbs.before !== undefined) {
