@@ -51,6 +51,12 @@ t.test('a fresh cluster restores it, and the guest finds its data', async (t) =>
   });
 });
 
+t.test('a cancelled test has left no VM when the wait ends', async (t) => {
+  const { job } = JSON.parse(await ok(second, 'backup test db --no-wait -o json'));
+  await ok(second, `backup cancel ${job.name} --wait`);
+  t.equal((await items(second, 'vm list')).length, 1);
+});
+
 t.test('damaged data is refused, and leaves nothing behind', async (t) => {
   const broken = join(fresh.directory, 'broken.tar');
   await copyFile(file, broken);

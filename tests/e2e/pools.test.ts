@@ -170,8 +170,8 @@ t.test('a full pool refuses snapshots, and loses nothing', async (t) => {
     await t.rejects(writeFile(file, new Array<Buffer>(16).fill(Buffer.alloc(128 * MIB, 1))), { code: 'ENOSPC' });
   }
   const { id } = await find('quiet');
-  await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet');
-  await until('its images are gone', WAIT_MS, async () => !(await readdir(join(disk.path, 'snapshots'))).includes(id));
+  await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet', '--wait');
+  t.notOk((await readdir(join(disk.path, 'snapshots'))).includes(id), 'its images are gone');
   await rm(filler);
   await t.resolves(writes());
 });

@@ -117,16 +117,16 @@ await t.test('the value is only in memory, and gone after a stop', async (t) => 
 
 await t.test('a host gets a file, changes its key, and is removed', async (t) => {
   const path = join(n2.directory, 'secrets/pw');
-  await ctl('secret deliver pw n2');
-  t.same(await until('the file', WAIT_MS, () => readFile(path)), value);
+  await ctl('secret deliver pw n2 --wait');
+  t.same(await readFile(path), value);
   const [old] = await readSealKeys(n2.dataDirectory);
   await ctl('host rekey n2');
   await until('the old key is gone', WAIT_MS, async () =>
     (await readSealKeys(n2.dataDirectory)).every((key) => key.recipient !== old?.recipient),
   );
   t.equal(await openers(), 'n1,n2,n3');
-  await ctl('secret deliver pw --none');
-  await until('the file is gone', WAIT_MS, async () => !existsSync(path));
+  await ctl('secret deliver pw --none --wait');
+  t.notOk(existsSync(path));
   t.match((await n1.call(['host', 'remove', 'n2', '--force', '--yes'])).stdout, /could read 1 secret/);
   t.match((await n1.call(['secret', 'exposed'])).stdout, /pw .* exposed by n2/);
   await store('rotate');

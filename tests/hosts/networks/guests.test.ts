@@ -27,12 +27,10 @@ async function reachesBoth(from: typeof n1): Promise<boolean> {
 await t.test('two guests get on the network from two hosts', async (t) => {
   await lab.form();
   await n1.must(['sh', '-c', 'mkdir -p ~/.ssh && ssh-keygen -q -t ed25519 -N "" -f ~/.ssh/id_ed25519']);
-  const made = await n1.ctl(['network', 'create', 'lan', '--ipv4', '10.7.0.0/24', '--vxlan', 'auto']);
+  const made = await n1.ctl(['network', 'create', 'lan', '--ipv4', '10.7.0.0/24', '--vxlan', 'auto', '--wait']);
   t.equal(made.code, 0, made.stderr);
-  await until('both hosts have their address', PATIENCE_MS, async () => {
-    const { hosts = [] } = await n1.ask<{ hosts?: readonly unknown[] }>('/v1/networks/lan');
-    return hosts.length === 2;
-  });
+  for (const host of lab.hosts)
+    t.match(await host.must(['ip', 'address']), 'inet 10.7.0.', `${host.name} has its links`);
   for (const [vm, host] of [
     ['a', 'n1'],
     ['b', 'n2'],
@@ -78,7 +76,7 @@ await t.test('guests reach each other by name, as far as the rules allow', async
       if (code !== 0) throw new Error(stderr);
       return stdout.trim() === answer;
     });
-  const acl = async (line: string) => (await n2.ctl(['network', 'acl', ...line.split(' ')])).code;
+  const acl = async (line: string) => (await n2.ctl(['network', 'acl', ...line.split(' '), '--wait'])).code;
   t.equal(await acl('allow lan from=label:role=a to=label:role=b port=80/tcp'), 0);
   await fetches('b', 'a', 'no');
   await fetches('a', 'b', 'yes');
@@ -87,14 +85,18 @@ await t.test('guests reach each other by name, as far as the rules allow', async
 });
 
 await t.test('a VM is shaped, or its host says why not', async (t) => {
-  const isTried = async () =>
-    /netem|Shaping: +links of VMs are not shaped: its kernel/.test(
-      (await n1.must(['tc', 'qdisc'])) + (await n1.ctl(['host', 'show', 'n1'])).stdout,
+  const isShaped = async () => (await n1.must(['tc', 'qdisc'])).includes('netem');
+  const { code, stdout, stderr } = await n2.ctl(['vm', 'shape', 'a', 'constrained', '--wait']);
+  if (code === 0) t.same([stdout.startsWith('vm a: constrained (10 to 40 ms, 8 Mb/s'), await isShaped()], [true, true]);
+  else {
+    t.match(stderr, /vm a on n1 \(links of VMs are not shaped: its kernel/);
+    await until('the host shows why', PATIENCE_MS, async () =>
+      /Shaping: +links of VMs are not shaped/.test((await n1.ctl(['host', 'show', 'n1'])).stdout),
     );
-  t.match((await n2.ctl(['vm', 'shape', 'a', 'constrained'])).stdout, 'vm a: constrained (10 to 40 ms, 8 Mb/s');
-  await until('the host has tried it', PATIENCE_MS, isTried);
-  t.equal((await n2.ctl(['vm', 'shape', 'a', 'default'])).code, 0);
-  await until('that is over', PATIENCE_MS, async () => !(await isTried()));
+  }
+  t.equal((await n2.ctl(['vm', 'shape', 'a', 'default', '--wait'])).code, 0);
+  t.notOk(await isShaped());
+  await until('that is over', PATIENCE_MS, async () => !/Shaping:/.test((await n1.ctl(['host', 'show', 'n1'])).stdout));
 });
 
 await t.test('`network check` finds that the hosts reach each other', async (t) => {
@@ -205,11 +207,14 @@ await t.test('after a reboot the host has its network before its guest', async (
 await t.test('a deleted network leaves nothing on its hosts', async (t) => {
   for (const vm of ['a', 'b', 'own']) await n1.must(['n3xctl', 'vm', 'delete', vm, '--wait']);
   t.equal((await n1.ctl(['network', 'set', 'lan', '--hold', '0'])).code, 0);
-  t.equal((await n1.ctl(['network', 'delete', 'lan'])).code, 0);
+  t.equal((await n1.ctl(['network', 'delete', 'lan', '--wait'])).code, 0);
   for (const host of lab.hosts) {
-    await until(`${host.name} has none of its links`, PATIENCE_MS, async () => {
-      const [links, rules] = [await host.must(['ip', 'link']), await host.must(['nft', 'list', 'tables'])];
-      return !links.includes('n3-') && !rules.includes('n3x') && (await host.run(['pgrep', 'dnsmasq'])).code !== 0;
-    });
+    t.notMatch(await host.must(['ip', 'link']), 'n3-');
+    t.notMatch(await host.must(['nft', 'list', 'tables']), 'n3x');
+    await until(
+      'its name server has ended',
+      PATIENCE_MS,
+      async () => (await host.run(['pgrep', 'dnsmasq'])).code !== 0,
+    );
   }
 });

@@ -34,6 +34,7 @@ import { MOVE_HANDLERS } from './handlers/moves.ts';
 import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
 import { POLICY_HANDLERS } from './handlers/policies.ts';
+import { getHostProgress } from './handlers/progress.ts';
 import { PROJECT_HANDLERS } from './handlers/projects.ts';
 import { REVISION_HANDLERS } from './handlers/revisions.ts';
 import { getRolloutLog } from './handlers/rollout-log.ts';
@@ -86,6 +87,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,
   ...HOST_NETWORK_HANDLERS,
+  getHostProgress,
   ...DOCTOR_HANDLERS,
   ...HOST_SYSTEM_HANDLERS,
   ...LOCK_HANDLERS,

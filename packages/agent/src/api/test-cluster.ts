@@ -310,6 +310,8 @@ export class TestHost implements ApiBackend {
 
   readonly backups = testBackups();
 
+  progress: ApiBackend['progress'] = async () => ({ state: 'working', message: `n${this.hostId} works` });
+
   readonly networks: ApiBackend['networks'] = {
     addressProblem: async () => undefined,
     problemOf: () => '',

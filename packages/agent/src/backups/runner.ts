@@ -93,6 +93,11 @@ export class BackupRunner {
     this.clients.keepOnly(() => false);
   }
 
+  /** Whether this process still works on a job. A cancelled one needs a moment to end its programs. */
+  isRunning(job: string): boolean {
+    return this.#running.has(job);
+  }
+
   /** A repository, as this host reaches it. */
   restic(target: Restic['target'], signal: AbortSignal): Restic {
     const { name, dataDir } = this.#host;

@@ -13,6 +13,9 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
     get audit(): never {
       throw new Error('not needed');
     },
+    get snapshots(): never {
+      throw new Error('not needed');
+    },
     get loaded(): never {
       throw new Error('not needed');
     },

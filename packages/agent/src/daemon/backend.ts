@@ -29,6 +29,7 @@ import { addressProblem } from '../drivers/network/cluster-address.ts';
 import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { Pool } from '../drivers/storage/pools/pool.ts';
+import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import { PoolMeter } from '../observe/metrics/pool-meter.ts';
@@ -38,6 +39,7 @@ import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { type Member, TAKEN_OUT } from './member.ts';
+import { progressOf } from './progress.ts';
 import { hostSystems } from './systems.ts';
 
 /** The parts of a daemon that its API needs. */
@@ -53,6 +55,7 @@ export interface BackendDaemon extends Diagnosed {
   readonly metrics: { readonly exporter: ApiBackend['metrics'] };
   readonly driver: MicrovmDriver;
   readonly system: SystemDriver;
+  readonly snapshots: SnapshotDriver;
   readonly tracing: Tracing;
   readonly peerId: string;
   readonly addresses: string[];
@@ -242,6 +245,9 @@ export class DaemonBackend implements ApiBackend {
     linkWith: (address) => linkWith(exec, address),
     neighbours: (network, signal) => findNeighbours(exec, network, signal),
   };
+
+  readonly progress: ApiBackend['progress'] = (subject) =>
+    progressOf(this.#daemon.requireMember(), this.#daemon.snapshots, subject);
 
   readonly findSources: ApiBackend['findSources'] = (asked, signal) =>
     this.#daemon.driver.sources.latest(asked, signal);

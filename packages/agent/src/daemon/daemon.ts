@@ -51,7 +51,7 @@ export class Daemon {
   readonly #driver: MicrovmDriver;
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
-  readonly #snapshots: Drivers['snapshots'];
+  readonly snapshots: Drivers['snapshots'];
   readonly #standby: Drivers['standby'];
   readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
@@ -83,7 +83,7 @@ export class Daemon {
     this.#driver = parts.driver;
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
-    this.#snapshots = parts.snapshots;
+    this.snapshots = parts.snapshots;
     this.#standby = parts.standby;
     this.#mirrors = parts.mirrors;
     this.#system = parts.system;
@@ -339,7 +339,7 @@ export class Daemon {
     await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
-    await Promise.all([this.#snapshots.close(), this.#standby.close(), this.#driver.close()]);
+    await Promise.all([this.snapshots.close(), this.#standby.close(), this.#driver.close()]);
     await this.#volumes.close();
     this.#mirrors.close();
     await this.#system.close();
@@ -389,7 +389,7 @@ export class Daemon {
         fence: this.#fencing.port,
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
-        snapshots: this.#snapshots,
+        snapshots: this.snapshots,
         standby: this.#standby,
         mirrors: this.#mirrors,
         system: this.#system,
@@ -408,7 +408,7 @@ export class Daemon {
     this.#member.tell(this.#info());
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
-    this.#snapshots.observeAgain();
+    this.snapshots.observeAgain();
     this.#standby.watch();
     this.#mirrors.watch();
     this.#system.observeAgain();
@@ -417,7 +417,7 @@ export class Daemon {
 
   async #forgetCluster(member: Member): Promise<void> {
     this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches(), this.#standby.releaseAll()]);
+    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches(), this.#standby.releaseAll()]);
     await member.leave();
     await member.stop();
     await this.#data.leaveCluster();
@@ -442,7 +442,7 @@ export class Daemon {
   async #changeCluster(membership: ClusterMembership): Promise<DataDirectory['stored']> {
     const member = this.#member;
     this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.#snapshots.abortFetches()]);
+    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches()]);
     await member?.stop();
     try {
       return await this.#data.changeCluster(membership);

@@ -1,9 +1,9 @@
 /** The plain values on a host: one disk per VM, and the files for the host itself. */
 import { join } from 'node:path';
-import { N3xError } from '@n3x/core/base/errors';
+import { describeError, N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
-import { isForHost } from '@n3x/core/model/secret';
+import { isForHost, type Secret } from '@n3x/core/model/secret';
 import { isHalted } from '@n3x/core/model/vm';
 import { localName } from '@n3x/core/model/vm-name';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -23,6 +23,8 @@ export class Delivery {
   readonly #queue = new KeyedQueue();
   /** The `valueIndex` in each file of the host. */
   #written = new Map<string, number>();
+  /** Why the last update of the host's files has failed. Empty if it has not. */
+  problem = '';
 
   constructor(host: SecretsHost, keyring: Keyring) {
     this.#host = host;
@@ -59,6 +61,26 @@ export class Delivery {
 
   /** Brings the host's files to its copy of the state. A file keeps its old value until the new one can be read. */
   async updateFiles(): Promise<void> {
+    try {
+      await this.#update();
+      this.problem = '';
+    } catch (error) {
+      this.problem = describeError(error);
+      throw error;
+    }
+  }
+
+  /** Whether the host has a file of this secret, with any value. */
+  hasFile(name: string): Promise<boolean> {
+    return this.#files.has(name);
+  }
+
+  /** Whether the host's file has the newest value. */
+  isWritten({ name, valueIndex }: Secret): boolean {
+    return this.#written.get(name) === valueIndex;
+  }
+
+  async #update(): Promise<void> {
     const { state } = this.#host.shell;
     const host = state.host(this.#host.hostId);
     if (host === undefined) return;
@@ -66,7 +88,7 @@ export class Delivery {
     const present = await this.#files.keepOnly((name) => wanted.some((secret) => secret.name === name));
     this.#written = new Map([...this.#written].filter(([name]) => present.includes(name)));
     for (const secret of wanted) {
-      if (this.#written.get(secret.name) === secret.valueIndex || !canOpen(host, secret)) continue;
+      if (this.isWritten(secret) || !canOpen(host, secret)) continue;
       await this.#files.write(secret.name, await this.#keyring.open(secret));
       this.#written.set(secret.name, secret.valueIndex);
     }

@@ -72,6 +72,11 @@ export class MemoryFolder {
     return path;
   }
 
+  /** Whether it has a file. */
+  async has(name: string): Promise<boolean> {
+    return (await lstat(join(await this.#place(), name)).catch(unlessMissing)) !== undefined;
+  }
+
   /** Removes all files but the wanted ones, and returns the names of those. */
   async keepOnly(isWanted: (name: string) => boolean): Promise<string[]> {
     const place = await this.#place();

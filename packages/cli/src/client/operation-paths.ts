@@ -60,6 +60,7 @@ export const OPERATIONS = {
   compareSystems: { method: 'GET', path: '/v1/hosts/:name/differences' },
   getHostDrift: { method: 'GET', path: '/v1/hosts/:name/drift' },
   checkNetwork: { method: 'GET', path: '/v1/hosts/:name/networks/:network/check' },
+  getHostProgress: { method: 'GET', path: '/v1/hosts/:name/progress' },
   examineLocal: { method: 'GET', path: '/v1/local/doctor' },
   examineJoin: { method: 'POST', path: '/v1/local/doctor' },
   examineHost: { method: 'GET', path: '/v1/hosts/:name/doctor' },

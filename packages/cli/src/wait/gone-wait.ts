@@ -1,8 +1,7 @@
 /** Waits until a host or a volume no longer exists. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../context.ts';
-import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
+import { follow } from './poll.ts';
 
 /** A host that has left answers that it has no cluster. */
 const GONE: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialised];
@@ -11,7 +10,6 @@ const GONE: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialise
 export async function waitUntilGone(context: Context, kind: 'host' | 'volume', name: string): Promise<void> {
   const { client, terminal } = context;
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
-  const progress = startProgress(terminal.stderr, context.hidesProgress);
   const look = async (): Promise<true | undefined> => {
     const read = { deadline: context.requestDeadline(), signal: terminal.interrupted, query: {} };
     try {
@@ -21,11 +19,8 @@ export async function waitUntilGone(context: Context, kind: 'host' | 'volume', n
       if (error instanceof N3xError && GONE.includes(error.code)) return true;
       throw error;
     }
-    progress.update(`${kind} ${name}: still there`);
     return undefined;
   };
   const standing = () => ({ what: `${kind} ${name} to be gone`, show: `n3xctl ${kind} show ${name}` });
-  await poll(context, { deadline, look, onTrouble: (text) => progress.update(text), standing }).finally(() =>
-    progress.stop(),
-  );
+  await follow(context, deadline, standing, look);
 }

@@ -1,10 +1,12 @@
 /** Looks again and again until a condition holds. */
+
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
 import { type Deadline, pause } from '../client/deadline.ts';
 import { whileWaiting } from '../client/revocation.ts';
 import type { Context } from '../context.ts';
 import { orInterrupted, type Standing, timedOut } from './early-end.ts';
+import { startProgress } from './progress.ts';
 
 /** Time between two looks, in ms. */
 const PAUSE_MS = 300;
@@ -22,7 +24,8 @@ export interface Poll<T> {
   readonly pauseMs?: number;
 }
 
-function isPassing(error: unknown): error is Error {
+/** Whether another attempt may succeed. */
+export function isPassing(error: unknown): error is Error {
   if (error instanceof ConnectionError) return true;
   if (!(error instanceof N3xError)) return false;
   return (
@@ -33,6 +36,24 @@ function isPassing(error: unknown): error is Error {
 /** Looks until there is a result. Rejects with `CommandFailure` when time is up or the user interrupts. */
 export function poll<T>(context: Context, wait: Poll<T>): Promise<T> {
   return orInterrupted(context, lookUntil(wait, context.terminal.interrupted), wait.standing);
+}
+
+/** Like {@link poll}, with a line that says what is waited for. */
+export function follow<T>(
+  context: Context,
+  deadline: Deadline,
+  standing: () => Standing,
+  look: () => Promise<T | undefined>,
+): Promise<T> {
+  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
+  const told = async (): Promise<T | undefined> => {
+    const result = await look();
+    if (result === undefined && !context.terminal.interrupted.aborted)
+      progress.update(`waiting for ${standing().what}`);
+    return result;
+  };
+  const onTrouble = (text: string) => progress.update(text);
+  return poll(context, { deadline, look: told, onTrouble, standing }).finally(() => progress.stop());
 }
 
 async function lookUntil<T>(wait: Poll<T>, interrupted: AbortSignal): Promise<T> {

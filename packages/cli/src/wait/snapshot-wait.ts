@@ -7,38 +7,12 @@ import type { Context } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { snapshotTitle } from '../output/snapshot-text.ts';
 import { printable } from '../output/table.ts';
-import type { Standing } from './early-end.ts';
-import { poll } from './poll.ts';
-import { startProgress } from './progress.ts';
-
-async function follow<T>(
-  context: Context,
-  deadline: Deadline,
-  standing: Standing,
-  look: () => Promise<T | undefined>,
-): Promise<T> {
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  try {
-    const told = async (): Promise<T | undefined> => {
-      const result = await look();
-      if (result === undefined) progress.update(`waiting for ${standing.what}`);
-      return result;
-    };
-    return await poll(context, {
-      deadline,
-      look: told,
-      onTrouble: (text) => progress.update(text),
-      standing: () => standing,
-    });
-  } finally {
-    progress.stop();
-  }
-}
+import { follow } from './poll.ts';
 
 /** Gives the snapshot once it is taken. Rejects with `CommandFailure` when its host cannot take it. */
 export function waitForSnapshot(context: Context, asked: SnapshotView, deadline: Deadline): Promise<SnapshotView> {
   const { id } = asked;
-  const standing = { what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` };
+  const standing = () => ({ what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` });
   return follow(context, deadline, standing, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: id }, query: {} };
     const snapshot = await context.client.call('getSnapshot', request);
@@ -58,7 +32,8 @@ export function waitForImage(
   deadline: Deadline,
 ): Promise<VolumeView> {
   const show = `n3xctl volume show ${uid}`;
-  return follow(context, deadline, { what: `volume ${uid} to be ${DONE[work]}`, show }, async () => {
+  const standing = () => ({ what: `volume ${uid} to be ${DONE[work]}`, show });
+  return follow(context, deadline, standing, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
     const volume = await context.client.call('getVolume', request);
     const open = volume[work];

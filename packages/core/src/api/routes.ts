@@ -17,6 +17,7 @@ import { LOCK_ROUTES } from './lock-routes.ts';
 import { MOVE_ROUTES } from './move-routes.ts';
 import { NETWORK_ROUTES } from './network-routes.ts';
 import { PLACEMENT_ROUTES } from './placement-routes.ts';
+import { PROGRESS_ROUTES } from './progress-routes.ts';
 import { PROJECT_ROUTES } from './project-routes.ts';
 import { REVISION_ROUTES } from './revision-routes.ts';
 import { ROLLOUT_ROUTES } from './rollout-routes.ts';
@@ -44,6 +45,7 @@ export const ROUTES = {
   ...FORECAST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,
+  ...PROGRESS_ROUTES,
   ...DOCTOR_ROUTES,
   ...SUPPORT_ROUTES,
   ...PROJECT_ROUTES,

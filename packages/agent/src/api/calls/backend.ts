@@ -7,6 +7,7 @@ import type { Duplex, Readable, Writable } from 'node:stream';
 import type { FoundVmView, LeftVolumeView, OrphanView } from '@n3x/core/api/adoption-routes';
 import type { Examination } from '@n3x/core/api/doctor-routes';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
+import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import type { SupportPart } from '@n3x/core/api/support-routes';
 import type { PoolUsage } from '@n3x/core/api/usage-routes';
@@ -161,6 +162,8 @@ export interface ApiBackend extends AccessHost {
   poolUsage(): Promise<PoolUsage[]>;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
+  /** Whether this host has what its state says about an object. */
+  progress(subject: ProgressSubject): Promise<HostProgress>;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */
   tunnel(hostId: number): Promise<Duplex>;
 }

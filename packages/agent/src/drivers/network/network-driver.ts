@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
 import { type Trunk, trunkProblem } from '@n3x/core/model/trunk';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -87,6 +88,8 @@ export class NetworkDriver implements NetworkPort {
   #lookedAtMs = 0;
   #links = '';
   #nameProblem = '';
+  /** The problem of all networks in the last look. */
+  #failure = '';
   #observed: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
 
@@ -114,6 +117,22 @@ export class NetworkDriver implements NetworkPort {
   /** Why guests cannot use this network; empty if they can. */
   problemOf(network: string): string {
     return this.#observed.find(({ name }) => name === network)?.problem ?? 'n3xd has not made its links yet';
+  }
+
+  /**
+   * Looks at the host, and says why these networks are not as in `expected`: empty if they are, also if they are rightly
+   * gone. Undefined while the driver has other orders for them.
+   */
+  async outcome(expected: HostNetworks, names: readonly string[]): Promise<string | undefined> {
+    const named = ({ networks }: HostNetworks) => networks.filter(({ name }) => names.includes(name));
+    if (this.#wanted === undefined || !isDeepStrictEqual(named(this.#wanted), named(expected))) return undefined;
+    await this.#watcher.observe();
+    if (!Number.isFinite(this.#lookedAtMs)) return undefined;
+    const problems = named(expected).flatMap(({ name, guests }) => [
+      this.problemOf(name),
+      guests.length > 0 ? this.#facts.shaping : '',
+    ]);
+    return problems.find(Boolean) ?? this.#failure;
   }
 
   /** Stops looking. The host keeps its networks. */
@@ -175,6 +194,7 @@ export class NetworkDriver implements NetworkPort {
     } catch (error) {
       failure = describeError(error);
     }
+    this.#failure = failure.slice(0, 512);
     return wanted.networks.map(({ name, createdIndex }) => ({
       name,
       createdIndex,

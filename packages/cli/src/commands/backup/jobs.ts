@@ -1,4 +1,5 @@
 /** Backup jobs: waiting for one, listing them, and cancelling one. */
+
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { vmNameIn } from '../../arguments/project-name.ts';
@@ -6,6 +7,7 @@ import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { jobSubject, jobTable, progressText } from '../../output/backup-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { poll } from '../../wait/poll.ts';
 import { startProgress } from '../../wait/progress.ts';
 import { showList } from '../listing.ts';
@@ -60,13 +62,13 @@ export async function list(
 }
 
 /** `backup cancel JOB`. */
-export async function cancel(context: Context, [given = '']: readonly string[]): Promise<void> {
+export async function cancel(context: Context, [given = '']: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);
-  const answer = await context.client.call('cancelBackupJob', {
-    deadline: context.requestDeadline(),
-    params: { name },
-  });
+  const request = { deadline: context.requestDeadline(), params: { name } };
+  const job = wait ? await context.client.call('getBackupJob', request) : undefined;
+  const answer = await context.client.call('cancelBackupJob', request);
+  if (job !== undefined) await waitForHosts(context, { kind: 'backup', object: name }, [job.host]);
   const text = () => `job ${name}: ${answer.changed ? 'cancelled' : 'had ended already'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });
 }

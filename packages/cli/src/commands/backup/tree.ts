@@ -171,6 +171,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     name: 'cancel',
     description: 'end a job; a VM that it was restoring is deleted',
     destructive: true,
+    work: { until: 'its host has ended the work' },
     examples: ['n3xctl backup cancel j1042'],
     load: async () => (await import('./jobs.ts')).cancel,
   }).argument('<job>', 'name of the job');

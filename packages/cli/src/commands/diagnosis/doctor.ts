@@ -5,10 +5,10 @@ import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
+import { eachHost } from '../../client/each-host.ts';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { readJoinToken } from '../cluster/verbs.ts';
-import { eachHost } from './each-host.ts';
 import { reachDaemon, runDoctor, withSilence } from './without-daemon.ts';
 
 interface Flags {

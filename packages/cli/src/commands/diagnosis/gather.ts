@@ -6,8 +6,8 @@ import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-route
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { Deadline, pause } from '../../client/deadline.ts';
+import { eachHost } from '../../client/each-host.ts';
 import type { Context } from '../../context.ts';
-import { eachHost } from './each-host.ts';
 import { runDoctor, type Silent } from './without-daemon.ts';
 
 /** Time limit of one host in ms. */

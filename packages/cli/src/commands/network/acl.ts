@@ -1,4 +1,5 @@
 /** `network acl`: the rules of a network, one at a time. */
+
 import { enforcedRules, type NetworkChanges } from '@n3x/core/model/network';
 import { ruleText } from '@n3x/core/model/network-rule';
 import { checkedChanges } from '../../arguments/network-request.ts';
@@ -6,15 +7,18 @@ import { parseRule } from '../../arguments/network-rules.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { defaultText, rulesTable } from '../../output/network-text.ts';
+import type { WaitFlag } from '../../wait/hosts-wait.ts';
+import { setNetwork } from './change.ts';
 
-async function change(context: Context, name: string, changes: NetworkChanges, done: string): Promise<void> {
+async function change(
+  context: Context,
+  name: string,
+  changes: NetworkChanges,
+  done: string,
+  flags: WaitFlag,
+): Promise<void> {
   context.refuseStale();
-  const body = await checkedChanges(changes);
-  const answer = await context.client.call('setNetwork', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await setNetwork(context, name, await checkedChanges(changes), flags);
   const text = () =>
     `network ${name}: ${answer.changed ? done : 'unchanged'}; it is ${defaultText(answer.network.spec)}\n`;
   await context.show(answer, { names: [name], text });
@@ -42,13 +46,18 @@ export async function list(context: Context, [name = '']: readonly string[]): Pr
 export async function allow(
   context: Context,
   [name = '', ...words]: readonly string[],
-  { force }: { readonly force?: true },
+  flags: WaitFlag & { readonly force?: true },
 ): Promise<void> {
-  await change(context, name, { addRule: parseRule('rule', words.join(' ')), ...(force && { force }) }, 'rule added');
+  const addRule = parseRule('rule', words.join(' '));
+  await change(context, name, { addRule, ...(flags.force && { force: true }) }, 'rule added', flags);
 }
 
 /** `network acl delete NETWORK NUMBER|RULE...`. */
-export async function remove(context: Context, [name = '', ...words]: readonly string[]): Promise<void> {
+export async function remove(
+  context: Context,
+  [name = '', ...words]: readonly string[],
+  flags: WaitFlag,
+): Promise<void> {
   context.refuseStale();
   const text = words.join(' ');
   const removeRule = /^\d+$/.test(text)
@@ -57,10 +66,14 @@ export async function remove(context: Context, [name = '', ...words]: readonly s
   if (removeRule === undefined) {
     throw new UsageError(`network ${name} has no rule ${text}: \`n3xctl network acl list ${name}\` shows its rules`);
   }
-  await change(context, name, { removeRule }, `removed ${ruleText(removeRule)}`);
+  await change(context, name, { removeRule }, `removed ${ruleText(removeRule)}`, flags);
 }
 
 /** `network acl default NETWORK open|closed`. */
-export async function setDefault(context: Context, [name = '', mode]: readonly string[]): Promise<void> {
-  await change(context, name, { default: mode === 'open' ? 'open' : 'closed' }, 'set');
+export async function setDefault(
+  context: Context,
+  [name = '', mode]: readonly string[],
+  flags: WaitFlag,
+): Promise<void> {
+  await change(context, name, { default: mode === 'open' ? 'open' : 'closed' }, 'set', flags);
 }

@@ -1,16 +1,13 @@
 import { shapeOf } from '../../arguments/shape.ts';
 import type { Context } from '../../context.ts';
 import { shapedText } from '../../output/shape-text.ts';
+import type { WaitFlag } from '../../wait/hosts-wait.ts';
+import { setNetwork } from './change.ts';
 
 /** `network shape NAME PROFILE`. */
-export async function shape(context: Context, [name = '', profile]: readonly string[]): Promise<void> {
+export async function shape(context: Context, [name = '', profile]: readonly string[], flags: WaitFlag): Promise<void> {
   context.refuseStale();
-  const body = { shape: shapeOf(profile) };
-  const answer = await context.client.call('setNetwork', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await setNetwork(context, name, { shape: shapeOf(profile) }, flags);
   const text = () => `network ${name}: ${shapedText(answer.network.spec.shape) ?? 'not shaped'}\n`;
   await context.show(answer, { names: [name], text });
 }

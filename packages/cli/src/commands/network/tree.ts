@@ -6,6 +6,7 @@ import type { Terminal } from '../../output/terminal.ts';
 import { type AddVerb, repeated, verbsOf } from '../verb.ts';
 
 const ALLOW = 'all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see `network acl allow`';
+const APPLIED = { until: 'all hosts have applied it' };
 const NETWORK = ['<network>', 'name of the network'] as const;
 
 /** Adds the noun. */
@@ -27,6 +28,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'create',
     description: 'create a network',
+    work: APPLIED,
     examples: [
       'n3xctl network create lan --ipv4 10.7.0.0/24 --vxlan auto',
       'n3xctl network create office --ipv4 172.20.0.0/16 --vlan 20 --gateway external --exclude 172.20.0.0/17',
@@ -54,6 +56,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'set',
     description: 'change a network; VMs keep their addresses',
+    work: APPLIED,
     examples: [
       'n3xctl network set lan --dns 10.0.0.2 --hold 1h',
       'n3xctl network set lan --exclude none',
@@ -75,6 +78,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'shape',
     description: 'give a network the delay, loss and bandwidth of a profile',
+    work: APPLIED,
     examples: ['n3xctl network shape lan lossy', 'n3xctl network shape lan default'],
     notes: 'This shapes every packet on its way to a VM. `network check` names hosts that cannot do so.',
     load: async () => (await import('./shape.ts')).shape,
@@ -93,6 +97,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     name: 'delete',
     description: 'delete a network without VMs and reserved addresses',
     destructive: true,
+    work: APPLIED,
     examples: ['n3xctl network delete lan'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...NETWORK);
@@ -109,6 +114,7 @@ function addRules(add: AddVerb): void {
     name: 'allow',
     description: 'add a rule; the first one closes the network for all other connections',
     means: 'create',
+    work: APPLIED,
     examples: [
       'n3xctl network acl allow lan from=label:role=web to=label:role=db port=5432/tcp',
       'n3xctl network acl allow lan from=project:shop to=project:shop',
@@ -124,6 +130,7 @@ function addRules(add: AddVerb): void {
     name: 'delete',
     description: 'delete a rule',
     destructive: true,
+    work: APPLIED,
     examples: ['n3xctl network acl delete lan 2', 'n3xctl network acl delete lan from=project:shop to=project:shop'],
     load: async () => (await import('./acl.ts')).remove,
   })
@@ -132,6 +139,7 @@ function addRules(add: AddVerb): void {
   add({
     name: 'default',
     description: 'allow or forbid the connections that no rule names',
+    work: APPLIED,
     examples: ['n3xctl network acl default lan closed'],
     notes: 'An open network keeps its rules. So you can add several, and then close it.',
     load: async () => (await import('./acl.ts')).setDefault,

@@ -1,8 +1,13 @@
 /** The verbs of networks. */
+
 import { type NetworkFlags, networkChanges, networkRequest } from '../../arguments/network-request.ts';
 import type { Context } from '../../context.ts';
 import { defaultText, networkDetails, networkTable } from '../../output/network-text.ts';
+import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { readingVerbs } from '../listing.ts';
+import { setNetwork, waitForNetwork } from './change.ts';
+
+type Flags = NetworkFlags & WaitFlag;
 
 /** `network list` and `network show NAME`. */
 export const { list, show } = readingVerbs({
@@ -14,31 +19,33 @@ export const { list, show } = readingVerbs({
 });
 
 /** `network create NAME --ipv4 SUBNET ...`. */
-export async function create(context: Context, args: readonly string[], flags: NetworkFlags): Promise<void> {
+export async function create(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
   const body = await networkRequest(name, flags);
   const answer = await context.client.call('createNetwork', { deadline: context.requestDeadline(), body });
+  if (flags.wait) await waitForNetwork(context, answer.network);
   const text = () => `network ${name}: ${answer.changed ? 'created' : 'unchanged'}\n`;
   await context.show(answer, { names: [name], text });
 }
 
 /** `network set NAME [--gateway IP] [--dns IP] [--exclude RANGE] [--hold DURATION]`. */
-export async function set(context: Context, args: readonly string[], flags: NetworkFlags): Promise<void> {
+export async function set(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
-  const body = await networkChanges(flags);
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('setNetwork', { deadline, params: { name }, body });
+  const answer = await setNetwork(context, name, await networkChanges(flags), flags);
   const acl = flags.allow === undefined ? '' : `; it is ${defaultText(answer.network.spec)}`;
   const text = () => `network ${name}: ${answer.changed ? 'set' : 'unchanged'}${acl}\n`;
   await context.show(answer, { names: [name], text });
 }
 
 /** `network delete NAME`. */
-export async function remove(context: Context, args: readonly string[]): Promise<void> {
+export async function remove(context: Context, args: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
   const name = args[0] ?? '';
-  const answer = await context.client.call('deleteNetwork', { deadline: context.requestDeadline(), params: { name } });
+  const request = { deadline: context.requestDeadline(), params: { name } };
+  const before = wait ? await context.client.call('getNetwork', request) : undefined;
+  const answer = await context.client.call('deleteNetwork', request);
+  if (before !== undefined) await waitForNetwork(context, before);
   await context.show({ name, ...answer }, { names: [name], text: () => `network ${name}: deleted\n` });
 }

@@ -87,6 +87,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
   add({
     name: 'deliver',
     description: 'choose the hosts that get a secret as a file in /run/n3x/secrets',
+    work: { until: 'these hosts have the file, and no others' },
     examples: ['n3xctl secret deliver vpn-key n1 n2', 'n3xctl secret deliver vpn-key --none'],
     load: async () => (await import('./verbs.ts')).deliver,
   })
@@ -98,6 +99,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     name: 'delete',
     description: 'delete a secret that no VM uses',
     destructive: true,
+    work: { until: 'no host has its file' },
     examples: ['n3xctl secret delete db-password'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...SECRET);

@@ -1,4 +1,5 @@
 /** The verbs of secrets. */
+
 import { randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SecretView } from '@n3x/core/api/secret-routes';
@@ -7,6 +8,7 @@ import { sizeProblem } from '@n3x/core/model/secret-limits';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
+import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 import { readingVerbs, refuseExisting, showList } from '../listing.ts';
@@ -135,7 +137,7 @@ export async function get(context: Context, [name = '']: readonly string[]): Pro
 export async function deliver(
   context: Context,
   [name = '', ...named]: readonly string[],
-  { all, none }: { readonly all?: true; readonly none?: true },
+  { all, none, wait }: WaitFlag & { readonly all?: true; readonly none?: true },
 ): Promise<void> {
   context.refuseStale();
   if ([named.length > 0, all, none].filter(Boolean).length !== 1)
@@ -146,14 +148,16 @@ export async function deliver(
     params: { name },
     body: { hosts },
   });
+  if (wait) await waitForHosts(context, { kind: 'secret', object: name });
   const text = () => `secret ${name}: goes to ${hostsText(hosts) || 'no host'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });
 }
 
 /** `secret delete NAME`. */
-export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
+export async function remove(context: Context, [name = '']: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
   const answer = await context.client.call('deleteSecret', { deadline: context.requestDeadline(), params: { name } });
+  if (wait) await waitForHosts(context, { kind: 'secret', object: name });
   await context.show({ name, ...answer }, { names: [name], text: () => `secret ${name}: deleted\n` });
 }
 

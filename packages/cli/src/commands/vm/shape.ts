@@ -1,12 +1,19 @@
 import { shapeOf } from '../../arguments/shape.ts';
 import type { Context } from '../../context.ts';
 import { shapedText } from '../../output/shape-text.ts';
+import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 
 /** `vm shape NAME PROFILE`. */
-export async function shape(context: Context, [name = '', profile]: readonly string[]): Promise<void> {
+export async function shape(
+  context: Context,
+  [name = '', profile]: readonly string[],
+  { wait }: WaitFlag,
+): Promise<void> {
   context.refuseStale();
   const body = { shape: shapeOf(profile) };
   const answer = await context.client.call('shapeVm', { deadline: context.requestDeadline(), params: { name }, body });
+  const { hostName } = answer.vm;
+  if (wait && hostName !== null) await waitForHosts(context, { kind: 'vm', object: name }, [hostName]);
   const text = () => `vm ${name}: ${shapedText(answer.vm.shape) ?? 'follows its networks'}\n`;
   await context.show(answer, { names: [name], text });
 }

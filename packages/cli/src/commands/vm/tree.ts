@@ -182,6 +182,7 @@ An option replaces the whole setting: --label app=web leaves that label only. To
   add({
     name: 'shape',
     description: 'give the links of a VM the delay, loss and bandwidth of a profile',
+    work: { until: 'its host has applied it' },
     examples: ['n3xctl vm shape web constrained', 'n3xctl vm shape web default'],
     notes: 'This shapes both directions, on networks with --vxlan or --vlan. The VM keeps running.',
     load: async () => (await import('./shape.ts')).shape,

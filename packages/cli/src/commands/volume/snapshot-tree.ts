@@ -71,6 +71,7 @@ export function addSnapshots(volume: Command, terminal: Terminal): void {
       name: 'delete',
       description: 'delete a snapshot',
       destructive: true,
+      work: { until: 'its hosts have deleted the images' },
       examples: ['n3xctl volume snapshot delete web-data before-upgrade', 'n3xctl volume snapshot delete s1042 --yes'],
       notes: 'A snapshot of several volumes is deleted for all of them. On a terminal it asks first.',
       load: async () => (await import('./snapshots.ts')).remove,

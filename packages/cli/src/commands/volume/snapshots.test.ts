@@ -64,6 +64,15 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
   t.equal(data.state.index, index);
 });
 
+t.test('`vm snapshot ls` leads to the list, unless a VM has that name', async (t) => {
+  const { data, ctl } = await setUp(t);
+  for (const line of ['vm snapshot ls', 'vm snapshot list web']) {
+    t.match(await ctl(line), { code: 2, stderr: /n3xctl volume snapshot list/ });
+  }
+  data.vm('ls');
+  t.match(await ctl('vm snapshot ls --no-wait'), { code: 0 });
+});
+
 t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
   const { lab, data, ctl, answered, restored } = await setUp(t);
   const old = data.vm('web', ['data', 'logs']);

@@ -1,4 +1,5 @@
 /** The verbs that take, show and delete snapshots. */
+
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -9,6 +10,7 @@ import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { snapshotDetails, snapshotLine, snapshotTable, snapshotTitle } from '../../output/snapshot-text.ts';
 import { printable } from '../../output/table.ts';
+import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { followList } from '../follow-list.ts';
@@ -52,6 +54,10 @@ export function createOfVm(context: Context, [vm = '', name]: readonly string[],
   return take(context, name, flags, (request) =>
     context.client.call('snapshotVm', { ...request, params: { name: vm } }).catch(async (error: unknown) => {
       await refuseSet(context, vm, error);
+      const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
+      if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
+        throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl volume snapshot list\``);
+      }
       throw error;
     }),
   );
@@ -118,7 +124,7 @@ export async function show(context: Context, args: readonly string[]): Promise<v
 }
 
 /** `volume snapshot delete [VOLUME] SNAPSHOT`. */
-export async function remove(context: Context, args: readonly string[], flags: ConsentFlags): Promise<void> {
+export async function remove(context: Context, args: readonly string[], flags: ConsentFlags & WaitFlag): Promise<void> {
   context.refuseStale();
   const { snapshot } = await findSnapshot(context, args);
   const { id, name } = snapshot;
@@ -128,6 +134,8 @@ export async function remove(context: Context, args: readonly string[], flags: C
     deadline: context.requestDeadline(),
     params: { ref: id },
   });
+  const hosts = snapshot.hosts.flatMap(({ host, state }) => (state === 'removed' ? [] : [host]));
+  if (flags.wait) await waitForHosts(context, { kind: 'snapshot', object: id }, hosts);
   await context.show(
     { id, ...answer },
     { names: [id], text: () => `${title}: ${answer.changed ? 'deleted' : 'unchanged'}\n` },

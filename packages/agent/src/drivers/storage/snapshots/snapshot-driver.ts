@@ -1,7 +1,9 @@
 /** The snapshot driver of a host. It performs the loop's actions on snapshots and reports what it finds. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { Mark } from '@n3x/core/ports/mark';
 import type { ObservedSnapshot, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
@@ -31,6 +33,8 @@ export class SnapshotDriver implements SnapshotPort {
   /** Fetches that run or wait. */
   readonly #fetches = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #unreadable = new Set<string>();
+  /** Why the last drop of a snapshot has failed, by id. */
+  readonly #undropped = new Map<string, string>();
   readonly #watcher = new Watcher({
     look: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
     report: (found) => this.#options.onObserved(found),
@@ -74,6 +78,8 @@ export class SnapshotDriver implements SnapshotPort {
         }
       }
       this.#fetches.delete(running);
+      if (action.type === 'drop' && !outcome.ok) this.#undropped.set(id, outcome.message);
+      else this.#undropped.delete(id);
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.observe();
       if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
@@ -83,6 +89,17 @@ export class SnapshotDriver implements SnapshotPort {
   /** Checks the pools, and resolves once their current content is reported. */
   observe(): Promise<void> {
     return this.#watcher.observe();
+  }
+
+  /** Undefined when the pools have nothing of this snapshot. Otherwise why it cannot be dropped, or empty. */
+  async remains(id: string, isOwn: (mark: Mark) => boolean): Promise<string | undefined> {
+    const wasBusy = this.#queue.keys().has(id);
+    let problem = this.#undropped.get(id);
+    const found = await this.#options.snapshots.list((unreadable, error) => {
+      if (unreadable === id) problem ??= describeError(error);
+    });
+    const isHere = found.some((one) => one.id === id && one.mark !== undefined && isOwn(one.mark));
+    return problem ?? (isHere || wasBusy || this.#queue.keys().has(id) ? '' : undefined);
   }
 
   /** Aborts running fetches. Their durable parts stay. Resolves once no action is left. */

@@ -1,0 +1,76 @@
+/** Compares what this host has with what its state wants, for one object. */
+import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
+import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
+import { hostNetworks } from '@n3x/core/host/networks/host-networks';
+import { wantsHosts } from '@n3x/core/machine/network/hosts';
+import { canOpen, isLocked } from '@n3x/core/machine/secret/readers';
+import { isForHost } from '@n3x/core/model/secret';
+import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
+import type { Member } from './member.ts';
+
+const DONE: HostProgress = { state: 'done', message: '' };
+
+/** Work that is left, unless there is a problem with it. */
+function left(work: string, problem = ''): HostProgress {
+  return problem === '' ? { state: 'working', message: work } : { state: 'failed', message: problem };
+}
+
+async function ofNetworks({ shell, membership, networks }: Member, names: readonly string[]): Promise<HostProgress> {
+  const { state } = shell;
+  const all = names.flatMap((name) => state.table('network').get(name) ?? []);
+  if (all.some((network) => wantsHosts(state, network))) return left('it waits for the addresses of the hosts');
+  const problem = await networks.outcome(hostNetworks(state, membership.hostId), names);
+  return problem === '' ? DONE : left('it changes its links and rules', problem);
+}
+
+async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
+  const { delivery } = await secrets.keeper();
+  const { state } = shell;
+  const [secret, host] = [state.table('secret').get(name), state.host(membership.hostId)];
+  if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
+    return (await delivery.hasFile(name)) ? left('it removes the file', delivery.problem) : DONE;
+  }
+  if (delivery.isWritten(secret)) return DONE;
+  if (canOpen(host, secret)) return left('it writes the file', delivery.problem);
+  return left(
+    'it waits for the key',
+    isLocked(state, secret) ? 'the secret is locked: see `n3xctl secret unlock`' : '',
+  );
+}
+
+async function ofSnapshot({ shell, membership }: Member, driver: SnapshotDriver, id: string): Promise<HostProgress> {
+  if (shell.state.table('snapshot').get(id) !== undefined) return left('the snapshot is not deleted');
+  const marks = ownMarks(shell.state, membership.hostId);
+  const problem = await driver.remains(id, (mark) => marks !== undefined && isOwnMark(marks, mark));
+  return problem === undefined ? DONE : left('it deletes the images', problem);
+}
+
+function ofJob({ shell, backups }: Member, name: string): HostProgress {
+  if (backups.isRunning(name)) return left('it still works on the job');
+  const made = shell.state.table('backup').get(name)?.creates;
+  const vm = made && shell.state.vm(made.name);
+  return vm?.deleting === true && vm.uid === made?.uid ? left(`it deletes VM ${vm.name}`) : DONE;
+}
+
+/** How far this host is. Call it after a read barrier. */
+export async function progressOf(
+  member: Member,
+  snapshots: SnapshotDriver,
+  { kind, object }: ProgressSubject,
+): Promise<HostProgress> {
+  switch (kind) {
+    case 'network':
+      return await ofNetworks(member, [object]);
+    case 'vm':
+      return await ofNetworks(
+        member,
+        member.shell.state.vm(object)?.allocation.addresses?.map((one) => one.network) ?? [],
+      );
+    case 'secret':
+      return await ofSecret(member, object);
+    case 'snapshot':
+      return await ofSnapshot(member, snapshots, object);
+    case 'backup':
+      return ofJob(member, object);
+  }
+}

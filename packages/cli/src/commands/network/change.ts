@@ -1,0 +1,24 @@
+/** What the verbs that change a network share. */
+import type { NetworkView } from '@n3x/core/api/network-schemas';
+import type { NetworkChanges } from '@n3x/core/model/network';
+import type { Context } from '../../context.ts';
+import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
+
+/** Waits until all hosts have followed. They have no work with a network that n3x does not connect. */
+export async function waitForNetwork(
+  context: Context,
+  { name, spec }: Pick<NetworkView, 'name' | 'spec'>,
+): Promise<void> {
+  if (spec.link !== undefined) await waitForHosts(context, { kind: 'network', object: name });
+}
+
+/** Changes a network, and with `--wait` waits for the hosts. */
+export async function setNetwork(context: Context, name: string, body: NetworkChanges, { wait }: WaitFlag) {
+  const answer = await context.client.call('setNetwork', {
+    deadline: context.requestDeadline(),
+    params: { name },
+    body,
+  });
+  if (wait) await waitForNetwork(context, answer.network);
+  return answer;
+}

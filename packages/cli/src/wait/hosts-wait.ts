@@ -1,0 +1,75 @@
+/** Waits until hosts have followed a change. Each host answers for itself. */
+
+import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
+import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { Deadline } from '../client/deadline.ts';
+import { eachHost } from '../client/each-host.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../context.ts';
+import { CommandFailure } from '../output/error-report.ts';
+import { printable } from '../output/table.ts';
+import { follow, isPassing } from './poll.ts';
+
+/** The flag of the verbs that wait for hosts. */
+export interface WaitFlag {
+  readonly wait?: boolean;
+}
+
+/** Most hosts that one line names. */
+const NAMED_MAX = 8;
+
+/** Undefined when the wait's own end has cut the request short, so that the last answer stays. */
+async function ask(
+  context: Context,
+  whole: Deadline,
+  name: string,
+  query: ProgressSubject,
+): Promise<HostProgress | undefined> {
+  const deadline = whole.remainingMs() < REQUEST_TIMEOUT_MS ? whole : new Deadline(REQUEST_TIMEOUT_MS);
+  const signal = context.terminal.interrupted;
+  if (whole.passed || signal.aborted) return undefined;
+  try {
+    return await context.client.call('getHostProgress', { deadline, signal, params: { name }, query });
+  } catch (error) {
+    if (isPassing(error)) return deadline === whole ? undefined : { state: 'working', message: error.message };
+    if (!isUnknownRoute(error)) throw error;
+    const message = 'the change is accepted, but this n3xd is too old for --wait: upgrade it, or ask another host';
+    throw new N3xError(ERROR_CODES.version, message);
+  }
+}
+
+/**
+ * Waits for the named hosts, or for all. Rejects with `CommandFailure` when time is up. If a host is down or fails, it
+ * rejects once the others are done.
+ */
+export async function waitForHosts(
+  context: Context,
+  subject: ProgressSubject,
+  names?: readonly string[],
+): Promise<void> {
+  const deadline = context.deadline(WAIT_TIMEOUT_MS);
+  const all = async () => (await context.client.call('listHosts', { deadline })).items.map(({ name }) => name);
+  const open = new Map<string, HostProgress>(
+    (names ?? (await all())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
+  );
+  const title = `${subject.kind === 'backup' ? 'job' : subject.kind} ${subject.object}`;
+  const standing = () => {
+    const named = [...open].slice(0, NAMED_MAX).map(([name, { message }]) => `${name} (${printable(message)})`);
+    const more = open.size > NAMED_MAX ? ` and ${open.size - NAMED_MAX} more` : '';
+    const details = { hosts: Object.fromEntries(open) };
+    return { what: `${title} on ${named.join(', ')}${more}`, show: 'n3xctl host list', details };
+  };
+  await follow(context, deadline, standing, async () => {
+    await eachHost([...open.keys()], async (name) => {
+      const progress = await ask(context, deadline, name, subject);
+      if (progress?.state === 'done') open.delete(name);
+      else if (progress !== undefined) open.set(name, progress);
+    });
+    return [...open.values()].some(({ state }) => state === 'working') ? undefined : true;
+  });
+  if (open.size === 0) return;
+  const { what, details } = standing();
+  throw new CommandFailure(ERROR_CODES.driver, `the change is accepted, but not confirmed for ${what}`, {
+    hint: 'each host follows by itself as soon as it can',
+    details,
+  });
+}

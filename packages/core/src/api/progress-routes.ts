@@ -1,0 +1,40 @@
+/** The route that says whether a host has followed a change. `routes.ts` joins it with all others. */
+import { z } from 'zod';
+import { nameSchema } from '../model/names.ts';
+import { vmNameSchema } from '../model/vm-name.ts';
+import { READ } from './route-errors.ts';
+
+const subjectSchema = z.strictObject({
+  kind: z.enum(['network', 'vm', 'secret', 'snapshot', 'backup']),
+  /** Its name. For a snapshot, its id. */
+  object: vmNameSchema,
+});
+/** What has changed. */
+export type ProgressSubject = z.infer<typeof subjectSchema>;
+
+const progressSchema = z.object({
+  /** `failed`: its last attempt has failed, or it cannot tell. A host tries again by itself. */
+  state: z.enum(['done', 'working', 'failed']),
+  /** What is left, or what is wrong. Empty when it is done. */
+  message: z.string(),
+});
+/** How far a host is. */
+export type HostProgress = z.infer<typeof progressSchema>;
+
+/** The routes by operation id. */
+export const PROGRESS_ROUTES = {
+  getHostProgress: {
+    method: 'GET',
+    path: '/v1/hosts/:name/progress',
+    tag: 'hosts',
+    summary: 'Find out whether a host has followed the latest change of an object',
+    description:
+      'The host itself compares what it has with the current state: the links and rules of a network, the shaping of a VM, the file of a secret, the images of a deleted snapshot, or the work of a backup job. The caller also needs the action `get` on the object.',
+    changes: false,
+    access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
+    params: z.strictObject({ name: nameSchema }),
+    query: subjectSchema,
+    answer: { type: 'json', schema: progressSchema },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE'],
+  },
+} as const;
