@@ -3,6 +3,7 @@ import { chmod, chown, lstat, mkdir, readFile, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { unlessCode } from '../base/files.ts';
 import { SOCKET_PATH_BYTES_MAX } from '../config/schema.ts';
 
 /** Only owner and group may connect. */
@@ -58,11 +59,8 @@ async function listen(server: Server, path: string): Promise<void> {
 }
 
 async function removeDeadSocket(path: string, setting: string): Promise<void> {
-  const found = await lstat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
-  if (found === null) return;
+  const found = await unlessCode(lstat(path), 'ENOENT');
+  if (found === undefined) return;
   if (!found.isSocket()) {
     throw new N3xError(
       'N3X_CONFIG',

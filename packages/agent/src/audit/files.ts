@@ -11,7 +11,7 @@ import { constants } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { hasCode } from '../base/files.ts';
+import { unlessCode } from '../base/files.ts';
 
 /** Length of a day in ms. */
 export const DAY_MS = 86_400_000;
@@ -64,19 +64,9 @@ export function link(chain: string, line: string): string {
   return hash('sha256', chain + line);
 }
 
-/** The result of `work`, or `otherwise` if its file does not exist. */
-async function unlessMissing<T>(work: Promise<T>, otherwise: T): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return otherwise;
-    throw error;
-  }
-}
-
 /** The segments in a directory, oldest first. One of the two files is enough. */
 export async function listSegments(directory: string): Promise<Segment[]> {
-  const files = await unlessMissing(readdir(directory), []);
+  const files = (await unlessCode(readdir(directory), 'ENOENT')) ?? [];
   const names = new Set(files.map((file) => file.replace(/\.(?:jsonl|chain)$/, '')));
   return [...names].sort().flatMap((name) => {
     const [, number, day, cluster = ''] = SEGMENT.exec(name) ?? [];
@@ -87,13 +77,13 @@ export async function listSegments(directory: string): Promise<Segment[]> {
 
 /** Sizes of the two files of a segment. A missing file is empty. */
 export async function sizesOf(path: string): Promise<Pick<Head, 'bytes' | 'chainBytes'>> {
-  const size = async (file: string): Promise<number> => (await unlessMissing(stat(file), undefined))?.size ?? 0;
+  const size = async (file: string): Promise<number> => (await unlessCode(stat(file), 'ENOENT'))?.size ?? 0;
   return { bytes: await size(`${path}.jsonl`), chainBytes: await size(`${path}.chain`) };
 }
 
 /** The lines between two offsets, with one character per byte. A missing file has none. */
 export async function readRows(path: string, from = 0, to = FILE_BYTES_MAX): Promise<string[]> {
-  await using file = await unlessMissing(open(path, 'r'), undefined);
+  await using file = await unlessCode(open(path, 'r'), 'ENOENT');
   if (file === undefined) return [];
   const length = Math.min(to, FILE_BYTES_MAX, (await file.stat()).size) - from;
   if (length <= 0) return [];

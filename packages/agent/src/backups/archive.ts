@@ -4,9 +4,9 @@ import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
-import { jsonIn } from './catalog.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
 /** Most bytes of `whole.json` without its list of pieces. */
@@ -111,7 +111,7 @@ async function* filesIn(
 
 /** Reads `vm.json`. Throws `N3X_CORRUPT`. `what` names the backup or the file. */
 export function parseManifest(text: string, what: string): Manifest {
-  const parsed = manifestSchema.safeParse(jsonIn(text));
+  const parsed = manifestSchema.safeParse(parseJson(text));
   if (parsed.success) return parsed.data;
   throw damaged(what, `its ${MANIFEST_FILE} is not valid, or is from a newer n3x`);
 }
@@ -139,7 +139,7 @@ export async function readArchive(stream: AsyncIterable<Uint8Array>, what: strin
     if (name === INDEX_FILE) {
       const rest = await list.cutFrom(data);
       if (rest === undefined) throw damaged(what, `its pieces are not those in ${INDEX_FILE}`);
-      const index = indexSchema.safeParse(jsonIn(rest)).data;
+      const index = indexSchema.safeParse(parseJson(rest)).data;
       if (index?.manifest !== (await sha256(first)))
         throw damaged(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
       return;

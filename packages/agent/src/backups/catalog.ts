@@ -1,6 +1,7 @@
 /** The backups in a repository. Their tags say all that a list needs, so no cluster has to remember them. */
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import type { Cluster } from '@n3x/core/model/cluster';
@@ -53,7 +54,7 @@ export function isOfLivingProject(state: ClusterState, { vm, atMs }: Stored): bo
 export async function listStored(restic: Restic): Promise<Stored[]> {
   const args = ['snapshots', '--no-lock', '--json', '--tag', WHOLE_TAG, '--tag', STEP_TAG];
   const { stdout } = await restic.run(args, { isImpatient: true });
-  const parsed = snapshotsSchema.safeParse(jsonIn(stdout));
+  const parsed = snapshotsSchema.safeParse(parseJson(stdout));
   if (!parsed.success)
     throw new N3xError('N3X_DRIVER', `restic's list of target ${restic.target.name} is not readable`);
   const all = (parsed.data ?? []).flatMap(({ id, time, hostname = '', tags }): Stored[] => {
@@ -69,13 +70,4 @@ export async function listStored(restic: Restic): Promise<Stored[]> {
     ];
   });
   return all.sort((a, b) => b.atMs - a.atMs);
-}
-
-/** The value of a JSON text; undefined when it is none. */
-export function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -3,11 +3,11 @@ import { pipeline } from 'node:stream/promises';
 import { INDEX_FILE } from '@n3x/core/api/vm-archive';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { poolAbilities } from '@n3x/core/model/pool';
 import { isPending, type Snapshot } from '@n3x/core/model/snapshot';
 import { writeArchive } from './archive.ts';
-import { jsonIn } from './catalog.ts';
 import { type Done, sizeText, until, type Work } from './job.ts';
 import { type Image, indexSchema } from './pieces.ts';
 import { type Restic, ResticError } from './restic.ts';
@@ -65,7 +65,8 @@ async function imagesOf({ images }: Work, snapshot: Snapshot | undefined, base?:
 /** An earlier backup, if the repository still has it. Rejects when the repository cannot be used at all. */
 async function parentIn(restic: Restic, id: string | undefined): Promise<Upload['parent']> {
   try {
-    const index = id === undefined ? undefined : indexSchema.safeParse(jsonIn(await restic.file(id, INDEX_FILE))).data;
+    const index =
+      id === undefined ? undefined : indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
     if (id !== undefined && index !== undefined) return { id, index };
   } catch (error) {
     if (!(error instanceof ResticError)) throw error;

@@ -7,10 +7,11 @@ import { mkdir, open, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { z } from 'zod';
 import { manifestFile } from './archive.ts';
-import { jsonIn, listStored, STEP_TAG, tagsOf, WHOLE_TAG } from './catalog.ts';
+import { listStored, STEP_TAG, tagsOf, WHOLE_TAG } from './catalog.ts';
 import { folderOf, type Image, type Index, type Piece, piecesOf, sha256 } from './pieces.ts';
 import type { Restic } from './restic.ts';
 
@@ -111,7 +112,7 @@ class Stage {
     const { code, stdout } = await restic.run([...args, '.'], { cwd: stage, alsoFine: INCOMPLETE });
     const summary = stdout
       .split('\n')
-      .flatMap((line) => summarySchema.safeParse(jsonIn(line)).data ?? [])
+      .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
       .at(-1);
     if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic has not said which snapshot it has made');
     if (code === INCOMPLETE || summary.files_unmodified !== this.#holes.size) {

@@ -1,7 +1,7 @@
 /** Log files, bounded by copy and truncate because their writers keep them open. */
 
 import { copyFile, open, rename, rm, stat, truncate } from 'node:fs/promises';
-import { isFull, isMissing } from './files.ts';
+import { isFull, isMissing, unlessMissing } from './files.ts';
 import { pause } from './waiting.ts';
 
 /** Size in bytes above which a console log is truncated. One older file of about this size is kept. */
@@ -9,12 +9,7 @@ export const CONSOLE_LOG_LIMIT = 4 * 1_048_576;
 
 /** Size of a file; zero when it is missing. */
 export async function fileSize(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (isMissing(error)) return 0;
-    throw error;
-  }
+  return (await unlessMissing(stat(path)))?.size ?? 0;
 }
 
 /**

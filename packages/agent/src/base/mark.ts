@@ -3,14 +3,13 @@
  * separate file, so that builds without it read the rest as before.
  */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Mark } from '@n3x/core/ports/mark';
 import { z } from 'zod';
 import { writeFileAtomically } from './atomic-file.ts';
-import { errorCode } from './files.ts';
+import { readJsonFile } from './files.ts';
 
 /** Name of the file in a directory that n3x created. */
 export const HOST_MARK_FILE = 'n3x-host.json';
@@ -22,16 +21,8 @@ export type MemberView = () => { readonly state: ClusterState; readonly hostId: 
 
 /** Who created a directory. Undefined when it has no mark. Throws when the mark cannot be read or parsed. */
 export async function readMark(directory: string): Promise<Mark | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(directory, HOST_MARK_FILE), 'utf8');
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw error;
-  }
-  const { cluster, host } = markSchema.parse(JSON.parse(text));
-  return { cluster, host };
+  const mark = await readJsonFile(join(directory, HOST_MARK_FILE), markSchema);
+  return mark && { cluster: mark.cluster, host: mark.host };
 }
 
 /** Marks a directory with its creator. Durable when it resolves. */

@@ -4,7 +4,7 @@
  */
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { errorCode } from './files.ts';
+import { unlessGone } from './files.ts';
 
 /** Environment variable that marks a VM's process. It survives `exec`. */
 export const RUN_ID_VARIABLE = 'N3X_RUN_ID';
@@ -64,7 +64,7 @@ export async function isSameProcess(expected: ExpectedProcess, bootId: string, d
   if (found === undefined || found.startTicks !== expected.startTicks) return false;
   const environment = expected.unmarked === true ? '' : await readProc(`/proc/${pid}/environ`);
   if (environment !== undefined && environment !== '') return hasMark(environment, RUN_ID_VARIABLE, expected.id);
-  const cwd = await readCwd(pid);
+  const cwd = await unlessGone(readlink(`/proc/${pid}/cwd`));
   return cwd === undefined || cwd === directory;
 }
 
@@ -96,26 +96,6 @@ function hasMark(environment: string, variable: string, id: string): boolean {
   return environment.split('\0').includes(`${variable}=${id}`);
 }
 
-async function readCwd(pid: number): Promise<string | undefined> {
-  try {
-    return await readlink(`/proc/${pid}/cwd`);
-  } catch (error) {
-    if (isGone(error)) return undefined;
-    throw error;
-  }
-}
-
 async function readProc(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isGone(error)) return undefined;
-    throw error;
-  }
-}
-
-/** The process has ended meanwhile, or belongs to another user and may not be inspected. */
-function isGone(error: unknown): boolean {
-  const code = errorCode(error) ?? '';
-  return ['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code);
+  return await unlessGone(readFile(path, 'utf8'));
 }

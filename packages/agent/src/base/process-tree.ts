@@ -6,7 +6,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { signalProcess } from './exec.ts';
-import { errorCode } from './files.ts';
+import { unlessCode } from './files.ts';
 import { readProcess } from './process-identity.ts';
 
 /** Time in ms between two checks for remaining processes. */
@@ -63,13 +63,7 @@ async function addDescendants(known: Map<number, string>): Promise<void> {
 
 /** The parent of a process. Undefined when it has ended. */
 export async function parentOf(pid: number): Promise<number | undefined> {
-  try {
-    const text = await readFile(`/proc/${pid}/stat`, 'utf8');
-    // The command, in parentheses, may contain anything.
-    return Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
-  } catch (error) {
-    const code = errorCode(error) ?? '';
-    if (code === 'ENOENT' || code === 'ESRCH') return undefined;
-    throw error;
-  }
+  const text = await unlessCode(readFile(`/proc/${pid}/stat`, 'utf8'), 'ENOENT', 'ESRCH');
+  // The command, in parentheses, may contain anything.
+  return text === undefined ? undefined : Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
 }

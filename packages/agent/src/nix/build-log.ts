@@ -2,7 +2,7 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { rename, stat } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
-import { isMissing } from '../base/files.ts';
+import { unlessMissing } from '../base/files.ts';
 
 /** Name of the log in the VM's state directory. */
 export const BUILD_LOG = 'build.log';
@@ -34,18 +34,12 @@ export class BuildLog {
 
   /** Makes the existing log `<path>.1`. */
   static async rotate(path: string): Promise<void> {
-    try {
-      await rename(path, `${path}.1`);
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+    await unlessMissing(rename(path, `${path}.1`));
   }
 
   /** Continues a log, for a build with several steps. */
   static async append(path: string, limit = BUILD_LOG_LIMIT): Promise<BuildLog> {
-    const found = await stat(path).catch((error: unknown) => {
-      if (!isMissing(error)) throw error;
-    });
+    const found = await unlessMissing(stat(path));
     const log = new BuildLog(createWriteStream(path, { mode: 0o644, flags: 'a' }), limit);
     log.#bytes = found?.size ?? 0;
     log.#cut = log.#bytes > limit;

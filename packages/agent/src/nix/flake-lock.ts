@@ -1,4 +1,6 @@
 /** Reads what flake references resolved to, from `nix flake metadata` and lock files. */
+
+import { parseJson } from '@n3x/core/base/json';
 import { type Pin, pinSchema } from '@n3x/core/model/built';
 import { z } from 'zod';
 
@@ -118,12 +120,4 @@ function query(values: Readonly<Record<string, string | number | undefined>>, go
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
   );
   return parts.length === 0 ? '' : `${goesOn ? '&' : '?'}${parts.join('&')}`;
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,5 @@
 /** Builds a runner with Nix, and classifies failures. */
-import { lchown, lstat, mkdir, readFile, readlink, rm } from 'node:fs/promises';
+import { lchown, lstat, mkdir, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
@@ -7,7 +7,7 @@ import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
 import { type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
-import { exists, isMissing } from '../base/files.ts';
+import { exists, readIfThere } from '../base/files.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
 import { foreignRepository } from './git-owner.ts';
@@ -356,12 +356,8 @@ function used({ ref, pin }: Pick<BuildTarget, 'ref' | 'pin'>): string {
 
 async function hasLocked(source: string, inputs: string): Promise<boolean> {
   if (inputs === '') return true;
-  try {
-    return lockedInputs(await readFile(join(source, 'flake.lock'), 'utf8')) === inputs;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
+  const lock = await readIfThere(join(source, 'flake.lock'));
+  return lock !== undefined && lockedInputs(lock) === inputs;
 }
 
 /** A relative reference depends on the current directory, so it means nothing on another host. */

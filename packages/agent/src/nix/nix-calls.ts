@@ -3,7 +3,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
-import { errorCode } from '../base/files.ts';
+import { unlessGone } from '../base/files.ts';
 import { endProcesses, parentOf } from '../base/process-tree.ts';
 import { type NixUser, userEnvironment } from './nix-user.ts';
 
@@ -82,13 +82,6 @@ export async function endStrayBuilds(stateDir: string): Promise<string[]> {
 
 /** Directory of the VM whose build a process works for. */
 async function buildDirectory(pid: number): Promise<string | undefined> {
-  try {
-    const variables = (await readFile(`/proc/${pid}/environ`, 'utf8')).split('\0');
-    return variables.find((text) => text.startsWith(`${BUILD_VARIABLE}=`))?.slice(BUILD_VARIABLE.length + 1);
-  } catch (error) {
-    // The process has ended, or belongs to another user and may not be read.
-    const code = errorCode(error) ?? '';
-    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code)) return undefined;
-    throw error;
-  }
+  const variables = (await unlessGone(readFile(`/proc/${pid}/environ`, 'utf8')))?.split('\0');
+  return variables?.find((text) => text.startsWith(`${BUILD_VARIABLE}=`))?.slice(BUILD_VARIABLE.length + 1);
 }

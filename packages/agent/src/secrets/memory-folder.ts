@@ -15,20 +15,15 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { isMissing } from '../base/files.ts';
+import { unlessMissing } from '../base/files.ts';
 import type { Owner } from '../base/owner.ts';
 
 /** The types of tmpfs and ramfs; statfs(2). */
 const IN_MEMORY: readonly number[] = [0x01021994, 0x858458f6];
 const SHARED_MEMORY = '/dev/shm';
 
-function unlessMissing(error: unknown): undefined {
-  if (isMissing(error)) return undefined;
-  throw error;
-}
-
 async function isInMemory(directory: string): Promise<boolean> {
-  return IN_MEMORY.includes((await statfs(directory).catch(unlessMissing))?.type ?? 0);
+  return IN_MEMORY.includes((await unlessMissing(statfs(directory)))?.type ?? 0);
 }
 
 /** One folder. Do not call its methods concurrently. */
@@ -47,7 +42,7 @@ export class MemoryFolder {
 
   /** Whether the folder exists. Every user can create it in shared memory, so its owner is checked. */
   async #exists(place: string): Promise<boolean> {
-    const found = await lstat(place).catch(unlessMissing);
+    const found = await unlessMissing(lstat(place));
     if (found === undefined) return false;
     if (found.isDirectory() && found.uid === process.getuid?.()) return true;
     throw new N3xError('N3X_STORAGE', `${place} is not a directory of n3xd's user: remove it`);
@@ -61,10 +56,10 @@ export class MemoryFolder {
     }
     if (!(await this.#exists(place))) await mkdir(place, 0o700);
     await chmod(place, 0o711);
-    if (place !== this.#path && (await lstat(this.#path).catch(unlessMissing)) === undefined)
+    if (place !== this.#path && (await unlessMissing(lstat(this.#path))) === undefined)
       await symlink(place, this.#path);
     const [path, temporary] = [join(place, name), join(place, '.new')];
-    if ((await readFile(path).catch(unlessMissing))?.equals(content) === true) return path;
+    if ((await unlessMissing(readFile(path)))?.equals(content) === true) return path;
     await rm(temporary, { force: true });
     await writeFile(temporary, content, { mode: 0o400, flag: 'wx' });
     if (owner !== undefined) await chown(temporary, owner.uid, owner.gid);

@@ -58,7 +58,7 @@ async function contentOf(directory: string, name: string): Promise<Uint8Array | 
   try {
     return await readWhole(join(directory, name));
   } catch (error) {
-    if (isNotFound(error)) return undefined;
+    if (hasCode(error, 'ENOENT')) return undefined;
     throw databaseError(directory, error);
   }
 }
@@ -67,7 +67,7 @@ async function fileNames(directory: string): Promise<string[]> {
   try {
     return await readdir(directory);
   } catch (error) {
-    if (isNotFound(error)) return [];
+    if (hasCode(error, 'ENOENT')) return [];
     throw databaseError(directory, error);
   }
 }
@@ -75,8 +75,4 @@ async function fileNames(directory: string): Promise<string[]> {
 async function readWhole(path: string): Promise<Uint8Array> {
   await using file = await open(path);
   return await file.readFile();
-}
-
-function isNotFound(error: unknown): boolean {
-  return hasCode(error, 'ENOENT');
 }

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
-import { hasCode } from '../base/files.ts';
+import { unlessCode } from '../base/files.ts';
 import type { ClusterMembership } from './identity.ts';
 
 const FILE = 'left.json';
@@ -30,10 +30,6 @@ export async function noteDeparture(dataDir: string, membership: ClusterMembersh
 
 /** The last departure. Undefined for a host that has never left a cluster. Rejects when the file cannot be read. */
 export async function readDeparture(dataDir: string): Promise<Departure | undefined> {
-  try {
-    return departureSchema.parse(JSON.parse(await readFile(join(dataDir, FILE), 'utf8')));
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
+  const text = await unlessCode(readFile(join(dataDir, FILE), 'utf8'), 'ENOENT');
+  return text === undefined ? undefined : departureSchema.parse(JSON.parse(text));
 }

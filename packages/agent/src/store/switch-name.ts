@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
-import { hasCode } from '../base/files.ts';
+import { unlessCode } from '../base/files.ts';
 
 const FILE = 'switch.json';
 const FILE_MODE = 0o600;
@@ -23,10 +23,6 @@ export async function nameSwitch(dataDir: string): Promise<void> {
 
 /** The name. Undefined for a membership that began under an earlier build. Rejects when the file cannot be read. */
 export async function readSwitchName(dataDir: string): Promise<string | undefined> {
-  try {
-    return switchSchema.parse(JSON.parse(await readFile(join(dataDir, FILE), 'utf8'))).name;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
+  const text = await unlessCode(readFile(join(dataDir, FILE), 'utf8'), 'ENOENT');
+  return text === undefined ? undefined : switchSchema.parse(JSON.parse(text)).name;
 }

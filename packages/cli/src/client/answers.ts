@@ -1,5 +1,6 @@
 /** Reads the answers of n3xd, and of a proxy that answers in its place. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import { ConnectionError } from './connection-error.ts';
 import { type HttpAnswer, readText } from './http.ts';
 
@@ -14,15 +15,6 @@ const OF_GATEWAYS = [502, 503, 504];
 /** Whether a JSON value is an object. */
 export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/** The value of a JSON text; undefined for other text. The parser's message is dropped, because it quotes the text. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** The document of a successful answer. */

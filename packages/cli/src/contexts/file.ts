@@ -2,10 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import { nearest } from '@n3x/core/base/near-miss';
 import { decodeText } from '@n3x/core/base/text-file';
 import { UsageError } from '../arguments/usage-error.ts';
-import { isRecord, parseJson } from '../client/answers.ts';
+import { isRecord } from '../client/answers.ts';
 import { codeOf } from '../client/dialer.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { type ContextFile, checkFile, type SavedContext } from './schema.ts';

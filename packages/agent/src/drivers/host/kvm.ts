@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import { type Exec, exec } from '../../base/exec.ts';
-import { isMissing } from '../../base/files.ts';
+import { unlessMissing } from '../../base/files.ts';
 import { readBootId } from '../../base/process-identity.ts';
 
 /** The answer. */
@@ -133,10 +133,7 @@ async function findRunnersQemu(stateDir: string): Promise<string | undefined> {
 
 /** The newest kernel in /boot with a name as on Debian, or the booted one of NixOS. */
 async function findKernel(): Promise<string | undefined> {
-  const images = await readdir('/boot').catch((error: unknown) => {
-    if (isMissing(error)) return [];
-    throw error;
-  });
+  const images = (await unlessMissing(readdir('/boot'))) ?? [];
   const newest = images
     .filter((name) => name.startsWith('vmlinuz-'))
     .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))

@@ -3,7 +3,7 @@
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
-import { errorCode } from '../../base/files.ts';
+import { unlessGone } from '../../base/files.ts';
 import { HELPER_ID_VARIABLE, RUN_ID_VARIABLE, readProcess, ticksMs } from '../../base/process-identity.ts';
 
 /** Hypervisors that microvm.nix's runners end up as. Some rename themselves to `microvm@<name>`. */
@@ -30,14 +30,14 @@ export async function findForeignProcesses(directory: string): Promise<ForeignPr
   for (const entry of await readdir('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
     const pid = Number(entry);
-    const cwd = await quietly(readlink(`/proc/${pid}/cwd`));
+    const cwd = await unlessGone(readlink(`/proc/${pid}/cwd`));
     if (cwd !== real) continue;
-    const variables = ((await quietly(readFile(`/proc/${pid}/environ`, 'utf8'))) ?? '').split('\0');
+    const variables = ((await unlessGone(readFile(`/proc/${pid}/environ`, 'utf8'))) ?? '').split('\0');
     const marked = (name: string) =>
       variables.find((variable) => variable.startsWith(`${name}=`))?.slice(name.length + 1);
     if (marked(HELPER_ID_VARIABLE) !== undefined) continue;
     const runId = marked(RUN_ID_VARIABLE);
-    const [program = ''] = ((await quietly(readFile(`/proc/${pid}/cmdline`, 'utf8'))) ?? '').split('\0');
+    const [program = ''] = ((await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8'))) ?? '').split('\0');
     if (runId === undefined && !HYPERVISORS.test(basename(program))) continue;
     const stat = await readProcess(pid);
     const parent = await parentOf(pid);
@@ -64,14 +64,14 @@ export interface StrayProcess {
 
 /** Processes with a mark of n3x whose working directory was below `stateDir` and has been removed. */
 export async function findStrayProcesses(stateDir: string): Promise<StrayProcess[]> {
-  const below = `${(await quietly(realpath(stateDir))) ?? stateDir}/`;
+  const below = `${(await unlessGone(realpath(stateDir))) ?? stateDir}/`;
   const found: StrayProcess[] = [];
   for (const entry of await readdir('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
     // proc_pid_cwd(5): the kernel marks a removed directory in the link.
-    const cwd = (await quietly(readlink(`/proc/${entry}/cwd`))) ?? '';
+    const cwd = (await unlessGone(readlink(`/proc/${entry}/cwd`))) ?? '';
     if (!cwd.startsWith(below) || !cwd.endsWith(' (deleted)')) continue;
-    const variables = ((await quietly(readFile(`/proc/${entry}/environ`, 'utf8'))) ?? '').split('\0');
+    const variables = ((await unlessGone(readFile(`/proc/${entry}/environ`, 'utf8'))) ?? '').split('\0');
     const ours = variables.some(
       (text) => text.startsWith(`${RUN_ID_VARIABLE}=`) || text.startsWith(`${HELPER_ID_VARIABLE}=`),
     );
@@ -81,17 +81,6 @@ export async function findStrayProcesses(stateDir: string): Promise<StrayProcess
 }
 
 async function parentOf(pid: number): Promise<number | undefined> {
-  const text = await quietly(readFile(`/proc/${pid}/stat`, 'utf8'));
+  const text = await unlessGone(readFile(`/proc/${pid}/stat`, 'utf8'));
   return text === undefined ? undefined : Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
-}
-
-/** Processes come and go, and other users' processes may be unreadable. */
-async function quietly<T>(work: Promise<T>): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    const code = errorCode(error) ?? '';
-    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code)) return undefined;
-    throw error;
-  }
 }

@@ -14,7 +14,7 @@
  * and are replaced by rename, so that there is always one.
  */
 
-import { lchown, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { lchown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
@@ -24,7 +24,7 @@ import { bootMs } from '../../base/boot-clock.ts';
 import { bootedAtMs } from '../../base/boot-wall.ts';
 import { closeToOthers } from '../../base/close-file.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists, hasCode, isFull, isMissing } from '../../base/files.ts';
+import { exists, isFull, readIfThere, unlessMissing } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { type MemberView, readMark, writeMark } from '../../base/mark.ts';
 import type { Owner } from '../../base/owner.ts';
@@ -105,16 +105,11 @@ export class Layout {
 
   /** Names of all VMs on the host, managed by n3x or not. Empty when there is no state directory yet. */
   async names(): Promise<string[]> {
-    try {
-      const entries = await readdir(this.#options.stateDir, { withFileTypes: true });
-      return entries
-        .filter((entry) => entry.isDirectory() && VM_NAME.test(entry.name))
-        .map((entry) => entry.name)
-        .sort();
-    } catch (error) {
-      if (isMissing(error)) return [];
-      throw error;
-    }
+    const entries = (await unlessMissing(readdir(this.#options.stateDir, { withFileTypes: true }))) ?? [];
+    return entries
+      .filter((entry) => entry.isDirectory() && VM_NAME.test(entry.name))
+      .map((entry) => entry.name)
+      .sort();
   }
 
   /** Who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign. */
@@ -231,22 +226,12 @@ export class Layout {
 
   /** Text of one of the VM's files. Undefined when it is missing. */
   async readFile(name: string, entry: string): Promise<string | undefined> {
-    try {
-      return await readFile(this.path(name, entry), 'utf8');
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    return await readIfThere(this.path(name, entry));
   }
 
   /** Target of one of the VM's links, one level deep. */
   async readLink(name: string, link: LinkName): Promise<string | undefined> {
-    try {
-      return await readlink(this.path(name, link));
-    } catch (error) {
-      if (isMissing(error) || hasCode(error, 'EINVAL')) return undefined;
-      throw error;
-    }
+    return await unlessMissing(readlink(this.path(name, link)), 'EINVAL');
   }
 
   /** Points a link at a store path and roots it. The root comes first, so that the path is never without one. */
@@ -284,11 +269,7 @@ export class Layout {
     const trash = join(this.#options.stateDir, `.${name}.removed`);
     this.#unwritten.delete(name);
     await rm(trash, { recursive: true, force: true });
-    try {
-      await rename(this.directory(name), trash);
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+    await unlessMissing(rename(this.directory(name), trash));
     for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
     await rm(trash, { recursive: true, force: true });
   }

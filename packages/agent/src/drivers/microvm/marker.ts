@@ -3,12 +3,11 @@
  * VMs without this file alone.
  */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AGAIN_KEPT } from '@n3x/core/ports/driver';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
-import { errorCode } from '../../base/files.ts';
+import { readJsonFile } from '../../base/files.ts';
 
 /** Name of the file in the VM's state directory. */
 export const MARKER_FILE = 'n3x.json';
@@ -106,15 +105,7 @@ export function withoutStart(marker: Marker, before: Marker): Marker {
 
 /** Reads a VM's marker. Undefined when it does not exist. Throws when it cannot be read or parsed. */
 export async function readMarker(directory: string): Promise<Marker | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(directory, MARKER_FILE), 'utf8');
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw error;
-  }
-  return markerSchema.parse(JSON.parse(text));
+  return await readJsonFile(join(directory, MARKER_FILE), markerSchema);
 }
 
 /** Writes a VM's marker. Durable when it resolves. */

@@ -2,6 +2,8 @@
  * `taps.json`, in the state directory of a VM with a flake of the user's: the taps that its configuration has. With them,
  * n3x can connect the VM to networks. Not in `n3x.json`, which earlier versions must be able to read.
  */
+
+import { parseJson } from '@n3x/core/base/json';
 import { type EvaluatedTap, evaluatedTapSchema } from '@n3x/core/model/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { z } from 'zod';
@@ -43,13 +45,7 @@ export async function writeTaps(
 
 /** The taps of a VM. Undefined when it is on no network, or when they are not known. */
 export async function readTaps(layout: Layout, name: string): Promise<EvaluatedTap[] | undefined> {
-  const text = await layout.readFile(name, FILE);
-  if (text === undefined) return undefined;
-  try {
-    const taps = fileSchema.parse(JSON.parse(text));
-    return taps.length === 0 ? undefined : taps;
-  } catch {
-    // A later n3xd may write it differently. The next build writes it again.
-    return undefined;
-  }
+  // A later n3xd may write it differently. The next build writes it again.
+  const taps = fileSchema.safeParse(parseJson((await layout.readFile(name, FILE)) ?? '')).data;
+  return taps?.length === 0 ? undefined : taps;
 }

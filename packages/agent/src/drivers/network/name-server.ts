@@ -1,11 +1,11 @@
 /** Runs the name and address server of a host: one dnsmasq for all networks. It keeps running when n3xd ends. */
 import { createHash } from 'node:crypto';
-import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { HostNetworks } from '@n3x/core/ports/networks';
 import { type Exec, signalProcess } from '../../base/exec.ts';
-import { isMissing } from '../../base/files.ts';
+import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
 import { isFree } from './free-ports.ts';
 import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
@@ -131,10 +131,5 @@ async function canServeNames({ networks }: HostNetworks): Promise<boolean> {
 }
 
 async function textOf(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return '';
-  }
+  return (await readIfThere(path)) ?? '';
 }

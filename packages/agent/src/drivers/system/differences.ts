@@ -2,10 +2,10 @@
  * Finds out what a new system changes on its host, and whether it needs a reboot. The running system cannot take over
  * another kernel or initrd, nor parts that switch-to-configuration refuses to replace.
  */
-import { readFile, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { isMissing } from '../../base/files.ts';
+import { readIfThere, unlessMissing } from '../../base/files.ts';
 import { packageChanges, packageOf } from './packages.ts';
 import type { SystemPlaces } from './places.ts';
 import { changedUnits } from './unit-differences.ts';
@@ -15,21 +15,11 @@ export const CHANGES_LIMIT = 2048;
 const inhibitorsSchema = z.record(z.string(), z.unknown());
 
 async function target(system: string, name: string): Promise<string | undefined> {
-  try {
-    return await realpath(join(system, name));
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return await unlessMissing(realpath(join(system, name)));
 }
 
 async function content(system: string, name: string): Promise<string | undefined> {
-  try {
-    return (await readFile(join(system, name), 'utf8')).trim();
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return (await readIfThere(join(system, name)))?.trim();
 }
 
 /** `linux 6.12.1` for `<store>/<hash>-linux-6.12.1/bzImage`. */

@@ -2,13 +2,13 @@
  * The record of a change on the host's disk. The decision is one atomic rename in it, so n3xd and the guard can never
  * decide differently. `change.sh` describes its files.
  */
-import { mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
 import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';
-import { exists, isMissing } from '../../base/files.ts';
+import { exists, readJsonFile, unlessMissing } from '../../base/files.ts';
 import { scriptText } from '../../base/inline-script.ts';
 import { journalName, type SystemPlaces, textOf } from './places.ts';
 import { preSwitchCheckOf } from './pre-switch-checks.ts';
@@ -64,13 +64,8 @@ export class ChangeRecord {
   /** The record on the disk. Undefined when no change has one. */
   static async read(places: Pick<SystemPlaces, 'directory'>): Promise<ChangeRecord | undefined> {
     const directory = recordDirectory(places);
-    try {
-      const text = await readFile(join(directory, 'change.json'), 'utf8');
-      return new ChangeRecord(directory, recordSchema.parse(JSON.parse(text)));
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    const record = await readJsonFile(join(directory, 'change.json'), recordSchema);
+    return record && new ChangeRecord(directory, record);
   }
 
   /** Writes the record of a change. It is on the disk, complete, when this resolves. */
@@ -124,11 +119,7 @@ export class ChangeRecord {
       await this.write('reason', reason);
       if (interrupted !== undefined) await this.write('interrupted', interrupted);
     }
-    try {
-      await rename(join(this.#directory, 'open'), join(this.#directory, decision));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+    await unlessMissing(rename(join(this.#directory, 'open'), join(this.#directory, decision)));
     await syncDirectory(this.#directory);
   }
 

@@ -1,11 +1,10 @@
 /** Builds the system of this host with nixos-rebuild, and finds out what it would change. */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { BuiltSystem, SystemAction } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { isMissing } from '../../base/files.ts';
+import { readIfThere } from '../../base/files.ts';
 import type { BuildLog } from '../../nix/build-log.ts';
 import { findBootLoader, loaderChange } from './boot-loader.ts';
 import { type ConfigurationOptions, HostConfiguration } from './configuration.ts';
@@ -98,13 +97,8 @@ export class SystemBuild {
   }
 
   async #guardsItself(to: string): Promise<boolean> {
-    try {
-      const text = await readFile(join(to, 'etc/systemd/system', BOOT_UNIT), 'utf8');
-      return text.includes(recordDirectory(this.#options.places));
-    } catch (error) {
-      if (isMissing(error)) return false;
-      throw error;
-    }
+    const text = await readIfThere(join(to, 'etc/systemd/system', BOOT_UNIT));
+    return text?.includes(recordDirectory(this.#options.places)) ?? false;
   }
 
   async #describe(running: string, to: string, reasons: readonly string[]): Promise<string> {

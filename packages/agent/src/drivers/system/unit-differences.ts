@@ -2,9 +2,9 @@
  * Finds the units that differ between two systems. NixOS links the unit file of a package as it is, and puts its own settings
  * and triggers into drop-ins. Mounts come from fstab. So the unit files alone would hide the riskiest changes.
  */
-import { readdir, readFile, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../../base/files.ts';
+import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
 
 const TYPES = 'service|socket|timer|path|mount|automount|swap|target|slice|scope';
 const UNIT = new RegExp(`\\.(?:${TYPES})$`);
@@ -64,7 +64,7 @@ async function units(directory: string, suffix: string): Promise<Definitions> {
       // A unit that is newly wanted starts, although its file is the same.
       for (const unit of await namesIn(path)) add(unit, `\n${name}\n`);
     } else if (UNIT.test(name)) {
-      if ((await realpath(path).catch(orNothing)) === '/dev/null') masked.push(name);
+      if ((await unlessMissing(realpath(path))) === '/dev/null') masked.push(name);
       else add(name, await textOf(path));
     }
   }
@@ -77,16 +77,7 @@ async function dropIns(directory: string): Promise<string> {
   return (await Promise.all(files.map((name) => textOf(join(directory, name))))).join('');
 }
 
-async function namesIn(directory: string): Promise<string[]> {
-  return ((await readdir(directory).catch(orNothing)) ?? []).sort();
-}
-
-async function textOf(path: string): Promise<string> {
-  return (await readFile(path, 'utf8').catch(orNothing)) ?? '';
-}
-
 /** Links of a system may lead nowhere. */
-function orNothing(error: unknown): undefined {
-  if (!isMissing(error)) throw error;
-  return undefined;
+async function textOf(path: string): Promise<string> {
+  return (await readIfThere(path)) ?? '';
 }

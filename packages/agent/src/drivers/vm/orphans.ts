@@ -3,10 +3,10 @@
  * provably created are marked as such; the rest may belong to someone else.
  */
 
-import { readdir, readFile, readlink, rm } from 'node:fs/promises';
+import { readFile, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Exec, signalProcess } from '../../base/exec.ts';
-import { exists, hasCode, isMissing } from '../../base/files.ts';
+import { exists, namesIn, unlessMissing } from '../../base/files.ts';
 import { findStrayProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { readRunner } from '../microvm/runner.ts';
@@ -123,7 +123,7 @@ async function strayUnits({ layout, exec }: OrphanContext): Promise<Orphan[]> {
 
 async function strayUnitSettings({ layout, runtimeUnits }: OrphanContext): Promise<Orphan[]> {
   const orphans: Orphan[] = [];
-  for (const entry of await entriesOf(runtimeUnits)) {
+  for (const entry of await namesIn(runtimeUnits)) {
     const name = /^microvm@(.+)\.service\.d$/.exec(entry)?.[1];
     if (name === undefined || !(await exists(join(runtimeUnits, entry, '50-n3x.conf')))) continue;
     const claim = (await hasDirectory(layout, name)) ? await layout.claim(name) : { kind: 'free' as const };
@@ -139,7 +139,7 @@ async function strayInterfaces(
   { layout, interfacesDir }: OrphanContext,
   given: ReadonlySet<string>,
 ): Promise<Orphan[]> {
-  const names = (await entriesOf(interfacesDir)).filter((name) => OUR_INTERFACE.test(name));
+  const names = (await namesIn(interfacesDir)).filter((name) => OUR_INTERFACE.test(name));
   if (names.length === 0) return [];
   const owned = new Set(given);
   for (const name of await layout.names()) {
@@ -160,24 +160,17 @@ async function strayInterfaces(
 
 /** Whether a process has the interface open, as a hypervisor has its tap. */
 async function hasCarrier(interfacesDir: string, name: string): Promise<boolean> {
-  try {
-    return (await readFile(join(interfacesDir, name, 'carrier'), 'utf8')).trim() === '1';
-  } catch (error) {
-    // The kernel answers EINVAL while the interface is down.
-    if (isMissing(error) || hasCode(error, 'EINVAL')) return false;
-    throw error;
-  }
+  // The kernel answers EINVAL while the interface is down.
+  const carrier = await unlessMissing(readFile(join(interfacesDir, name, 'carrier'), 'utf8'), 'EINVAL');
+  return carrier?.trim() === '1';
 }
 
 /** Dangling links that once protected runners from the garbage collector. */
 async function strayRoots({ gcrootsDir, stateDir }: OrphanContext): Promise<Orphan[]> {
   const orphans: Orphan[] = [];
-  for (const entry of await entriesOf(gcrootsDir)) {
+  for (const entry of await namesIn(gcrootsDir)) {
     const path = join(gcrootsDir, entry);
-    const target = await readlink(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'EINVAL' || isMissing(error)) return undefined;
-      throw error;
-    });
+    const target = await unlessMissing(readlink(path), 'EINVAL');
     const name = ROOT.exec(entry)?.[1] ?? entry;
     // A link that points elsewhere does not belong to this state directory.
     if (target === undefined || !target.startsWith(`${stateDir}/`) || (await exists(target))) continue;
@@ -189,7 +182,7 @@ async function strayRoots({ gcrootsDir, stateDir }: OrphanContext): Promise<Orph
 
 async function strayDirectories({ layout, stateDir }: OrphanContext, busy: ReadonlySet<string>): Promise<Orphan[]> {
   const orphans: Orphan[] = [];
-  for (const entry of await entriesOf(stateDir)) {
+  for (const entry of await namesIn(stateDir)) {
     const path = join(stateDir, entry);
     const half = OUR_DIRECTORY.exec(entry)?.[1];
     if (half !== undefined) {
@@ -207,7 +200,7 @@ async function strayDirectories({ layout, stateDir }: OrphanContext, busy: Reado
     const claim = await layout.claim(entry);
     if (claim.kind !== 'foreign' || claim.left !== undefined) continue;
     if ((await exists(join(path, 'current'))) || (await exists(join(path, 'toplevel')))) continue;
-    for (const image of (await entriesOf(path)).filter((file) => file.endsWith('.img'))) {
+    for (const image of (await namesIn(path)).filter((file) => file.endsWith('.img'))) {
       const why = `${entry} has no runner and is not managed by n3x, so nothing uses its image`;
       orphans.push({ kind: 'image', what: join(path, image), why, ours: false });
     }
@@ -217,13 +210,4 @@ async function strayDirectories({ layout, stateDir }: OrphanContext, busy: Reado
 
 async function hasDirectory(layout: Layout, name: string): Promise<boolean> {
   return (await layout.names()).includes(name);
-}
-
-async function entriesOf(directory: string): Promise<string[]> {
-  try {
-    return (await readdir(directory)).sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
 }

@@ -1,4 +1,6 @@
 /** The JSON encoding of OTLP. Ids are in hex, enums are numbers, and integers of 64 bits are text. */
+
+import { parseJson } from '@n3x/core/base/json';
 import { z } from 'zod';
 import type { Attributes, Span } from './span.ts';
 
@@ -44,10 +46,6 @@ const answerSchema = z.object({
 
 /** The number of spans that a successful answer rejects. */
 export function rejectedSpans(answer: string): number {
-  try {
-    return answerSchema.parse(JSON.parse(answer)).partialSuccess?.rejectedSpans ?? 0;
-  } catch {
-    // Some collectors answer with an empty body.
-    return 0;
-  }
+  // Some collectors answer with an empty body.
+  return answerSchema.safeParse(parseJson(answer)).data?.partialSuccess?.rejectedSpans ?? 0;
 }

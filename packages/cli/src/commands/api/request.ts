@@ -1,10 +1,10 @@
 /** `api METHOD PATH [BODY]`: like curl, but the key stays out of the command line. */
 import { once } from 'node:events';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
 import { parseChoice } from '../../arguments/choices.ts';
 import { readInput } from '../../arguments/text-input.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
-import { parseJson } from '../../client/answers.ts';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { HttpAnswer } from '../../client/http.ts';

@@ -1,9 +1,10 @@
 /** `receipt.json`, next to an image that came from another host: its base and its progress. */
-import { readFile, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { parseJson } from '@n3x/core/base/json';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
-import { isMissing } from '../../../base/files.ts';
+import { readIfThere } from '../../../base/files.ts';
 import { partRefSchema } from './range-frames.ts';
 
 const RECEIPT_FILE = 'receipt.json';
@@ -30,12 +31,7 @@ export type Receipt = z.infer<typeof receiptSchema>;
 
 /** Reads a receipt. Undefined when it is missing or damaged: both only cost time. */
 export async function readReceipt(directory: string): Promise<Receipt | undefined> {
-  try {
-    return receiptSchema.safeParse(JSON.parse(await readFile(join(directory, RECEIPT_FILE), 'utf8'))).data;
-  } catch (error) {
-    if (isMissing(error) || error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  return receiptSchema.safeParse(parseJson((await readIfThere(join(directory, RECEIPT_FILE))) ?? '')).data;
 }
 
 /** Writes a receipt. Durable when it resolves. */

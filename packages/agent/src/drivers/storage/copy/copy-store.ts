@@ -7,13 +7,13 @@
  * `copy.json` is written only after that part of the image is durable. A copy by ranges has a receipt there too
  * (copy-receipt.ts).
  */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedCopy } from '@n3x/core/ports/volumes';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
-import { exists, isMissing } from '../../../base/files.ts';
+import { exists, readJsonFile } from '../../../base/files.ts';
 import type { PoolDriver } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, type CopyHeader, chunkLength, chunksOf } from './copy-frames.ts';
 import { removeReceipt } from './copy-receipt.ts';
@@ -49,14 +49,7 @@ export type CopyRecord = z.infer<typeof copySchema>;
 
 /** Reads the record of a copy. Undefined when it does not exist. Throws when it cannot be read or parsed. */
 export async function readCopy(directory: string): Promise<CopyRecord | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(directory, COPY_FILE), 'utf8');
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
-  return copySchema.parse(JSON.parse(text));
+  return await readJsonFile(join(directory, COPY_FILE), copySchema);
 }
 
 /** A copy in the form for reports. */

@@ -17,21 +17,12 @@ import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists, isMissing } from '../../../base/files.ts';
+import { exists, namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { scriptText } from '../../../base/inline-script.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { resourceText } from './drbd-config.ts';
 import { type DrbdStatus, parseStatus } from './drbd-status.ts';
-import {
-  type Engine,
-  type FoundMirror,
-  mirrorsIn,
-  namesIn,
-  readIfThere,
-  readMirrorStamp,
-  stampMirror,
-  tool,
-} from './engine.ts';
+import { type Engine, type FoundMirror, mirrorsIn, readMirrorStamp, stampMirror, tool } from './engine.ts';
 
 /** It is not below /run/n3x, which systemd removes when n3xd stops. The kernel needs these files meanwhile. */
 export const DRBD_DIRECTORY = '/run/n3x-drbd';
@@ -144,11 +135,7 @@ export class DrbdEngine implements Engine {
       return;
     }
     const file = join(runFile(name, 'asks'), ask);
-    try {
-      await (isGranted ? rename(file, `${file}.granted`) : rm(file));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+    await unlessMissing(isGranted ? rename(file, `${file}.granted`) : rm(file));
   }
 
   /** Loads the module, and returns its major version. Rejects when the kernel would not run the handler. */

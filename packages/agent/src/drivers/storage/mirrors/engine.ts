@@ -1,5 +1,4 @@
 /** What the engines of mirrors have in common: a directory per mirror in the pool, a stamp in it, and their tools. */
-import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mirrorNameSchema } from '@n3x/core/model/mirror';
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
@@ -7,7 +6,7 @@ import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { isMissing } from '../../../base/files.ts';
+import { namesIn, readIfThere } from '../../../base/files.ts';
 
 /** What an engine finds of a mirror. `device` is set while it is open. */
 export type FoundMirror = ObservedMirror & { readonly device?: string };
@@ -23,26 +22,6 @@ export interface Engine {
 const stampSchema = z.strictObject({ format: z.literal(1), epoch: z.int().min(0), isFormatted: z.boolean() });
 type Stamp = Omit<z.infer<typeof stampSchema>, 'format'>;
 const STAMP_FILE = 'mirror.json';
-
-/** The content of a file; undefined when it does not exist. */
-export async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
-}
-
-/** The sorted names in a directory; none when it does not exist. */
-export async function namesIn(directory: string): Promise<string[]> {
-  try {
-    return (await readdir(directory)).sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
-}
 
 /** The names of the mirrors that have a directory in a pool. */
 export async function mirrorsIn(pool: string): Promise<string[]> {

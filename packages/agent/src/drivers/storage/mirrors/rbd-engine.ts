@@ -9,16 +9,8 @@ import type { MirrorAction } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import {
-  type Engine,
-  type FoundMirror,
-  mirrorsIn,
-  namesIn,
-  readIfThere,
-  readMirrorStamp,
-  stampMirror,
-  tool,
-} from './engine.ts';
+import { namesIn, readIfThere } from '../../../base/files.ts';
+import { type Engine, type FoundMirror, mirrorsIn, readMirrorStamp, stampMirror, tool } from './engine.ts';
 
 /** The kernel's mapped images: Documentation/ABI/testing/sysfs-bus-rbd. */
 const DEVICES = '/sys/bus/rbd/devices';

@@ -12,7 +12,7 @@ import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { errorCode, isFull, isMissing } from '../../../base/files.ts';
+import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';
 import { countExtents, differingRanges, type Extent, joinRanges, listExtents } from './extents.ts';
 import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from './pool-driver.ts';
 
@@ -120,13 +120,8 @@ export class DirectoryPool implements PoolDriver {
   }
 
   async size(directory: string): Promise<{ bytes: number; usedBytes: number } | undefined> {
-    try {
-      const { size, blocks } = await stat(imageIn(directory));
-      return { bytes: size, usedBytes: blocks * BLOCK_BYTES };
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    const found = await unlessMissing(stat(imageIn(directory)));
+    return found && { bytes: found.size, usedBytes: found.blocks * BLOCK_BYTES };
   }
 
   grow(directory: string, bytes: number): Promise<void> {

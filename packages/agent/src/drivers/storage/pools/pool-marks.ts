@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists, isMissing } from '../../../base/files.ts';
+import { exists, isMissing, unlessMissing } from '../../../base/files.ts';
 import type { Pool } from './pool.ts';
 
 /** Name of the mark in a pool's directory. */
@@ -102,10 +102,7 @@ export class PoolMarks {
 
   /** Does the same for every pool that this host has used. Called when it joins another cluster. */
   async allNamed(): Promise<void> {
-    const names = await readdir(this.#directory).catch((error: unknown) => {
-      if (isMissing(error)) return [];
-      throw error;
-    });
+    const names = (await unlessMissing(readdir(this.#directory))) ?? [];
     for (const name of names)
       if (name.endsWith('.json') && !name.startsWith('.')) await this.named(name.slice(0, -'.json'.length));
   }

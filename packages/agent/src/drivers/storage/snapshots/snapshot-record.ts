@@ -1,11 +1,10 @@
 /** `snapshot.json`: what a snapshot consists of, and how far it is. Each pool with a part of the snapshot has a copy. */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { momentSchema } from '@n3x/core/model/snapshot';
 import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { isMissing } from '../../../base/files.ts';
+import { readJsonFile } from '../../../base/files.ts';
 
 /** Name of the file in a snapshot's directory. */
 export const RECORD_FILE = 'snapshot.json';
@@ -26,12 +25,7 @@ export type SnapshotRecord = z.infer<typeof recordSchema>;
 
 /** Reads a record. Undefined when it does not exist. Throws when it cannot be read or parsed. */
 export async function readRecord(directory: string): Promise<SnapshotRecord | undefined> {
-  try {
-    return recordSchema.parse(JSON.parse(await readFile(join(directory, RECORD_FILE), 'utf8')));
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return await readJsonFile(join(directory, RECORD_FILE), recordSchema);
 }
 
 /** Writes a record. Durable when it resolves. */

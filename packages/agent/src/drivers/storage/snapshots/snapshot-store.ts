@@ -12,19 +12,19 @@
  * counts.
  */
 import { randomBytes } from 'node:crypto';
-import { lstat, mkdir, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Moment } from '@n3x/core/model/snapshot';
 import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists, isMissing } from '../../../base/files.ts';
+import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
-import { namesIn, VolumePlaces } from '../volumes/volume-places.ts';
+import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
 import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
 
@@ -312,20 +312,9 @@ async function examine(places: readonly Place[]): Promise<Found> {
     if (other === undefined || other.record.attempt !== record?.attempt) return { places, record: undefined };
     if (other.record.state === 'partial' || record.state === 'whole') record = other.record;
     // Somebody has deleted the image by hand.
-    if (other.record.state !== 'partial' && !(await isEntry(join(other.path, uid, IMAGE_FILE)))) {
+    if (other.record.state !== 'partial' && !(await exists(join(other.path, uid, IMAGE_FILE)))) {
       return { places, record: undefined };
     }
   }
   return { places, record };
-}
-
-/** Whether a name exists, even as a link to a device that is not active. */
-async function isEntry(path: string): Promise<boolean> {
-  try {
-    await lstat(path);
-    return true;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
 }

@@ -1,11 +1,10 @@
 /** `stamp.json`, next to the image of a volume: which volume it is, and its last writer. */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { errorCode } from '../../../base/files.ts';
+import { readJsonFile } from '../../../base/files.ts';
 
 /** Name of the file in a volume's directory. */
 export const STAMP_FILE = 'stamp.json';
@@ -26,15 +25,7 @@ export type Stamp = z.infer<typeof stampSchema>;
 
 /** Reads a stamp. Undefined when it does not exist. Throws when it cannot be read or parsed. */
 export async function readStamp(directory: string): Promise<Stamp | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(directory, STAMP_FILE), 'utf8');
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw error;
-  }
-  return stampSchema.parse(JSON.parse(text));
+  return await readJsonFile(join(directory, STAMP_FILE), stampSchema);
 }
 
 /** Writes a stamp. Durable when it resolves. */

@@ -4,10 +4,9 @@
  * and this host's directory gets a longer name next to it.
  */
 import { randomBytes } from 'node:crypto';
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
-import { exists, isMissing } from '../../../base/files.ts';
+import { exists, namesIn } from '../../../base/files.ts';
 import { type MemberView, readMark, writeMark } from '../../../base/mark.ts';
 
 /** What a directory is: a volume, an unfinished copy, an unfinished new volume, or a volume that is being removed. */
@@ -28,16 +27,6 @@ function placeOf(pool: string, name: string): Place | undefined {
   if (uid === undefined || (dot === '.') !== (rest !== undefined)) return undefined;
   const kind = rest === 'copy' || rest === 'new' || rest === 'removed' ? rest : 'volume';
   return { uid, kind, path: join(pool, name) };
-}
-
-/** Sorted names in a directory. Empty when it does not exist. */
-export async function namesIn(path: string): Promise<string[]> {
-  try {
-    return (await readdir(path)).sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
 }
 
 /** Finds the directories of volumes in a pool. */

@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
-import { isMissing } from '../../../base/files.ts';
+import { isMissing, unlessMissing } from '../../../base/files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';
 import { readRunner } from '../../microvm/runner.ts';
@@ -35,11 +35,7 @@ export function withConsole(directory: string, program: string): [string, ...str
 /** Moves the previous run's log aside. Call it before each start, so that old output is not taken for new. */
 export async function beginConsole(directory: string): Promise<void> {
   const path = join(directory, CONSOLE_LOG);
-  try {
-    if ((await fileSize(path)) > 0) await rename(path, `${path}.1`);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
+  if ((await fileSize(path)) > 0) await unlessMissing(rename(path, `${path}.1`));
 }
 
 /** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */

@@ -1,5 +1,6 @@
 /** `killed.json`, in a VM's state directory: its last stop had to kill it. Earlier versions of n3xd ignore the file. */
 import { rm } from 'node:fs/promises';
+import { parseJson } from '@n3x/core/base/json';
 import { type Killed, killedSchema } from '@n3x/core/model/killed';
 import { isFull } from '../../../base/files.ts';
 import type { Layout } from '../../microvm/layout.ts';
@@ -8,14 +9,8 @@ const FILE = 'killed.json';
 
 /** How the last stop killed the VM. Undefined if it did not. */
 export async function readKilled(layout: Layout, name: string): Promise<Killed | undefined> {
-  const text = await layout.readFile(name, FILE);
-  if (text === undefined) return undefined;
-  try {
-    return killedSchema.parse(JSON.parse(text));
-  } catch {
-    // A crash of the host may leave it empty.
-    return undefined;
-  }
+  // A crash of the host may leave it empty.
+  return killedSchema.safeParse(parseJson((await layout.readFile(name, FILE)) ?? '')).data;
 }
 
 /** Call this when the stop of a running process begins. */

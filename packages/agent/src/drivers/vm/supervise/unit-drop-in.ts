@@ -4,10 +4,10 @@
  * VM's console, makes systemd wait for the guest's notification only if the runner forwards it, and lets the guest shut
  * down when systemd stops the unit, as at a reboot of the host.
  */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { isMissing } from '../../../base/files.ts';
+import { isMissing, readIfThere } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 
 const FILE = '50-n3x.conf';
@@ -54,11 +54,7 @@ function textOf({ gate, command, shutdown, notifies }: UnitStart): string {
 export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
   const path = join(directoryOf(units, unit), FILE);
   const text = textOf(start);
-  try {
-    if ((await readFile(path, 'utf8')) === text) return false;
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
+  if ((await readIfThere(path)) === text) return false;
   await mkdir(directoryOf(units, unit), { recursive: true });
   await writeFileAtomically(path, text, 0o644);
   return true;

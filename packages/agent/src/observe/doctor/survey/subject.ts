@@ -1,12 +1,11 @@
 /** The host under examination, with or without a running n3xd. */
 import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import type { JoinToken } from '@n3x/core/join/token';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Exec } from '../../../base/exec.ts';
-import { isMissing } from '../../../base/files.ts';
+import { readIfThere } from '../../../base/files.ts';
 import type { AgentConfig } from '../../../config/config.ts';
 
 /** What only a running n3xd knows. */
@@ -31,12 +30,7 @@ export interface Subject {
 
 /** The text of a file, without surrounding space. Undefined if the file is missing. */
 export async function textOf(...path: string[]): Promise<string | undefined> {
-  try {
-    return (await readFile(join(...path), 'utf8')).trim();
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return (await readIfThere(join(...path)))?.trim();
 }
 
 /** Hashes that tell machines and daemons apart. machine-id(5) forbids sending the id itself. Empty if unknown. */

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 import { syncDirectory } from '../../../../base/atomic-file.ts';
 import { DriverFailure, failedOutcome } from '../../../../base/failure.ts';
-import { isMissing } from '../../../../base/files.ts';
+import { unlessMissing } from '../../../../base/files.ts';
 import { joinRanges } from '../extents.ts';
 import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from '../pool-driver.ts';
 import { newDeviceName, RECORD_FILE, readRecord, writeRecord } from './device-record.ts';
@@ -212,11 +212,8 @@ export class DevicePool implements PoolDriver {
   }
 
   async #isActive(name: string): Promise<boolean> {
-    await using device = await open(this.#store.path(name), 'r').catch((error: NodeJS.ErrnoException) => {
-      // The node of a device can be there a moment before the device, and a moment after it.
-      if (isMissing(error) || error.code === 'ENXIO') return undefined;
-      throw error;
-    });
+    // The node of a device can be there a moment before the device, and a moment after it.
+    await using device = await unlessMissing(open(this.#store.path(name), 'r'), 'ENXIO');
     return device !== undefined;
   }
 
@@ -253,11 +250,4 @@ export class DevicePool implements PoolDriver {
       this.#sizes = undefined;
     }
   }
-}
-
-function unlessMissing<T>(attempt: Promise<T>): Promise<T | undefined> {
-  return attempt.catch((error: unknown) => {
-    if (isMissing(error)) return undefined;
-    throw error;
-  });
 }
