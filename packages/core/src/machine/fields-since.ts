@@ -9,6 +9,7 @@ import type { z } from 'zod';
 import type { inlineSourceSchema } from '../model/vm.ts';
 import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
+import { hasParts } from './state/in-order.ts';
 
 /** One optional field of one command. */
 export interface FieldSince {
@@ -94,17 +95,11 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   }),
 ];
 
-type Fields = Readonly<Record<string, unknown>>;
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null;
-}
-
 function has(value: unknown, path: readonly string[], isNew?: FieldSince['isNew']): boolean {
   const [key, ...rest] = path;
   if (key === undefined) return value !== undefined;
   if (key === '*') return Array.isArray(value) && value.some((entry) => has(entry, rest, isNew));
-  if (!isFields(value) || !Object.hasOwn(value, key)) return false;
+  if (!hasParts(value) || !Object.hasOwn(value, key)) return false;
   return rest.length > 0
     ? has(value[key], rest, isNew)
     : value[key] !== undefined && (isNew === undefined || isNew(value));
@@ -114,7 +109,7 @@ function without(value: unknown, path: readonly string[]): unknown {
   const [key, ...rest] = path;
   if (key === undefined || !has(value, path)) return value;
   if (key === '*') return Array.isArray(value) ? value.map((entry) => without(entry, rest)) : value;
-  if (!isFields(value)) return value;
+  if (!hasParts(value)) return value;
   const { [key]: inner, ...others } = value;
   return rest.length === 0 ? others : { ...value, [key]: without(inner, rest) };
 }

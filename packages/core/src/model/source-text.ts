@@ -1,4 +1,6 @@
 /** Sources of guests in words, for events, n3xctl and the web page. */
+
+import { firstFew } from '../base/first-few.ts';
 import type { Pin, SourceRole } from './built.ts';
 import type { ClusterSources, SourceRefs } from './sources.ts';
 
@@ -63,8 +65,7 @@ export function otherSourcesText(
   const own = timeOf(pin.stored ?? pin.ref);
   const newer = others.filter(({ time }) => time !== undefined && own !== undefined && time > own);
   const named = (newer.length > 0 ? newer : others).map(({ name }) => name);
-  const more = named.length > HOSTS_NAMED ? ` and ${named.length - HOSTS_NAMED} more` : '';
-  const who = `${named.slice(0, HOSTS_NAMED).join(', ')}${more} ${named.length === 1 ? 'has' : 'have'}`;
+  const who = `${firstFew(named, HOSTS_NAMED)} ${named.length === 1 ? 'has' : 'have'}`;
   // The cluster's source may have been chosen on purpose, so only a newer one comes with advice.
   if (newer.length === 0) return `${who} another ${SOURCE_NAMES[role]}, which guests do not use`;
   return `${who} a newer ${SOURCE_NAMES[role]}: \`n3xctl cluster update-sources\` there gives it to new builds`;

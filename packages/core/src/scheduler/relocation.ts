@@ -7,12 +7,12 @@ import { loadsWithout, staysPut } from '../machine/move/moving.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
-import { type Loads, withoutVm } from '../machine/state/occupancy.ts';
+import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumesToCopy } from '../machine/volume/volumes.ts';
 import { strategyOf } from '../model/cluster.ts';
-import { type Host, hostZone } from '../model/host.ts';
-import { type MoveCause, moveTargetId } from '../model/move.ts';
+import type { Host } from '../model/host.ts';
+import type { MoveCause } from '../model/move.ts';
 import type { Vm } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import type { Weighing } from '../model/weighing.ts';
@@ -49,17 +49,6 @@ function withoutWishes(vm: Vm): Vm {
   return { ...vm, spec: { ...vm.spec, placement: { ...placement, strategy: 'most-available' } } };
 }
 
-/** `loads` without `vm`, which they count on its host and where room is reserved for it. */
-function without(state: ClusterState, vm: Vm, loads: Loads | undefined): Loads {
-  if (loads === undefined) return loadsWithout(state, vm);
-  const place = (hostId: number) => {
-    const host = state.host(hostId);
-    return { hostId, zone: host === undefined ? '' : hostZone(host) };
-  };
-  const targetId = moveTargetId(vm);
-  return withoutVm(loads, vm, place(vm.assignment?.hostId ?? 0), targetId === undefined ? undefined : place(targetId));
-}
-
 /**
  * Finds a new host for `vm`, which has one. `loads` belong to a pass that has reserved room for other VMs. Default:
  * the loads of the state. The cost grows with the number of hosts.
@@ -79,7 +68,7 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
     const message = `has manual placement: n3xctl vm migrate ${vm.name} --to HOST`;
     return { type: 'stuck', reason: 'Manual', message };
   }
-  const free = without(state, vm, loads);
+  const free = loadsWithout(state, vm, loads);
   const others = [...state.hosts()].filter(({ id }) => id !== sourceId);
   const fitting = others.filter((host) => misfits(vm, host, free).length === 0);
   const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
@@ -118,7 +107,7 @@ export function relocateTogether(
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
-  const free = without(state, vm, known);
+  const free = loadsWithout(state, vm, known);
   const host = bestOf(wanted, wantedStrategy, [...found.hosts], free, state.cluster?.lastTurnHostId ?? 0);
   if (host === undefined) return undefined;
   const { vms, labels } = company;

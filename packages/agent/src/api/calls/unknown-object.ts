@@ -1,9 +1,14 @@
 /** Errors about unknown names, with the nearest existing one as a suggestion. */
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
+import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { NamedKind } from '@n3x/core/machine/state/tables';
+import type { Host } from '@n3x/core/model/host';
 import { nameOf } from '@n3x/core/model/object';
-import { SUBJECT_KINDS, type SubjectKind } from '@n3x/core/model/object-kinds';
+import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '@n3x/core/model/object-kinds';
+import type { Project } from '@n3x/core/model/project';
+import type { Vm } from '@n3x/core/model/vm';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import type { AccessHost } from '../../access/access-host.ts';
 import type { Caller } from '../../access/caller.ts';
@@ -80,4 +85,29 @@ export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'sta
   if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
   const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };
   return new N3xError(error.code, String(caller.shown(error.message)), details);
+}
+
+function known<T>(found: T | undefined, state: ClusterState, kind: SubjectKind, name: string): T {
+  if (found === undefined) throw unknownObject(state, kind, name);
+  return found;
+}
+
+/** The object of this kind and name. Throws `N3X_NOT_FOUND`. */
+export function knownObject<K extends NamedKind>(state: ClusterState, kind: K, name: string): Subjects[K] {
+  return known(state.table(kind).get(name), state, kind, name);
+}
+
+/** The VM of this name. Throws `N3X_NOT_FOUND`. */
+export function knownVm(state: ClusterState, name: string): Vm {
+  return known(state.vm(name), state, 'vm', name);
+}
+
+/** The host of this name. Throws `N3X_NOT_FOUND`. */
+export function knownHost(state: ClusterState, name: string): Host {
+  return known(state.hostByName(name), state, 'host', name);
+}
+
+/** The project of this name. Throws `N3X_NOT_FOUND`. */
+export function knownProject(state: ClusterState, name: string): Project {
+  return known(findProject(state, name), state, 'project', name);
 }

@@ -11,8 +11,9 @@ import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
 import { z } from 'zod';
 import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
+import { condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownVm } from '../calls/unknown-object.ts';
 import { elsewhere, pass } from './on-host.ts';
 
 type HostCall = Call<'listFound'> | Call<'adoptVm'> | Call<'listOrphans'> | Call<'cleanOrphans'>;
@@ -107,8 +108,7 @@ async function adoptVm(call: Call<'adoptVm'>): Promise<RouteResult<'adoptVm'>> {
   if (other !== undefined) return await adoptThere(call, other);
   const { changed, index, values } = await recordAdoption(call);
   const state = await call.stateAt(index);
-  const vm = state.vm(call.body.vm);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.body.vm);
+  const vm = knownVm(state, call.body.vm);
   await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])));
   return { vm: vmView(state, vm), changed, index };
 }
@@ -130,10 +130,9 @@ const LOOK_MS = 50;
 const ANSWER_MS = 250;
 
 function proposeRelease(call: Call<'releaseVm'>) {
-  const { ifModifiedIndex } = call.query;
   return call.command({
     ...{ type: 'vmRelease', name: call.params.name },
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
 }
 
@@ -157,8 +156,7 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const { name } = call.params;
   const deadline = performance.now() + call.timeoutMs - ANSWER_MS;
   const before = await call.stateFor('linearizable');
-  const vm = before.vm(name);
-  if (vm === undefined) throw unknownObject(before, 'vm', name);
+  const vm = knownVm(before, name);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
   if (host !== undefined && host.id !== call.backend.local().hostId) return await releaseThere(call, host);
   const isProposed = vm.releasing === true && serverProposes(call);

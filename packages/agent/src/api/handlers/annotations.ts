@@ -1,10 +1,10 @@
 /** Routes of the annotations of VMs, hosts and projects. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
-import { findProject } from '@n3x/core/machine/project/find';
 import type { Annotations } from '@n3x/core/model/names';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { condition } from '../calls/change.ts';
+import { knownHost, knownProject, knownVm } from '../calls/unknown-object.ts';
 
 type ReadCall = Call<'getVmAnnotations'> | Call<'getHostAnnotations'> | Call<'getProjectAnnotations'>;
 type ChangeCall = Call<'annotateVm'> | Call<'annotateHost'> | Call<'annotateProject'>;
@@ -16,19 +16,16 @@ function answer(call: ReadCall, index: number, object: Annotated): RouteResult<'
 }
 
 async function annotate(call: ChangeCall, kind: 'vm' | 'host' | 'project'): Promise<RouteResult<'annotateVm'>> {
-  const { ifModifiedIndex } = call.query;
   const { name } = call.params;
   const { set } = call.body;
-  const condition = ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-  const { changed, index } = await call.command({ type: 'annotate', kind, name, set, ...condition });
+  const { changed, index } = await call.command({ type: 'annotate', kind, name, set, ...condition(call) });
   return { changed, index };
 }
 
 /** `GET /v1/vms/:name/annotations` */
 async function getVmAnnotations(call: Call<'getVmAnnotations'>): Promise<RouteResult<'getVmAnnotations'>> {
   const state = await call.stateFor(call.query.consistency);
-  const vm = state.vm(call.params.name);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
+  const vm = knownVm(state, call.params.name);
   return answer(call, state.index, vm);
 }
 
@@ -40,8 +37,7 @@ function annotateVm(call: Call<'annotateVm'>): Promise<RouteResult<'annotateVm'>
 /** `GET /v1/hosts/:name/annotations` */
 async function getHostAnnotations(call: Call<'getHostAnnotations'>): Promise<RouteResult<'getHostAnnotations'>> {
   const state = await call.stateFor(call.query.consistency);
-  const host = state.hostByName(call.params.name);
-  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const host = knownHost(state, call.params.name);
   return answer(call, state.index, host);
 }
 
@@ -55,8 +51,7 @@ async function getProjectAnnotations(
   call: Call<'getProjectAnnotations'>,
 ): Promise<RouteResult<'getProjectAnnotations'>> {
   const state = await call.stateFor(call.query.consistency);
-  const project = findProject(state, call.params.name);
-  if (project === undefined) throw unknownObject(state, 'project', call.params.name);
+  const project = knownProject(state, call.params.name);
   return answer(call, state.index, project);
 }
 

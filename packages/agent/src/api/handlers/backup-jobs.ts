@@ -7,13 +7,12 @@ import type { BackupJob } from '@n3x/core/model/backup-job';
 import { projectOf } from '@n3x/core/model/vm-name';
 import type { Stored } from '../../backups/catalog.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
 
 /** The job with this name. Throws `N3X_NOT_FOUND`. */
 export function findJob(state: ClusterState, name: string): JobView {
-  const job = state.table('backup').get(name);
-  if (job === undefined) throw unknownObject(state, 'backup', name);
+  const job = knownObject(state, 'backup', name);
   return jobView(job);
 }
 

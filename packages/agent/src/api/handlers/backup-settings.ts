@@ -11,7 +11,7 @@ import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { isTimeZone, slotsAround } from '../../backups/slots.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { oneTarget, withRepository } from './backup-lookup.ts';
 
 /** Most warnings about the VMs of a new schedule. */
@@ -72,8 +72,7 @@ async function addBackupSchedule(call: Call<'addBackupSchedule'>): Promise<Route
     settings: { ...call.body, target },
   });
   const state = await call.stateAt(index);
-  const schedule = state.table('backupschedule').get(name);
-  if (schedule === undefined) throw unknownObject(state, 'backupschedule', name);
+  const schedule = knownObject(state, 'backupschedule', name);
   const view = scheduleView(state, schedule);
   const notes = view.vms.flatMap((one) => {
     const vm = state.vm(one);

@@ -8,13 +8,12 @@ import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/
 import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
 import { stepsOf } from '@n3x/core/machine/collection/commands';
 import { declarables, declarationOf, findDeclarable, referenceText } from '@n3x/core/machine/collection/members';
-import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { USER_NETWORKING } from '@n3x/core/model/role';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownProject } from '../calls/unknown-object.ts';
 import { checkMaxLoss } from './max-loss.ts';
 import { refuseLargePackets } from './networks.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
@@ -116,8 +115,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
 function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'exportObjects'>> {
   const { project } = call.query;
   return call.list(call.query, (state) => {
-    if (project !== undefined && findProject(state, project) === undefined)
-      throw unknownObject(state, 'project', project);
+    if (project !== undefined) knownProject(state, project);
     return declarables(state)
       .filter(({ kind, name }) => project === undefined || projectOfObject(state, kind, name) === project)
       .filter(({ kind, name }) => call.caller.sees(kind, name))

@@ -6,7 +6,7 @@ import { parseToken } from '@n3x/core/join/token';
 import type { z } from 'zod';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownHost } from '../calls/unknown-object.ts';
 import { pass } from './on-host.ts';
 
 function sight({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
@@ -20,8 +20,7 @@ async function answerOf<T>(
   schema: z.ZodType<T>,
 ): Promise<T> {
   const state = call.stateNow();
-  const host = state.hostByName(name);
-  if (host === undefined) throw unknownObject(state, 'host', name);
+  const host = knownHost(state, name);
   const details = { host: name };
   const answer = await withDeadline(pass(call, host), call.timeoutMs, 'it', () => undefined).catch((error: unknown) => {
     const code = error instanceof N3xError ? error.code : undefined;

@@ -5,14 +5,13 @@ import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { forecastView } from '@n3x/core/forecast/views';
 import { inSlices, readCoverage } from '../../observe/forecast/reader.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownHost } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts/:name/forecast` */
 async function getHostForecast(call: Call<'getHostForecast'>): Promise<HostForecast> {
   const { consistency, event } = call.query;
   const state = await call.stateFor(consistency);
-  const host = state.hostByName(call.params.name);
-  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const host = knownHost(state, call.params.name);
   const snapshot = snapshotOf(state, Date.now());
   const forecast = await inSlices(forecastHost(snapshot, host, event), call.signal);
   const basis = { index: snapshot.index, atMs: snapshot.atMs, stale: consistency === 'stale' };

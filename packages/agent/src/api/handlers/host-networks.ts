@@ -8,7 +8,7 @@ import { isExcluded, type Network } from '@n3x/core/model/network';
 import { MTU_RANGE } from '@n3x/core/model/network-limits';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { elsewhere, pass } from './on-host.ts';
 
 /** What is wrong with a way on which packets of `bytes` arrive. */
@@ -65,8 +65,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
   const other = await elsewhere(call, name);
   if (other !== undefined) return (await pass(call, other)) as RouteResult<'checkNetwork'>;
   const state = call.stateNow();
-  const network = state.table('network').get(wanted);
-  if (network === undefined) throw unknownObject(state, 'network', wanted);
+  const network = knownObject(state, 'network', wanted);
   if (network.spec.link === undefined) {
     const message = `n3x does not connect the VMs of network ${wanted}, which was created without --vxlan or --vlan`;
     throw new N3xError('N3X_REFUSED', message);

@@ -10,7 +10,7 @@ import { hostData } from '../../views/snapshot-view.ts';
 import { hostView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { isPast } from '../calls/past-state.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownHost, unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts` */
 function listHosts(call: Call<'listHosts'>): Promise<RouteResult<'listHosts'>> {
@@ -24,8 +24,7 @@ function listHosts(call: Call<'listHosts'>): Promise<RouteResult<'listHosts'>> {
 /** `GET /v1/hosts/:name` */
 async function getHost(call: Call<'getHost'>): Promise<RouteResult<'getHost'>> {
   const state = await call.stateFor(call.query.consistency);
-  const host = state.hostByName(call.params.name);
-  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const host = knownHost(state, call.params.name);
   const data = hostData(state, host, (vm) => call.caller.sees('vm', vm));
   return { ...hostView(state, host, call.backend.local().leaderId), ...data };
 }

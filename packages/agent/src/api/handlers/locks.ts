@@ -9,7 +9,7 @@ import type { LockHold, LockWaiter } from '@n3x/core/model/lock';
 import { holderLimitMs } from '@n3x/core/model/lock-timing';
 import { lockView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 
 /** Part of a request's time limit reserved for its answer, in ms. */
 const ANSWER_MARGIN_MS = 500;
@@ -22,8 +22,7 @@ function listLocks(call: Call<'listLocks'>): Promise<RouteResult<'listLocks'>> {
 /** `GET /v1/locks/:name` */
 async function getLock(call: Call<'getLock'>): Promise<RouteResult<'getLock'>> {
   const state = await call.stateFor(call.query.consistency);
-  const lock = state.table('lock').get(call.params.name);
-  if (lock === undefined) throw unknownObject(state, 'lock', call.params.name);
+  const lock = knownObject(state, 'lock', call.params.name);
   return lockView(lock);
 }
 

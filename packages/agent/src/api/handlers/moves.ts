@@ -11,7 +11,8 @@ import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
 import { relocate, relocateTogether } from '@n3x/core/scheduler/relocation';
 import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { knownHost, knownVm, unknownObject } from '../calls/unknown-object.ts';
 
 /** `POST /v1/hosts/:name/drain` */
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {
@@ -34,8 +35,7 @@ async function undrainHost(call: Call<'undrainHost'>): Promise<RouteResult<'undr
 async function getDrain(call: Call<'getDrain'>): Promise<RouteResult<'getDrain'>> {
   const { consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const host = state.hostByName(call.params.name);
-  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const host = knownHost(state, call.params.name);
   const { vms, volumes, ...progress } = drainProgress(state, host, Date.now());
   return {
     ...progress,
@@ -54,8 +54,7 @@ function targetOf(
   by: number,
 ): Pick<Extract<Command, { type: 'vmMove' }>, 'targetId' | 'weighing'> {
   if (name !== undefined) {
-    const host = state.hostByName(name);
-    if (host === undefined) throw unknownObject(state, 'host', name);
+    const host = knownHost(state, name);
     return { targetId: host.id };
   }
   const goal = relocate(state, vm, 'migrate');
@@ -104,8 +103,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
   const { name } = call.params;
   const { ifModifiedIndex } = call.query;
   const before = await call.stateFor('linearizable');
-  const vm = before.vm(name);
-  if (vm === undefined) throw unknownObject(before, 'vm', name);
+  const vm = knownVm(before, name);
   if (vm.assignment === null) {
     const message = `VM ${name} has no host to leave: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
@@ -125,8 +123,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     },
   );
   const state = await call.stateAt(index);
-  const after = state.vm(name);
-  if (after === undefined) throw unknownObject(state, 'vm', name);
+  const after = knownVm(state, name);
   const others = company?.moves.slice(1).map((move) => move.name) ?? [];
   return { vm: vmView(state, after), changed, index, together: others };
 }
@@ -134,13 +131,8 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
 /** `POST /v1/vms/:name/migrate/cancel` */
 async function cancelMigration(call: Call<'cancelMigration'>): Promise<RouteResult<'cancelMigration'>> {
   const { name } = call.params;
-  const { ifModifiedIndex } = call.query;
-  const condition = ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-  const { changed, index } = await call.command({ type: 'vmMigrateCancel', name, ...condition });
-  const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return { vm: vmView(state, vm), changed, index };
+  const result = await call.command({ type: 'vmMigrateCancel', name, ...condition(call) });
+  return await changedVm(call, name, result);
 }
 
 /** `GET /v1/cluster/rebalance` */

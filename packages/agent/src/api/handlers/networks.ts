@@ -10,9 +10,10 @@ import { allocatedTexts } from '@n3x/core/model/allocated-texts';
 import { FAMILIES } from '@n3x/core/model/ip';
 import type { Network } from '@n3x/core/model/network';
 import { VXLAN_BYTES } from '@n3x/core/model/network-limits';
-import { networkView, vmView } from '../../views/views.ts';
+import { networkView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm } from '../calls/change.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/networks` */
 function listNetworks(call: Call<'listNetworks'>): Promise<RouteResult<'listNetworks'>> {
@@ -42,8 +43,7 @@ function releasedOf(state: ClusterState, { name, freed }: Network): RouteResult<
 /** `GET /v1/networks/:name` */
 async function getNetwork(call: Call<'getNetwork'>): Promise<RouteResult<'getNetwork'>> {
   const state = await call.stateFor(call.query.consistency);
-  const network = state.table('network').get(call.params.name);
-  if (network === undefined) throw unknownObject(state, 'network', call.params.name);
+  const network = knownObject(state, 'network', call.params.name);
   const unmatchedRules = network.spec.rules?.flatMap((rule, at) =>
     unmatchedEnd(state, network.name, rule) ? [at] : [],
   );
@@ -95,16 +95,12 @@ async function deleteNetwork(call: Call<'deleteNetwork'>): Promise<RouteResult<'
 /** `POST /v1/vms/:name/shape` */
 async function shapeVm(call: Call<'shapeVm'>): Promise<RouteResult<'shapeVm'>> {
   const { name } = call.params;
-  const { changed, index } = await call.command({ type: 'vmShape', name, shape: call.body.shape });
-  const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return { vm: vmView(state, vm), changed, index };
+  const result = await call.command({ type: 'vmShape', name, shape: call.body.shape });
+  return await changedVm(call, name, result);
 }
 
 function answer(state: ClusterState, name: string, changed: boolean, index: number): RouteResult<'setNetwork'> {
-  const network = state.table('network').get(name);
-  if (network === undefined) throw unknownObject(state, 'network', name);
+  const network = knownObject(state, 'network', name);
   return { network: networkView(state, network), changed, index };
 }
 

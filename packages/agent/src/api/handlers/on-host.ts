@@ -4,7 +4,7 @@ import type { Host } from '@n3x/core/model/host';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownHost } from '../calls/unknown-object.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** The parts of a request that do not depend on its route. */
@@ -13,8 +13,7 @@ type AnyCall = Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateFor'>;
 /** The other host that must answer. Undefined when it is this one. */
 export async function elsewhere(call: AnyCall, name: string): Promise<Host | undefined> {
   const state = await call.stateFor('linearizable');
-  const host = state.hostByName(name);
-  if (host === undefined) throw unknownObject(state, 'host', name);
+  const host = knownHost(state, name);
   return host.id === call.backend.local().hostId ? undefined : host;
 }
 

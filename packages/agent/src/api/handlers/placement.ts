@@ -7,9 +7,9 @@ import { draftVm } from '@n3x/core/machine/vm/vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
 import { vmData } from '../../views/snapshot-view.ts';
-import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { knownVm } from '../calls/unknown-object.ts';
 import { checkMaxLoss } from './max-loss.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
 
@@ -28,8 +28,7 @@ function shown(explanation: Explained, asOf: View['asOf'], index: number, stale:
 async function explainVm(call: Call<'explainVm'>): Promise<View> {
   const { asOf, consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const vm = state.vm(call.params.name);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
+  const vm = knownVm(state, call.params.name);
   const explanation = asOf === 'decision' ? explainDecision(state, vm) : explainPlacement(state, vm);
   return { ...shown(explanation, asOf, state.index, consistency === 'stale'), ...vmData(state, vm) };
 }
@@ -55,13 +54,8 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
 /** `POST /v1/vms/:name/place` */
 async function placeVm(call: Call<'placeVm'>): Promise<RouteResult<'placeVm'>> {
   const { name } = call.params;
-  const { ifModifiedIndex } = call.query;
-  const condition = ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-  const { changed, index } = await call.command({ type: 'vmPlace', name, host: call.body.host, ...condition });
-  const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return { vm: vmView(state, vm), changed, index };
+  const result = await call.command({ type: 'vmPlace', name, host: call.body.host, ...condition(call) });
+  return await changedVm(call, name, result);
 }
 
 /** Handlers for the placement of VMs, by operation id. */

@@ -15,7 +15,7 @@ import { ROLE_NAMES, ROLES } from '@n3x/core/model/role';
 import { POLICY_LANGUAGE } from '@n3x/core/model/user';
 import { checkPolicy } from '../../access/policy-check.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject, unknownObject } from '../calls/unknown-object.ts';
 
 function identityOf(state: ClusterState, name: string): Identity {
   if (!name.startsWith('key:')) {
@@ -86,9 +86,7 @@ async function listPolicies(call: Call<'listPolicies'>): Promise<RouteResult<'li
 /** `GET /v1/policies/:name` */
 async function getPolicy(call: Call<'getPolicy'>): Promise<RouteResult<'getPolicy'>> {
   const state = await call.stateFor(call.query.consistency);
-  const policy = state.table('policy').get(call.params.name);
-  if (policy === undefined) throw unknownObject(state, 'policy', call.params.name);
-  return policy;
+  return knownObject(state, 'policy', call.params.name);
 }
 
 /** Warns about typos that the schema cannot find. A `forbid` for a wrong name protects nothing. */

@@ -8,7 +8,8 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import { projectView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { condition } from '../calls/change.ts';
+import { knownProject } from '../calls/unknown-object.ts';
 
 /** All projects by name. Includes `default` even if it has no record. */
 function allProjects(state: ClusterState): ProjectView[] {
@@ -27,8 +28,7 @@ function listProjects(call: Call<'listProjects'>): Promise<RouteResult<'listProj
 /** `GET /v1/projects/:name` */
 async function getProject(call: Call<'getProject'>): Promise<RouteResult<'getProject'>> {
   const state = await call.stateFor(call.query.consistency);
-  const project = findProject(state, call.params.name);
-  if (project === undefined) throw unknownObject(state, 'project', call.params.name);
+  const project = knownProject(state, call.params.name);
   return projectView(state, project);
 }
 
@@ -39,8 +39,7 @@ async function shown(
   { changed, index }: CommandResult & { ok: true },
 ): Promise<RouteResult<'setProject'>> {
   const state = await call.stateAt(index);
-  const project = findProject(state, name);
-  if (project === undefined) throw unknownObject(state, 'project', name);
+  const project = knownProject(state, name);
   return { project: projectView(state, project), changed, index };
 }
 
@@ -55,13 +54,12 @@ async function createProject(call: Call<'createProject'>): Promise<RouteResult<'
 async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setProject'>> {
   const { name } = call.params;
   const { quotas = {}, strategy, approve, withdraw } = call.body;
-  const { ifModifiedIndex } = call.query;
   const result = await call.command({
     ...{ type: 'projectSet', name, quotas },
     ...(approve === undefined ? {} : { approve }),
     ...(withdraw === undefined ? {} : { withdraw }),
     ...(strategy === undefined ? {} : { strategy }),
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
   return await shown(call, name, result);
 }
@@ -69,9 +67,7 @@ async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setPro
 /** `DELETE /v1/projects/:name` */
 async function deleteProject(call: Call<'deleteProject'>): Promise<RouteResult<'deleteProject'>> {
   const { name } = call.params;
-  const { ifModifiedIndex } = call.query;
-  const condition = ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-  const { changed, index } = await call.command({ type: 'projectDelete', name, ...condition });
+  const { changed, index } = await call.command({ type: 'projectDelete', name, ...condition(call) });
   return { changed, index };
 }
 

@@ -3,23 +3,10 @@
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Vm } from '@n3x/core/model/vm';
-import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { knownVm } from '../calls/unknown-object.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
-
-type ChangeCall = Call<'updateVm'> | Call<'rollbackVm'>;
-
-async function shown(call: ChangeCall, changed: boolean, index: number): Promise<RouteResult<'updateVm'>> {
-  const state = await call.stateAt(index);
-  const vm = state.vm(call.params.name);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
-  return { vm: vmView(state, vm), changed, index };
-}
-
-function condition({ query: { ifModifiedIndex } }: ChangeCall): { ifModifiedIndex?: number } {
-  return ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-}
 
 /** `POST /v1/vms/:name/spec` */
 async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>> {
@@ -30,7 +17,10 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
     ...{ type: 'vmUpdate', name, spec, rebuild, ...condition(call) },
     ...(ifGeneration === undefined ? {} : { ifGeneration }),
   });
-  return { ...(await shown(call, changed, index)), ...(changed ? notesOn(call.stateNow(), spec) : {}) };
+  return {
+    ...(await changedVm(call, call.params.name, { changed, index })),
+    ...(changed ? notesOn(call.stateNow(), spec) : {}),
+  };
 }
 
 /** `POST /v1/vms/:name/rollback` */
@@ -41,7 +31,7 @@ async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollba
     ...{ type: 'vmRollback', name: call.params.name, ...condition(call) },
     ...(to === undefined ? {} : { to }),
   });
-  return await shown(call, changed, index);
+  return await changedVm(call, call.params.name, { changed, index });
 }
 
 /** What tells the builds of a VM apart. */
@@ -89,8 +79,7 @@ export function historyOf(vm: Vm): RevisionView[] {
 async function getVmHistory(call: Call<'getVmHistory'>): Promise<RouteResult<'getVmHistory'>> {
   const { consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const vm = state.vm(call.params.name);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
+  const vm = knownVm(state, call.params.name);
   return { name: vm.name, items: historyOf(vm), index: state.index, stale: consistency === 'stale' };
 }
 

@@ -4,7 +4,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { hostsOf, listed } from '@n3x/core/machine/rollout/guard';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { mayPass } from './on-host.ts';
 import { followPart } from './rollout-part.ts';
 import { openTunnel } from './vm-streams.ts';
@@ -15,8 +15,7 @@ export async function getRolloutLog(call: Call<'getRolloutLog'>): Promise<void> 
   const here = call.stateNow();
   // A host without a quorum still has its log.
   const state = here.table('rollout').get(params.name) === undefined ? await call.stateFor('linearizable') : here;
-  const rollout = state.table('rollout').get(params.name);
-  if (rollout === undefined) throw unknownObject(state, 'rollout', params.name);
+  const rollout = knownObject(state, 'rollout', params.name);
   const all = hostsOf(state, rollout);
   const one = all.find(({ host }) => host === params.host);
   if (one === undefined) {

@@ -6,14 +6,13 @@ import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { rolloutDetail, rolloutView } from '../../views/rollout-view.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 
 type SetCall = Call<'startRollout'> | Call<'pauseRollout'> | Call<'resumeRollout'> | Call<'abortRollout'>;
 type SetCommand = Extract<Command, { type: 'rolloutSet' }>;
 
 function detail(call: Call<'getRollout'> | Call<'createRollout'> | SetCall, state: ClusterState, name: string) {
-  const rollout = state.table('rollout').get(name);
-  if (rollout === undefined) throw unknownObject(state, 'rollout', name);
+  const rollout = knownObject(state, 'rollout', name);
   return rolloutDetail(state, rollout, call.backend.local().leaderId, Date.now());
 }
 

@@ -3,7 +3,6 @@ import { timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { findProject } from '@n3x/core/machine/project/find';
 import { canOpen, isLocked, isRecoverable, missingReaders, servers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,18 +13,12 @@ import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { secretView } from '../../views/secret-view.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject, knownProject } from '../calls/unknown-object.ts';
 
 /** Time limit in ms for wraps that an answer waits for, and the time between two looks. */
 const [WRAPS_MS, LOOK_MS] = [5_000, 50];
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
-
-function find(state: ClusterState, name: string): Secret {
-  const secret = state.table('secret').get(name);
-  if (secret === undefined) throw unknownObject(state, 'secret', name);
-  return secret;
-}
 
 /** The keys of this host. Values never pass through an agent. */
 async function serverKeyring(call: AnyCall): Promise<Keyring> {
@@ -123,8 +116,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
 async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'listSecrets'>> {
   const { project } = call.query;
   return await call.list(call.query, (state) => {
-    if (project !== undefined && findProject(state, project) === undefined)
-      throw unknownObject(state, 'project', project);
+    if (project !== undefined) knownProject(state, project);
     const uses = secretUses(state);
     return [...state.table('secret').all()]
       .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('secret', name))
@@ -135,12 +127,12 @@ async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'list
 /** `GET /v1/secrets/:name` */
 async function getSecret(call: Call<'getSecret'>): Promise<RouteResult<'getSecret'>> {
   const state = await call.stateFor(call.query.consistency);
-  return secretView(state, find(state, call.params.name));
+  return secretView(state, knownObject(state, 'secret', call.params.name));
 }
 
 /** `GET /v1/secrets/:name/value`. The router has written the audit line. */
 async function revealSecret(call: Call<'revealSecret'>): Promise<RouteResult<'revealSecret'>> {
-  const secret = find(await call.stateFor(call.query.consistency), call.params.name);
+  const secret = knownObject(await call.stateFor(call.query.consistency), 'secret', call.params.name);
   const value = await (await serverKeyring(call)).open(secret);
   call.reply.header('cache-control', 'no-store');
   return { name: secret.name, version: secret.version, value: value.toString('base64'), encoding: 'base64' };

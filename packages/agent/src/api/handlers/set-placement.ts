@@ -12,7 +12,7 @@ import type { Vm } from '@n3x/core/model/vm';
 import { memberName, memberSpec } from '@n3x/core/model/vm-set';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainSet'>;
@@ -26,8 +26,7 @@ async function explainSet(call: Call<'explainSet'>): Promise<View> {
   const { consistency } = call.query;
   const { name } = call.params;
   const state = await call.stateFor(consistency);
-  const set = state.table('vmset').get(name);
-  if (set === undefined) throw unknownObject(state, 'vmset', name);
+  const set = knownObject(state, 'vmset', name);
   const { places, excess } = setProgress(state, set);
   const vms = [...places, ...excess].flatMap(({ vm }) => vm ?? []);
   const members = shown(placeTogether(state, vms, call.backend.local().hostId ?? 0));

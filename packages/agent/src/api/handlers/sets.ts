@@ -7,7 +7,7 @@ import type { VmSpec } from '@n3x/core/model/vm';
 import { templateRevision } from '@n3x/core/model/vm-set';
 import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 import { checkVmRequest } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
@@ -20,8 +20,7 @@ async function change(
 ): Promise<RouteResult<'scaleSet'>> {
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
-  const set = state.table('vmset').get(name);
-  if (set === undefined) throw unknownObject(state, 'vmset', name);
+  const set = knownObject(state, 'vmset', name);
   return { set: setView(state, set), changed, index };
 }
 
@@ -47,8 +46,7 @@ function listSets(call: Call<'listSets'>): Promise<RouteResult<'listSets'>> {
 /** `GET /v1/sets/:name` */
 async function getSet(call: Call<'getSet'>): Promise<RouteResult<'getSet'>> {
   const state = await call.stateFor(call.query.consistency);
-  const set = state.table('vmset').get(call.params.name);
-  if (set === undefined) throw unknownObject(state, 'vmset', call.params.name);
+  const set = knownObject(state, 'vmset', call.params.name);
   return setView(state, set);
 }
 

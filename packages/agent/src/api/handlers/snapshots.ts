@@ -5,7 +5,6 @@ import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from '@n3x/core/machine/command';
-import { findProject } from '@n3x/core/machine/project/find';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { covers, newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -16,18 +15,12 @@ import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
 import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownProject, knownVm } from '../calls/unknown-object.ts';
 import { changedVolume, findVolume, uidOf } from './volumes.ts';
 
 type Among = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;
 
 const isId = (ref: string): boolean => /^s\d{1,16}$/.test(ref);
-
-function findVm(state: ClusterState, name: string): Vm {
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return vm;
-}
 
 /** The caller's snapshots of a volume, a VM or a project, the oldest first. */
 function snapshotsAmong(state: ClusterState, caller: Caller, { volume, vm, project }: Among): Snapshot[] {
@@ -36,9 +29,8 @@ function snapshotsAmong(state: ClusterState, caller: Caller, { volume, vm, proje
     const isMeant = (vm ?? one.vm) === one.vm && (project === undefined || project === projectOf(one.vm));
     return isMeant && caller.seesIn('snapshot', projectOf(one.vm));
   });
-  if (found.length === 0 && vm !== undefined && caller.sees('vm', vm)) findVm(state, vm);
-  if (project !== undefined && findProject(state, project) === undefined)
-    throw unknownObject(state, 'project', project);
+  if (found.length === 0 && vm !== undefined && caller.sees('vm', vm)) knownVm(state, vm);
+  if (project !== undefined) knownProject(state, project);
   return found.sort((a, b) => snapshotIndex(a.id) - snapshotIndex(b.id));
 }
 
@@ -156,7 +148,7 @@ async function replaceVolumes(
   const state = await call.stateAt(index);
   const replaced = replacedViews(state, ({ uid }) => vmVolumes(vm).some((old) => old.uid === uid));
   const shown = snapshotView(state, state.table('snapshot').get(snapshot.id) ?? snapshot);
-  return { answer: { vm: vmView(state, findVm(state, vm.name)), snapshot: shown, replaced, changed, index }, values };
+  return { answer: { vm: vmView(state, knownVm(state, vm.name)), snapshot: shown, replaced, changed, index }, values };
 }
 
 /** `POST /v1/vms/:name/restore` */
@@ -164,7 +156,7 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const { name } = call.params;
   const { snapshot: ref, withBuild } = call.body;
   const state = await call.stateFor('linearizable');
-  const vm = findVm(state, name);
+  const vm = knownVm(state, name);
   const own = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
   const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
@@ -189,7 +181,7 @@ async function failoverVm(call: Call<'failoverVm'>): Promise<RouteResult<'failov
   const { name } = call.params;
   const { host, acceptLoss, snapshot: id } = call.body;
   const state = await call.stateFor('linearizable');
-  const vm = findVm(state, name);
+  const vm = knownVm(state, name);
   const snapshot =
     id === undefined ? newestReplica(state, vm)?.snapshot : pick(snapshotsOfVm(state, vm), id, { vm: name });
   if (snapshot === undefined) throw noReplica(vm);

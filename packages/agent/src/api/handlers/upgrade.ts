@@ -17,7 +17,7 @@ import { timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import { upgradeThrough } from '../calls/forward.ts';
 import { errorAnswer, rawErrorAnswer, readInput } from '../calls/problems.ts';
-import { errorFor, unknownObject } from '../calls/unknown-object.ts';
+import { errorFor, knownVm } from '../calls/unknown-object.ts';
 import { whenVmLeaves } from '../calls/vm-leaving.ts';
 import { cutLater, openTunnel, placeOf } from './vm-streams.ts';
 
@@ -118,8 +118,7 @@ async function connect(
   if (state?.cluster === undefined) {
     throw new N3xError('N3X_NOT_INITIALISED', 'this host belongs to no cluster yet, so it has no VM');
   }
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  const vm = knownVm(state, name);
   const place = placeOf(state, vm, backend.local().hostId, request.headers[FORWARDED_HEADER] !== undefined);
   await caller.record();
   if (signal.aborted) return;

@@ -2,7 +2,6 @@
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import { findProject } from '@n3x/core/machine/project/find';
 import type { Host } from '@n3x/core/model/host';
 import { type Vm, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
@@ -11,7 +10,7 @@ import { withDeadline } from '../../base/waiting.ts';
 import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownHost, knownProject, unknownObject } from '../calls/unknown-object.ts';
 import { mayPass } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
@@ -82,8 +81,7 @@ async function getUsage(call: Call<'getUsage'>): Promise<Usage> {
   const { project, host: only, waitMs } = call.query;
   const state = call.stateNow();
   const seesHosts = call.caller.seesIn('host', undefined);
-  if (project !== undefined && findProject(state, project) === undefined)
-    throw unknownObject(state, 'project', project);
+  if (project !== undefined) knownProject(state, project);
   if (seesHosts && only !== undefined && state.hostByName(only) === undefined) throw unknownObject(state, 'host', only);
   const limitMs = Math.min(waitMs, call.timeoutMs);
   const asked = [...state.hosts()]
@@ -113,8 +111,7 @@ async function getUsage(call: Call<'getUsage'>): Promise<Usage> {
 /** `GET /v1/hosts/:name/usage` */
 async function getHostUsage(call: Call<'getHostUsage'>): Promise<RouteResult<'getHostUsage'>> {
   const state = call.stateNow();
-  const host = state.hostByName(call.params.name);
-  if (host === undefined) throw unknownObject(state, 'host', call.params.name);
+  const host = knownHost(state, call.params.name);
   const vms = visibleOn(call, host);
   if (isHere(call, host)) return await measure(call, host, vms);
   const answer = await ask(call, host, ROUTES.getHostUsage.answer.schema, call.timeoutMs);

@@ -5,7 +5,7 @@ import { covers, type Grant, grantText } from '@n3x/core/model/role';
 import type { User } from '@n3x/core/model/user';
 import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownObject } from '../calls/unknown-object.ts';
 
 /** A warning for a grant that leads to root on the hosts. */
 export function grantNotes(who: string, grant: Grant | undefined): string[] {
@@ -26,8 +26,7 @@ async function change(
 ): Promise<RouteResult<'setUser'>> {
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
-  const user = state.table('user').get(command.name);
-  if (user === undefined) throw unknownObject(state, 'user', command.name);
+  const user = knownObject(state, 'user', command.name);
   return { user: userView(call.caller, user), changed, index, notes: [] };
 }
 
@@ -44,9 +43,7 @@ async function listUsers(call: Call<'listUsers'>): Promise<RouteResult<'listUser
 /** `GET /v1/users/:name` */
 async function getUser(call: Call<'getUser'>): Promise<RouteResult<'getUser'>> {
   const state = await call.stateFor(call.query.consistency);
-  const user = state.table('user').get(call.params.name);
-  if (user === undefined) throw unknownObject(state, 'user', call.params.name);
-  return user;
+  return knownObject(state, 'user', call.params.name);
 }
 
 /** `POST /v1/users` */

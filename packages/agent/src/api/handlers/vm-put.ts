@@ -10,7 +10,7 @@ import type { Caller } from '../../access/caller.ts';
 import { vmView } from '../../views/views.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { knownVm } from '../calls/unknown-object.ts';
 import { checkMaxLoss } from './max-loss.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
 
@@ -57,7 +57,6 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
   checkMaxLoss(before, { ...body, name });
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  const vm = knownVm(state, name);
   return { vm: vmView(state, vm), changed, created: creates && changed, index, ...notesOn(state, body.spec) };
 }

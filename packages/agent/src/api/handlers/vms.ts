@@ -3,7 +3,6 @@
 import { randomUUID } from 'node:crypto';
 import type { BriefResult, RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
-import type { CommandResult } from '@n3x/core/machine/command-result';
 import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -11,7 +10,8 @@ import type { Vm } from '@n3x/core/model/vm';
 import { vmData } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { knownVm, unknownObject } from '../calls/unknown-object.ts';
 import { checkMaxLoss } from './max-loss.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
 
@@ -31,8 +31,7 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
 /** `GET /v1/vms/:name` */
 async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
   const state = await call.stateFor(call.query.consistency);
-  const vm = state.vm(call.params.name);
-  if (vm === undefined) throw unknownObject(state, 'vm', call.params.name);
+  const vm = knownVm(state, call.params.name);
   return { ...vmView(state, vm), ...vmData(state, vm) };
 }
 
@@ -42,7 +41,7 @@ async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>
   checkVmRequest(call.body, call.backend.state()?.vm(name)?.spec);
   checkMaxLoss(call.backend.state(), call.body);
   const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
-  return { ...(await shown(call, name, done)), ...notesOn(call.stateNow(), spec) };
+  return { ...(await changedVm(call, name, done)), ...notesOn(call.stateNow(), spec) };
 }
 
 /** `DELETE /v1/vms/:name` */
@@ -68,28 +67,10 @@ async function restartVm(call: Call<'restartVm'>): Promise<RouteResult<'restartV
   return await change(call, { type: 'vmRestart', name: call.params.name, ...condition(call) });
 }
 
-type ConditionalCall = Call<'deleteVm'> | Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'>;
-type ChangeCall = Exclude<ConditionalCall, Call<'deleteVm'>>;
-
-function condition(call: ConditionalCall): { ifModifiedIndex?: number } {
-  const { ifModifiedIndex } = call.query;
-  return ifModifiedIndex === undefined ? {} : { ifModifiedIndex };
-}
+type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'>;
 
 async function change(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
-  return await shown(call, call.params.name, await call.command(command));
-}
-
-/** The VM after the change. Another change may already have followed. */
-async function shown(
-  call: ChangeCall | Call<'createVm'>,
-  name: string,
-  { changed, index }: CommandResult & { ok: true },
-): Promise<RouteResult<'startVm'>> {
-  const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return { vm: vmView(state, vm), changed, index };
+  return await changedVm(call, call.params.name, await call.command(command));
 }
 
 /** Handlers for VMs, by operation id. */

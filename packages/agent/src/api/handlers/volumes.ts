@@ -17,9 +17,9 @@ import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volu
 import type { Caller } from '../../access/caller.ts';
 import { mirrorView } from '../../views/mirror-view.ts';
 import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../../views/snapshot-view.ts';
-import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
-import { unknownObject } from '../calls/unknown-object.ts';
+import { changedVm, condition } from '../calls/change.ts';
+import { knownVm } from '../calls/unknown-object.ts';
 
 interface Owned {
   readonly volume: VmVolume | StoredVolume;
@@ -165,12 +165,11 @@ export function changedVolume(
 async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'attachVolume'>> {
   const uid = await uidOf(call, call.params.ref);
   const { vm, name, mountPoint } = call.body;
-  const { ifModifiedIndex } = call.query;
   const result = await call.command({
     ...{ type: 'volumeAttach', name: vm, uid },
     ...(name === undefined ? {} : { as: name }),
     ...(mountPoint === undefined ? {} : { mountPoint }),
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
   return changedVolume(await call.stateAt(result.index), uid, result);
 }
@@ -178,10 +177,9 @@ async function attachVolume(call: Call<'attachVolume'>): Promise<RouteResult<'at
 /** `POST /v1/volumes/:ref/detach` */
 async function detachVolume(call: Call<'detachVolume'>): Promise<RouteResult<'detachVolume'>> {
   const uid = await uidOf(call, call.params.ref);
-  const { ifModifiedIndex } = call.query;
   const result = await call.command({
     ...{ type: 'volumeDetach', uid },
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
   return changedVolume(await call.stateAt(result.index), uid, result);
 }
@@ -224,16 +222,14 @@ async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolum
 /** `POST /v1/vms/:name/volumes` */
 async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'createVolume'>> {
   const { name } = call.params;
-  const { ifModifiedIndex } = call.query;
   const why = tooSmall(call.body);
   if (why !== undefined) throw new N3xError(ERROR_CODES.invalid, why);
   const result = await call.command({
     ...{ type: 'volumeCreate', name, volume: call.body },
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
   const state = await call.stateAt(result.index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
+  const vm = knownVm(state, name);
   return changedVolume(state, vmVolumes(vm).find((one) => one.name === call.body.name)?.uid, result);
 }
 
@@ -241,16 +237,12 @@ async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'cr
 async function recreateVolumes(call: Call<'recreateVolumes'>): Promise<RouteResult<'recreateVolumes'>> {
   const { name } = call.params;
   const { volumes } = call.body;
-  const { ifModifiedIndex } = call.query;
-  const { changed, index } = await call.command({
+  const result = await call.command({
     ...{ type: 'volumeRecreate', name },
     ...(volumes === undefined ? {} : { volumes }),
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...condition(call),
   });
-  const state = await call.stateAt(index);
-  const vm = state.vm(name);
-  if (vm === undefined) throw unknownObject(state, 'vm', name);
-  return { vm: vmView(state, vm), changed, index };
+  return await changedVm(call, name, result);
 }
 
 /** Handlers for volumes, by operation id. */

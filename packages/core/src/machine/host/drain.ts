@@ -3,6 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { type Drain, isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { moveOf } from '../../model/move.ts';
+import { aboutHost } from '../about.ts';
 import { giveUp } from '../move/moving.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -10,10 +11,6 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
 const HINT = '`n3xctl host list` shows those that do';
-
-function about(host: Host): { kind: 'host'; name: string } {
-  return { kind: 'host', name: host.name };
-}
 
 function vms(count: number): string {
   return count === 1 ? '1 VM' : `${count} VMs`;
@@ -47,7 +44,7 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
       ? `${vms(onHost)} to be moved off, ${parallel} at a time`
       : `${vms(onHost)} to be moved off at once`;
   const reason = mode === 'drain' ? 'Draining' : 'Evacuating';
-  tx.event(about(host), reason, `takes no more VMs; ${what}`, mode === 'drain' ? 'info' : 'warning');
+  tx.event(aboutHost(host), reason, `takes no more VMs; ${what}`, mode === 'drain' ? 'info' : 'warning');
   return done({ ...values, index: drain.index });
 }
 
@@ -71,7 +68,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
   tx.put({ ...rest, generation: host.generation + 1 });
   const left = [...tx.state.vmsOnHost(host.id)].length;
   const why = drain === undefined ? 'was cordoned' : `was drained with ${vms(left)} left`;
-  tx.event(about(host), 'Undrained', `${why}; takes VMs again`);
+  tx.event(aboutHost(host), 'Undrained', `${why}; takes VMs again`);
   return done({ hostId: host.id });
 }
 
@@ -95,16 +92,16 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   tx.put({ ...host, drain });
   switch (outcome) {
     case undefined:
-      tx.event(about(host), 'DrainGoesOn', 'VMs are moved off again');
+      tx.event(aboutHost(host), 'DrainGoesOn', 'VMs are moved off again');
       break;
     case 'drained':
-      tx.event(about(host), 'Drained', message);
+      tx.event(aboutHost(host), 'Drained', message);
       break;
     case 'stuck':
-      tx.event(about(host), 'DrainStuck', message, 'warning');
+      tx.event(aboutHost(host), 'DrainStuck', message, 'warning');
       break;
     case 'expired':
-      tx.event(about(host), 'DrainExpired', message, 'warning');
+      tx.event(aboutHost(host), 'DrainExpired', message, 'warning');
       break;
   }
   return done();

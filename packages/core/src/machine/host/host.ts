@@ -5,6 +5,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster, Token } from '../../model/cluster.ts';
 import { type Host, hostLabels } from '../../model/host.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
+import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
 import { keepCordon } from '../rollout/cordon.ts';
@@ -16,10 +17,6 @@ import type { HostCommand } from './commands.ts';
 import { bannedKey } from './compromised.ts';
 import { stopEmptying } from './drain.ts';
 import { mayVote } from './leave.ts';
-
-function about(host: Host): { kind: 'host'; name: string } {
-  return { kind: 'host', name: host.name };
-}
 
 /** Compares two hashes in constant time, so that the time taken reveals nothing about the secret. */
 function equalHashes(a: string, b: string): boolean {
@@ -167,7 +164,7 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
     reachableSinceMs: tx.atMs,
   });
   const how = member === undefined ? 'joined' : 'joined again';
-  tx.event(about(host), 'Joined', `${how} as host ${id}, as ${host.settings.role}, with token ${token.id}`);
+  tx.event(aboutHost(host), 'Joined', `${how} as host ${id}, as ${host.settings.role}, with token ${token.id}`);
   return done({ hostId: id });
 }
 
@@ -197,10 +194,10 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
       ...(others.volumes > 0 ? [`${others.volumes} volumes`] : []),
     ];
     const message = `left alone, since another cluster or another host made them: ${found.join(', ')}`;
-    tx.event(about(host), 'OthersFound', message.slice(0, 1024), 'warning');
+    tx.event(aboutHost(host), 'OthersFound', message.slice(0, 1024), 'warning');
   }
-  if (upgraded) tx.event(about(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
-  if (!asked) tx.event(about(host), 'ConfigurationChanged', 'reported other settings or addresses');
+  if (upgraded) tx.event(aboutHost(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
+  if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported other settings or addresses');
   return done();
 }
 
@@ -210,8 +207,8 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   if (host === undefined) return unknownId(command.hostId);
   if (host.reachable === command.reachable) return unchanged();
   tx.put({ ...host, reachable: command.reachable, reachableSinceMs: tx.atMs });
-  if (command.reachable) tx.event(about(host), 'HostBack', 'heard from again');
-  else tx.event(about(host), 'HostLost', 'not heard from by the leader', 'warning');
+  if (command.reachable) tx.event(aboutHost(host), 'HostBack', 'heard from again');
+  else tx.event(aboutHost(host), 'HostLost', 'not heard from by the leader', 'warning');
   return done();
 }
 
@@ -255,11 +252,13 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   }
   if (!cordoned) stopEmptying(tx, host, `host ${host.name} was uncordoned`);
   tx.put({ ...next, generation: host.generation + 1 });
-  if (role !== host.settings.role) tx.event(about(host), 'RoleChanged', `${host.settings.role} to ${role}`);
-  if (!same(hostLabels(host), hostLabels(next))) tx.event(about(host), 'LabelsChanged', labelsText(hostLabels(next)));
-  if (isKept) tx.event(about(host), 'Cordoned', 'stays cordoned after its rollout');
-  if (!isCordonedAsBefore && cordoned) tx.event(about(host), 'Cordoned', 'takes no more VMs; those that it has stay');
-  if (!isCordonedAsBefore && !cordoned) tx.event(about(host), 'Uncordoned', 'takes VMs again');
+  if (role !== host.settings.role) tx.event(aboutHost(host), 'RoleChanged', `${host.settings.role} to ${role}`);
+  if (!same(hostLabels(host), hostLabels(next)))
+    tx.event(aboutHost(host), 'LabelsChanged', labelsText(hostLabels(next)));
+  if (isKept) tx.event(aboutHost(host), 'Cordoned', 'stays cordoned after its rollout');
+  if (!isCordonedAsBefore && cordoned)
+    tx.event(aboutHost(host), 'Cordoned', 'takes no more VMs; those that it has stay');
+  if (!isCordonedAsBefore && !cordoned) tx.event(aboutHost(host), 'Uncordoned', 'takes VMs again');
   return done({ hostId: host.id });
 }
 

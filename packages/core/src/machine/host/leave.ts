@@ -5,6 +5,7 @@ import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { isMirroredElsewhere } from '../mirror/take-over.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
@@ -23,10 +24,6 @@ import { distrust, rememberHost } from './compromised.ts';
 const SHOWN = 8;
 /** Most names in the details of a refusal. */
 const KEPT = 64;
-
-function about(host: Host): { kind: 'host'; name: string } {
-  return { kind: 'host', name: host.name };
-}
 
 /**
  * Hosts other than `host` that may vote: servers and hosts with the role auto that are in the group and not leaving.
@@ -126,7 +123,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
     );
   }
   startLeaving(tx, host);
-  tx.event(about(host), 'Leaving', 'asked to leave the cluster');
+  tx.event(aboutHost(host), 'Leaving', 'asked to leave the cluster');
   return done({ hostId: host.id });
 }
 
@@ -144,7 +141,7 @@ function removeCompromised(tx: Transaction, name: string): Verdict {
   if (refusal !== undefined) return refusal;
   if (host.removed !== 'compromised') {
     startLeaving(tx, { ...host, removed: 'compromised' });
-    tx.event(about(host), 'Removing', `given up as compromised; ${fateText(tx, host)}`, 'warning');
+    tx.event(aboutHost(host), 'Removing', `given up as compromised; ${fateText(tx, host)}`, 'warning');
   }
   return distrust(tx, host);
 }
@@ -171,7 +168,7 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
   if (refusal !== undefined) return refusal;
   startLeaving(tx, inForce(tx.state, 4) ? { ...host, removed: 'givenUp' } : host);
   const given = `given up${host.reachable ? ' although it is heard from' : ''}`;
-  tx.event(about(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
+  tx.event(aboutHost(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
   exposeSecrets(tx, host);
   return done(values);
 }
@@ -245,6 +242,6 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   exposeSecrets(tx, host);
   tx.delete(host);
   if (inForce(tx.state, 4)) rememberHost(tx, host, false);
-  tx.event(about(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);
+  tx.event(aboutHost(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);
   return done();
 }

@@ -1,15 +1,11 @@
 /** Planned restarts of a host's n3xd, from the promise of a restart lease until it is over. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
 import { restartLimits } from '../../model/restart-lease.ts';
+import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
-
-function about(host: Host): { kind: 'host'; name: string } {
-  return { kind: 'host', name: host.name };
-}
 
 /** `hostRestarting`. */
 export function applyHostRestarting(
@@ -32,7 +28,7 @@ export function applyHostRestarting(
     restarting: { index: tx.index, bootId, sinceMs: tx.atMs, holdMs: limits.holdMs, waitMs },
   });
   const message = `n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within ${secondsText(waitMs)}`;
-  tx.event(about(host), 'Restarting', message);
+  tx.event(aboutHost(host), 'Restarting', message);
   return done();
 }
 
@@ -45,10 +41,10 @@ export function applyHostRestartOver(
   if (host?.restarting?.index !== index) return unchanged();
   const { restarting, ...rest } = host;
   tx.put(rest);
-  if (cause === 'back') tx.event(about(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
+  if (cause === 'back') tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
   else {
     const message = `n3xd was to be back within ${secondsText(restarting.waitMs)}, and its longer lease has run out`;
-    tx.event(about(host), 'RestartOverdue', message, 'warning');
+    tx.event(aboutHost(host), 'RestartOverdue', message, 'warning');
   }
   return done();
 }

@@ -8,10 +8,10 @@ import { type Move, withoutMove } from '../../model/move.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
+import { hostNameOf } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
-import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
@@ -28,7 +28,7 @@ export function copiedText(vm: Vm, move: Move): string {
 
 /** The VM has left its host, and the target now copies its volumes from there. */
 export function startCopying(tx: Transaction, vm: Vm, move: Move, targetId: number): Verdict {
-  const [from, to] = [nameOf(tx.state, vm.assignment?.hostId), nameOf(tx.state, targetId)];
+  const [from, to] = [hostNameOf(tx.state, vm.assignment?.hostId), hostNameOf(tx.state, targetId)];
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const names = volumesToCopy(vm, targetId).map(({ name }) => name);
   const message = `copies ${names.join(', ')} from ${from} to ${to}`;
@@ -45,9 +45,9 @@ export function applyVmMoveCopying(tx: Transaction, command: MoveCommand<'vmMove
   const { vm, move } = found;
   if (move.targetId !== command.hostId || move.step !== 'copy') return unchanged();
   const next: Move = { ...move, copiedBytes: command.copiedBytes };
-  const from = nameOf(tx.state, vm.assignment?.hostId);
+  const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const problem = command.problem === undefined ? '' : `; tries again: ${command.problem}`;
-  const message = `copies its volumes from ${from} to ${nameOf(tx.state, move.targetId)}: ${copiedText(vm, next)}${problem}`;
+  const message = `copies its volumes from ${from} to ${hostNameOf(tx.state, move.targetId)}: ${copiedText(vm, next)}${problem}`;
   tx.putVmStatus({ ...vm, moving: next }, { ...vm.status, reason: 'CopyingVolumes', message: message.slice(0, 1024) });
   return done();
 }
@@ -87,7 +87,7 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
     const { uid, writer, place: former } = volume;
     return { ...volume, place, former, writer: Math.max(writer, epochs.get(uid) ?? 0) };
   });
-  const from = nameOf(tx.state, vm.assignment?.hostId);
+  const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const rest = unsettleVolumes({ ...withoutMove(vm), volumes });
   const free = tx.putVmStatus({ ...rest, assignment: null }, { ...vm.status, phase });
@@ -98,8 +98,4 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
   });
   assert(assigned.ok, `${target.name} takes ${vm.name}, since it was found to fit`);
   return assigned;
-}
-
-function nameOf(state: ClusterState, hostId: number | undefined): string {
-  return state.host(hostId ?? 0)?.name ?? `host ${hostId}`;
 }

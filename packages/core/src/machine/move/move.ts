@@ -8,6 +8,7 @@ import { isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
+import { aboutVm, hostNameOf } from '../about.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import type { Loads } from '../state/occupancy.ts';
@@ -25,14 +26,6 @@ const FOR: Readonly<Record<MoveCause, string>> = {
   migrate: 'as asked for',
   rebalance: 'to even out the hosts',
 };
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
-
-function nameOf(state: ClusterState, hostId: number | undefined): string {
-  return state.host(hostId ?? 0)?.name ?? `host ${hostId}`;
-}
 
 function refused(vm: Vm, text: string): Verdict {
   return no(ERROR_CODES.refused, `VM ${vm.name} ${text}`, { name: vm.name });
@@ -68,7 +61,7 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   if (vm.deleting) return refused(vm, 'is being deleted: it moves nowhere');
   if (vm.moving !== undefined) {
     if (targetId !== undefined && moveTargetId(vm) === targetId) return unchanged({ hostId: targetId });
-    const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${nameOf(tx.state, moveTargetId(vm))}`;
+    const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(tx.state, moveTargetId(vm))}`;
     const what = displacedBy(vm) === undefined ? moves : 'makes room';
     return refused(vm, `${what} already: wait until it has`);
   }
@@ -108,8 +101,8 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   const { moveFailure: _failure, ...rest } = vm;
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
-    const message = `is to move from ${source.name} to ${nameOf(tx.state, targetId)} ${FOR[cause]}; it runs on until that has built it`;
-    tx.event(about(name), 'MovePlanned', message);
+    const message = `is to move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; it runs on until that has built it`;
+    tx.event(aboutVm(name), 'MovePlanned', message);
   } else {
     leave(tx, { ...rest, moving }, moving);
   }
@@ -118,11 +111,11 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
 
 /** Tells the host to stop the VM and remove it. */
 function leave(tx: Transaction, vm: Vm, move: Move): void {
-  const from = nameOf(tx.state, vm.assignment?.hostId);
-  const to = move.targetId === undefined ? '' : ` to ${nameOf(tx.state, move.targetId)}`;
+  const from = hostNameOf(tx.state, vm.assignment?.hostId);
+  const to = move.targetId === undefined ? '' : ` to ${hostNameOf(tx.state, move.targetId)}`;
   const message = `moves off ${from}${to} ${FOR[move.cause]}`;
   tx.putVmStatus({ ...vm, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
-  tx.event(about(vm.name), 'Moving', message);
+  tx.event(aboutVm(vm.name), 'Moving', message);
 }
 
 /** `vmMove`. */
@@ -156,7 +149,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   const { vm, move } = found;
   if (move.targetId !== command.hostId || move.step !== 'prepare') return unchanged();
   if (command.failure !== undefined) {
-    const message = `${nameOf(tx.state, command.hostId)} cannot build it: ${command.failure}`.slice(0, 256);
+    const message = `${hostNameOf(tx.state, command.hostId)} cannot build it: ${command.failure}`.slice(0, 256);
     const moveFailure = { hostId: command.hostId, message, atMs: tx.atMs };
     giveUp(tx, { ...vm, moveFailure }, message);
     return done();
@@ -181,7 +174,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   if (move?.targetId !== undefined && volumesToCopy(vm, move.targetId).length > 0) {
     return startCopying(tx, vm, move, move.targetId);
   }
-  const from = nameOf(tx.state, vm.assignment?.hostId);
+  const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const waits = vm.power === 'running';
   const room = displacedBy(vm);
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
@@ -197,7 +190,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   const targetId = move?.targetId;
   const target = targetId === undefined ? undefined : tx.state.host(targetId);
   if (room !== undefined || target === undefined) {
-    tx.event(about(vm.name), room === undefined ? 'Moved' : 'Displaced', message);
+    tx.event(aboutVm(vm.name), room === undefined ? 'Moved' : 'Displaced', message);
     return done();
   }
   const verdict = assign(tx, cluster, free, target, `, off ${from}`, {
@@ -208,7 +201,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   if (verdict.ok) return verdict;
   // The VM has already stopped, so the scheduler looks for another host.
   tx.event(
-    about(vm.name),
+    aboutVm(vm.name),
     'TargetLost',
     `${off}, and ${target.name} does not take it any more: ${verdict.error.message}`,
     'warning',

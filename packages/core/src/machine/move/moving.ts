@@ -2,7 +2,7 @@
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
-import { withoutVm } from '../state/occupancy.ts';
+import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 
@@ -25,14 +25,14 @@ export function staysPut(vm: Vm, cause: MoveCause): { readonly reason: string; r
 }
 
 /** Resource usage without this VM, on both its current host and its move target. */
-export function loadsWithout(state: ClusterState, vm: Vm): ReturnType<typeof withoutVm> {
+export function loadsWithout(state: ClusterState, vm: Vm, loads: Loads = state.indexes): Loads {
   const place = (hostId: number) => {
     const host = state.host(hostId);
     return { hostId, zone: host === undefined ? '' : hostZone(host) };
   };
   const targetId = moveTargetId(vm);
   const held = targetId === undefined ? undefined : place(targetId);
-  return withoutVm(state.indexes, vm, place(vm.assignment?.hostId ?? 0), held);
+  return withoutVm(loads, vm, place(vm.assignment?.hostId ?? 0), held);
 }
 
 /** Number of VMs that are leaving the host because of a drain. */

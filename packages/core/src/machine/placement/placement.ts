@@ -3,6 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host.ts';
 import { isDisposable, type Vm, vmPriority } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { guaranteeAgainst } from '../project/quota.ts';
 import { withoutVms } from '../state/occupancy.ts';
@@ -11,10 +12,6 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { assign, decision, unfit } from './assign.ts';
 import type { PlacementCommand } from './commands.ts';
 import { misfits } from './fit.ts';
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
 
 /** The VM that a placement decision is about, or the reason why the decision is void. */
 function decidedFor(
@@ -109,12 +106,12 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
       { ...other, moving: { cause: 'preempted', for: vm.name } },
       { ...other.status, reason: 'Preempted', message },
     );
-    tx.event(about(other.name), 'Preempted', message, 'warning');
+    tx.event(aboutVm(other.name), 'Preempted', message, 'warning');
   }
   const names = others.map(({ name }) => name).join(', ');
   const message = `waits until ${names} ${others.length === 1 ? 'has' : 'have'} made room on ${host.name}`;
   tx.putVmStatus(vm, { ...vm.status, phase: 'pending', reason: 'WaitsForRoom', message });
-  tx.event(about(vm.name), 'Preempting', message);
+  tx.event(aboutVm(vm.name), 'Preempting', message);
   return done({ hostId: host.id });
 }
 
@@ -129,6 +126,6 @@ export function applyVmUnplaceable(tx: Transaction, command: PlacementCommand<'v
   }
   const told = decision(tx, { maker: 'scheduler', weighing }, { message });
   tx.putVmStatus({ ...vm, decision: told }, { ...vm.status, phase: 'pending', reason, message });
-  tx.event(about(vm.name), reason, message, 'warning');
+  tx.event(aboutVm(vm.name), reason, message, 'warning');
   return done();
 }

@@ -1,4 +1,5 @@
 /** Compares plain values. */
+import { hasParts } from './in-order.ts';
 
 /** One place where two values differ. */
 export interface Difference {
@@ -9,13 +10,9 @@ export interface Difference {
   readonly new: unknown;
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return value !== null && typeof value === 'object';
-}
-
 function collect(path: string, before: unknown, after: unknown, found: Difference[]): void {
   if (Object.is(before, after)) return;
-  if (isObject(before) && isObject(after) && Array.isArray(before) === Array.isArray(after)) {
+  if (hasParts(before) && hasParts(after) && Array.isArray(before) === Array.isArray(after)) {
     for (const key of [...new Set([...Object.keys(before), ...Object.keys(after)])].sort()) {
       const old = Object.hasOwn(before, key) ? before[key] : undefined;
       const next = Object.hasOwn(after, key) ? after[key] : undefined;
@@ -36,7 +33,7 @@ export function differences(before: unknown, after: unknown): Difference[] {
 /** Whether two plain values are equal. */
 export function same(before: unknown, after: unknown): boolean {
   if (Object.is(before, after)) return true;
-  if (!isObject(before) || !isObject(after) || Array.isArray(before) !== Array.isArray(after)) return false;
+  if (!hasParts(before) || !hasParts(after) || Array.isArray(before) !== Array.isArray(after)) return false;
   // Plain values inherit no enumerable keys, and a for-in loop needs no list of keys.
   for (const key in before) {
     if (!same(before[key], Object.hasOwn(after, key) ? after[key] : undefined)) return false;

@@ -6,6 +6,7 @@ import { LEASE_LOST } from '../../model/health.ts';
 import { killedText, STOPPED_HARD } from '../../model/killed-text.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
@@ -21,10 +22,6 @@ import { deleteVm, removeVm } from './vm.ts';
 
 /** Phases that only the cluster sets. Hosts never report them. */
 const NOT_REPORTED: ReadonlySet<VmPhase> = new Set<VmPhase>(['pending', 'lost']);
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
 
 const SEVERITY: Partial<Record<VmPhase, ClusterEvent['severity']>> = { failed: 'error', unhealthy: 'warning' };
 const REASON: Partial<Record<VmPhase, string>> = {
@@ -46,7 +43,7 @@ function phaseEvent(tx: Transaction, vm: Vm): void {
   const { phase, reason, message } = vm.status;
   const severity = reason === LEASE_LOST && inForce(tx.state, 3) ? 'warning' : (SEVERITY[phase] ?? 'info');
   tx.event(
-    about(vm.name),
+    aboutVm(vm.name),
     reason === '' ? (REASON[phase] ?? phase) : reason,
     message === '' ? phase : `${phase}: ${message}`,
     severity,
@@ -96,7 +93,7 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
       return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
     next = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
     if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
-      tx.event(about(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
+      tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
     }
     // Giving up deserves an event, even if the VM had already failed before.
     const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
@@ -116,7 +113,7 @@ function heldToQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;
   const overQuota = clip(heldText(vm.name, found), 256);
-  if (overQuota !== before) tx.event(about(vm.name), 'QuotaExceeded', overQuota, 'warning');
+  if (overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
   if (vm.power === 'stopped') return { ...free, overQuota };
   const generation = vm.generation + 1;
   return { ...free, overQuota, power: 'stopped', generation, poweredGeneration: generation };
@@ -153,10 +150,10 @@ export function applyVmRemoved(tx: Transaction, command: VmCommand<'vmRemoved'>,
   if (vm.releasing === true) {
     // Its disks stay on the host and no longer belong to n3x.
     deleteVm(tx, vm);
-    tx.event(about(name), 'Released', `handed back on ${where} as it was`);
+    tx.event(aboutVm(name), 'Released', `handed back on ${where} as it was`);
   } else {
     removeVm(tx, vm);
-    tx.event(about(name), 'Deleted', `removed from ${where}`);
+    tx.event(aboutVm(name), 'Deleted', `removed from ${where}`);
   }
   return done();
 }

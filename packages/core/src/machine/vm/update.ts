@@ -5,6 +5,7 @@ import { isLeaving, withoutMove } from '../../model/move.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isFenced, type PastRevision, type Vm, type VmSpec, vmFailover, vmResources } from '../../model/vm.ts';
 import { wantedAddresses } from '../../model/vm-address.ts';
+import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
@@ -20,10 +21,6 @@ import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { lastReady, type NextBuild, withSpec } from './revisions.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
 
 function refused(vm: Vm, message: string): Verdict {
   return no(ERROR_CODES.refused, message, { name: vm.name });
@@ -166,7 +163,7 @@ export function update(tx: Transaction, vm: Vm, next: NextBuild, event: { reason
   const draft = draftUpdate(tx, vm, next);
   if ('refusal' in draft) return draft.refusal;
   tx.put(draft.vm);
-  tx.event(about(vm.name), event.reason, event.message);
+  tx.event(aboutVm(vm.name), event.reason, event.message);
   return done({ generation: draft.vm.generation });
 }
 
@@ -273,7 +270,7 @@ export function applyGate(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['g
         ...(evaluated === undefined ? {} : { evaluated }),
       },
     });
-    tx.event(about(vm.name), 'Updated', `runs the build of generation ${revision.restores ?? revision.generation}`);
+    tx.event(aboutVm(vm.name), 'Updated', `runs the build of generation ${revision.restores ?? revision.generation}`);
     return 'ready';
   }
   if (revision.state === 'failed') return undefined;
@@ -299,7 +296,7 @@ function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
         : { ...draft.vm, memberOf: { ...memberOf, template } },
     );
     const message = `the build of generation ${revision.generation} failed: ${why}. Back to that of generation ${back.generation}`;
-    tx.event(about(vm.name), 'RolledBack', message, 'error');
+    tx.event(aboutVm(vm.name), 'RolledBack', message, 'error');
     return 'back';
   }
   const { held: _held, ...rest } = revision;
@@ -307,6 +304,6 @@ function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
   const refusal =
     draft !== undefined && 'refusal' in draft && !draft.refusal.ok ? `: ${draft.refusal.error.message}` : '';
   const message = `the build of generation ${revision.generation} failed: ${why}. There is nothing to go back to${refusal}`;
-  tx.event(about(vm.name), 'UpdateFailed', message, 'error');
+  tx.event(aboutVm(vm.name), 'UpdateFailed', message, 'error');
   return 'failed';
 }

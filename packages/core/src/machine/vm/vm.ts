@@ -6,6 +6,7 @@ import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { StoredVolume } from '../../model/volume.ts';
+import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { type AddressDraft, draftAddresses, takeAddresses } from '../network/address-allocation.ts';
@@ -28,10 +29,6 @@ const SHOWN_DIFFERENCES = 6;
 const KEPT_DIFFERENCES = 64;
 /** Longest text of a differing value in the details. */
 const KEPT_TEXT = 256;
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
 
 function kept(value: unknown): unknown {
   if (typeof value === 'string') return clip(value, KEPT_TEXT);
@@ -197,7 +194,7 @@ export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'>, {
   for (const volume of draft.taken) tx.delete(volume);
   tx.put(draft.vm);
   tx.newVolumes += vmVolumes(draft.vm).length;
-  tx.event(about(name), 'Created', power === 'running' ? 'created, to be started' : 'created, to stay stopped');
+  tx.event(aboutVm(name), 'Created', power === 'running' ? 'created, to be started' : 'created, to stay stopped');
   return done();
 }
 
@@ -243,7 +240,7 @@ export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   } else {
     tx.put(next);
   }
-  tx.event(about(vm.name), starts ? 'StartRequested' : 'StopRequested', starts ? 'to be started' : 'to be stopped');
+  tx.event(aboutVm(vm.name), starts ? 'StartRequested' : 'StopRequested', starts ? 'to be started' : 'to be stopped');
   return done();
 }
 
@@ -260,7 +257,7 @@ export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>)
     });
   }
   tx.put({ ...vm, restarts: vm.restarts + 1 });
-  tx.event(about(vm.name), 'RestartRequested', 'to be restarted');
+  tx.event(aboutVm(vm.name), 'RestartRequested', 'to be restarted');
   return done();
 }
 
@@ -290,11 +287,11 @@ export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): 
   const next = isKept ? keepingVolumes(found.vm) : found.vm;
   if (next.assignment === null) {
     removeVm(tx, next);
-    tx.event(about(next.name), 'Deleted', 'deleted');
+    tx.event(aboutVm(next.name), 'Deleted', 'deleted');
     return done();
   }
   tx.put({ ...next, deleting: true });
-  tx.event(about(next.name), 'DeleteRequested', 'to be stopped and removed from its host');
+  tx.event(aboutVm(next.name), 'DeleteRequested', 'to be stopped and removed from its host');
   return done();
 }
 

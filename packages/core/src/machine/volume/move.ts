@@ -6,6 +6,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import type { StoredVolume, VolumeMove } from '../../model/volume.ts';
+import { hostNameOf } from '../about.ts';
 import { moveMirrored } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -16,10 +17,6 @@ import { unknownVolume, volumeOf } from './volume-of.ts';
 
 function about(uid: string): { kind: 'volume'; name: string } {
   return { kind: 'volume', name: uid };
-}
-
-function nameOf(state: ClusterState, hostId: number): string {
-  return state.host(hostId)?.name ?? `host ${hostId}`;
 }
 
 /** Why a host cannot take a volume, as text to follow the host's name; undefined when it can. */
@@ -65,7 +62,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
     no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${target.name}: ${why}`, { uid, host: target.name });
   if (volume.moving !== undefined) {
     if (volume.moving.targetId === target.id) return unchanged({ hostId: target.id });
-    const now = nameOf(tx.state, volume.moving.targetId);
+    const now = hostNameOf(tx.state, volume.moving.targetId);
     return refuse(`it moves to ${now} already: wait until it is there, or take that back with --cancel`);
   }
   if (target.id === source.id) return unchanged({ hostId: target.id });

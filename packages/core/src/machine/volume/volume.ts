@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume.ts';
+import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
@@ -11,10 +12,6 @@ import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 import { emptied, isBackHome, placeText } from './volumes.ts';
-
-function about(name: string): { kind: 'vm'; name: string } {
-  return { kind: 'vm', name };
-}
 
 /** `volumesCreated`. This precedes the first start, so a VM never runs on a volume whose creation is not in the log. */
 export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'volumesCreated'>): Verdict {
@@ -34,7 +31,7 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   if (!changed) return unchanged();
   tx.put({ ...vm, volumes });
   const names = volumes.filter((volume) => made.has(volume.uid)).map((volume) => volume.name);
-  tx.event(about(name), 'VolumesCreated', `made ${names.join(', ')} on ${tx.state.host(hostId)?.name ?? hostId}`);
+  tx.event(aboutVm(name), 'VolumesCreated', `made ${names.join(', ')} on ${tx.state.host(hostId)?.name ?? hostId}`);
   return done();
 }
 
@@ -199,7 +196,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   }
   const kept = left.map((volume) => `${volume.uid} ${placeText(volume)}`).join(', ');
   tx.event(
-    about(vm.name),
+    aboutVm(vm.name),
     'VolumesRecreated',
     `${what}${kept === '' ? '' : `; what it had stays as ${kept}`}`,
     'warning',

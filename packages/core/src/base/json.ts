@@ -1,0 +1,10 @@
+/** JSON that may be damaged. */
+
+/** The value of a JSON text; undefined for other text. The parser's message is dropped, because it quotes the text. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
