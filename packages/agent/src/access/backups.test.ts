@@ -3,8 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { sampleImage, sampleManifest, scratch, testBackups } from '../backups/test-backups.ts';
+import { sampleImage, sampleManifest, testBackups } from '../backups/test-backups.ts';
 import { upload } from '../backups/upload.ts';
+import { scratch } from '../base/test-scratch.ts';
 import { guarded } from './test-access.ts';
 
 t.test('members reach only the backups that this cluster has made of their project', async (t) => {

@@ -6,9 +6,10 @@ import { buffer } from 'node:stream/consumers';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { tarHeader } from '@n3x/core/base/tar';
 import t from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { intoImages, readArchive, writeArchive } from './archive.ts';
 import { type Piece, piecesOf, WINDOW } from './pieces.ts';
-import { sampleImage, sampleManifest, scratch } from './test-backups.ts';
+import { sampleImage, sampleManifest } from './test-backups.ts';
 
 async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
   const list: Piece[] = [];

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { SampleCluster, sampleSpec } from '@n3x/core/machine/sample';
 import { repositoryProblem } from '@n3x/core/model/backup-target';
 import t from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import type { Stored } from './catalog.ts';
 import { accessTo } from './credentials.ts';
 import { expired, inUse } from './expiry.ts';
 import { slotsAround } from './slots.ts';
-import { scratch } from './test-backups.ts';
 
 t.test('a schedule has one moment a day, also when the clocks change', async (t) => {
   for (const from of ['2026-03-27T12:00Z', '2026-10-23T12:00Z']) {

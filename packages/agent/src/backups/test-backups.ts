@@ -1,5 +1,5 @@
 /** Samples for tests of backups. */
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Manifest } from '@n3x/core/model/backup-job';
@@ -15,13 +15,6 @@ export function testBackups() {
     clients: new Clients(),
     restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host, signal),
   };
-}
-
-/** A directory that is removed after the test. */
-export async function scratch(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-backups-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
-  return directory;
 }
 
 /** The manifest of a VM with one volume. */

@@ -1,5 +1,4 @@
-import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import t from 'tap';
@@ -10,17 +9,12 @@ import { DirectSupervisor } from '../drivers/vm/supervise/direct-supervisor.ts';
 import { bootedAtMs, keepBootWall } from './boot-wall.ts';
 import { exec } from './exec.ts';
 import { ticksMs } from './process-identity.ts';
+import { scratch } from './test-scratch.ts';
 
 const journal = { log: () => undefined, fatal: () => process.exit(1) };
 
-async function temporary(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-clock-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
-  return directory;
-}
-
 t.test('all daemons of one boot count from the same wall time, and the next boot has another', async (t) => {
-  const path = join(await temporary(t), 'clock.json');
+  const path = join(await scratch(t), 'clock.json');
   await keepBootWall(path, journal);
   const kept = JSON.parse(await readFile(path, 'utf8'));
   await writeFile(path, JSON.stringify({ ...kept, bootedAtMs: 5 }));
@@ -32,7 +26,7 @@ t.test('all daemons of one boot count from the same wall time, and the next boot
 });
 
 t.test('the start of a process is told by the kernel, whatever wall time its marker has', async (t) => {
-  const directory = await temporary(t);
+  const directory = await scratch(t);
   const runner = join(directory, 'runner');
   await mkdir(join(runner, 'bin'), { recursive: true });
   await writeFile(join(runner, 'bin/microvm-run'), '#!/bin/sh\nexec sleep 600\n');

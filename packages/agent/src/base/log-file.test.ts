@@ -1,13 +1,12 @@
-import { appendFile, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { appendFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { BuildLog } from '../nix/build-log.ts';
 import { lastLines, rotateInPlace, tailFile } from './log-file.ts';
+import { scratch } from './test-scratch.ts';
 
 async function file(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-log-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   return join(directory, 'log');
 }
 

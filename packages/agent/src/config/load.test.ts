@@ -1,8 +1,8 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { nameFromHostname } from './config.ts';
 import { checkConfig, loadConfig, readConfig, reloadable, takeOver, underName } from './load.ts';
 import { locateKey } from './locate.ts';
@@ -162,8 +162,7 @@ t.test('several problems come in the order of the file', async (t) => {
 });
 
 t.test('files that cannot be read, and the error of a load', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'n3x-config-'));
-  t.teardown(() => rm(folder, { recursive: true, force: true }));
+  const folder = await scratch(t);
   t.match(await checkConfig(join(folder, 'none.toml')), { ok: false, problems: [/cannot be read: ENOENT/] });
   t.match(await checkConfig(folder), { ok: false, problems: [/cannot be read: EISDIR/] });
   const file = join(folder, 'n3xd.toml');

@@ -1,10 +1,10 @@
-import { lutimes, mkdir, mkdtemp, readdir, readlink, rm, utimes, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { lutimes, mkdir, readdir, readlink, rm, utimes, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Pin } from '@n3x/core/model/built';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
 import { type Exec, exec } from '../base/exec.ts';
+import { scratch } from '../base/test-scratch.ts';
 import { inlineVm, NIX_CONFIG, TestHost, TINY_GUEST } from '../drivers/vm/test-host.ts';
 import { storedSource } from './flake-lock.ts';
 import { exactSources, type SourcesContext } from './guest-sources.ts';
@@ -17,8 +17,7 @@ const { signal } = new AbortController();
 
 /** A host with the real Nix. `calls` counts its processes, and `asked` has the paths that it wanted from others. */
 async function hostOf(t: Test) {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-sources-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const seen = { calls: 0, asked: [] as string[] };
   const counted: Exec = (argv, options) => {
     seen.calls += 1;

@@ -1,9 +1,9 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { Level } from 'level';
 import t, { type Test } from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { crc32c } from './crc32c.ts';
 import { checkDatabaseFiles } from './database-files.ts';
 import { tablesOf } from './manifest.ts';
@@ -12,8 +12,7 @@ import { findLogDamage } from './write-ahead-log.ts';
 
 /** The files of a database that LevelDB wrote from `values`, each a record of its log. */
 async function databaseFiles(t: Test, values: readonly number[], compact: boolean): Promise<Map<string, Uint8Array>> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-files-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const directory = await scratch(t);
   const db = new Level<string, Uint8Array>(directory, { valueEncoding: 'view', compression: false });
   for (const [n, size] of values.entries()) await db.put(`key ${n}`, new Uint8Array(size).fill(n));
   if (compact && 'compactRange' in db && typeof db.compactRange === 'function') await db.compactRange('a', 'z');

@@ -31,7 +31,8 @@ export function generationTable(answer: GenerationsView, paint: Paint, wide: boo
   return renderTable(columns, items, wide) + strays.join('');
 }
 
-function section(head: string, lines: readonly string[]): string {
+/** Indented lines under a heading. Empty when there are none. */
+export function section(head: string, lines: readonly string[]): string {
   return lines.length === 0 ? '' : `\n${head}:\n${lines.map((line) => `  ${printable(line)}\n`).join('')}`;
 }
 

@@ -3,6 +3,7 @@ import type { VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
 import { formatAge } from './age.ts';
 import { buildsWarning, runnerText } from './standby-text.ts';
+import { section } from './system-text.ts';
 import { type Column, printable, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
 
@@ -24,10 +25,6 @@ const COLUMNS: readonly Column<VmAnswer>[] = [
 /** The VMs that would be down, or would block a drain. */
 export function leftBehind({ vms }: WhatifAnswer): VmAnswer[] {
   return vms.filter(({ outcome }) => outcome === 'down' || outcome === 'stays');
-}
-
-function section(head: string, lines: readonly string[]): string {
-  return lines.length === 0 ? '' : `\n${head}:\n${lines.map((line) => `  ${printable(line)}\n`).join('')}`;
 }
 
 function table(vms: readonly VmAnswer[]): string[] {

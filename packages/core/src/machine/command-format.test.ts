@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from './apply.ts';
 import { hostsWithoutFormat, nextFormat } from './cluster/formats.ts';
 import { COMMAND_FORMATS, commandSchema } from './command.ts';
 import { unreadable } from './command-format.ts';
@@ -15,8 +14,7 @@ function cluster(): SampleCluster {
   const made = new SampleCluster();
   made.join('n2');
   made.join('n3');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [3], learnersNext: [], autoLeave: false };
-  applyConfState(made.state, made.state.index + 1, confState);
+  made.members([1, 2], [3]);
   return made;
 }
 

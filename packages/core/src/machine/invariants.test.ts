@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from './apply.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { SampleCluster } from './sample.ts';
 import { ClusterState } from './state/state.ts';
@@ -98,8 +97,7 @@ t.test('planted: a host taken in that does not take VMs', (t) => {
   cluster.create('web');
   const web = { ...vm(cluster.state, 'web'), assignment: { hostId: 1, epoch: 9 }, modifiedIndex: 8 };
   cluster.state.put(web);
-  const none = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, none);
+  cluster.members([]);
   t.match(checkStep(cluster.state, [{ index: 9, kind: 'vm', name: 'web', object: web }]), [
     /was changed at 9 and says 8/,
     /assigned to n1, which takes no VMs/,

@@ -6,6 +6,7 @@ import { applyProposal } from './apply.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from './bootstrap.ts';
 import { COMMAND_FORMATS, type Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';
+import { applyConfState } from './host/membership.ts';
 import { STATE_LIMITS, type StateLimits } from './state/history.ts';
 import { encodeRecord, readRecord } from './state/record-codec.ts';
 import { ClusterState } from './state/state.ts';
@@ -118,5 +119,11 @@ export class SampleCluster {
       settings: sampleSettings(changes.settings),
       facts: sampleFacts(changes.facts),
     });
+  }
+
+  /** Applies a configuration change that leaves these hosts in the group. */
+  members(voters: number[], learners: number[] = []): void {
+    const confState = { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
+    applyConfState(this.state, this.state.index + 1, confState);
   }
 }

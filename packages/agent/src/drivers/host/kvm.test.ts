@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import type { Exec, RunResult } from '../../base/exec.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { eventually, isAlive } from '../vm/test-host.ts';
 import { probeKvm } from './kvm.ts';
 
@@ -37,8 +37,7 @@ t.test('a device alone proves nothing', async (t) => {
 });
 
 t.test('a device that nothing here can try is believed, and tried once that is possible', async (t) => {
-  const stateDir = await mkdtemp(join(tmpdir(), 'n3x-kvm-'));
-  t.teardown(() => rm(stateDir, { recursive: true, force: true }));
+  const stateDir = await scratch(t);
   const cacheFile = join(stateDir, 'kvm.json');
   const options = { ...base, stateDir, cacheFile };
   const without = qemu('', { code: 127, signal: null });
@@ -69,8 +68,7 @@ t.test('a device that nothing here can try is believed, and tried once that is p
 });
 
 t.test('a guest that hangs ends also when n3xd is killed while it tries', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-kvm-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const program = join(directory, `qemu-system-${process.arch === 'arm64' ? 'aarch64' : 'x86_64'}`);
   await writeFile(program, `#!/bin/sh\necho $$ >${directory}/pid\nexec sleep 600\n`, { mode: 0o755 });
   const module = new URL('kvm.ts', import.meta.url).href;
@@ -87,8 +85,7 @@ t.test('a guest that hangs ends also when n3xd is killed while it tries', async 
 });
 
 t.test('a refusal may be of the moment', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-kvm-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const options = { ...base, cacheFile: join(directory, 'kvm.json') };
   const busy = qemu('', { code: 1, signal: null, stderr: 'failed to initialize kvm: Device or resource busy' });
   t.match(await probeKvm({ ...options, ...busy }), { works: false, reason: /busy/ });
@@ -96,8 +93,7 @@ t.test('a refusal may be of the moment', async (t) => {
 });
 
 t.test('the answer is kept for this boot', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-kvm-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const cacheFile = join(directory, 'sub/kvm.json');
   const first = qemu('', { timedOut: true });
   t.match(await probeKvm({ ...base, ...first, cacheFile }), { works: false });

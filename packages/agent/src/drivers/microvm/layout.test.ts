@@ -1,15 +1,14 @@
-import { mkdir, mkdtemp, readdir, readlink, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readlink, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { scratch } from '../../base/test-scratch.ts';
 import { Layout } from './layout.ts';
 import type { Marker } from './marker.ts';
 
 const MARKER: Marker = { format: 1, uid: 'u', epoch: 1, builtGeneration: 0, restarts: 0, volumes: [], run: null };
 
 async function setUp(t: { teardown(work: () => Promise<void>): void }) {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-layout-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const layout = new Layout({
     stateDir: join(directory, 'vms'),
     gcrootsDir: join(directory, 'roots'),

@@ -1,12 +1,11 @@
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { scratch } from '../../base/test-scratch.ts';
 import { isForOtherSystem, refuseWithoutKvm, releaseOf } from './runner.ts';
 
 t.test('a runner that needs KVM does not start without it, and the reason says so', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const missing = [join(directory, 'kvm')];
   const start = async (hypervisor: string, command: string, devices = missing) => {
     const runner = join(directory, 'runner');
@@ -24,8 +23,7 @@ t.test('a runner that needs KVM does not start without it, and the reason says s
 });
 
 t.test('the runner of an earlier n3xd names its release in the link to its system', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const release = async (system: string) => {
     const runner = await mkdtemp(join(directory, 'runner-'));
     await mkdir(join(runner, 'share/microvm'), { recursive: true });
@@ -39,8 +37,7 @@ t.test('the runner of an earlier n3xd names its release in the link to its syste
 });
 
 t.test('the runner of a host with another architecture is known by its shell', async (t) => {
-  const runner = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
-  t.teardown(() => rm(runner, { recursive: true, force: true }));
+  const runner = await scratch(t);
   await mkdir(join(runner, 'bin'));
   await writeFile(join(runner, 'bin/microvm-run'), '#!/bin/sh\nexec qemu\n');
   const [isArm, onArm] = [process.arch === 'arm64', await isForOtherSystem(runner, 'aarch64-linux')];

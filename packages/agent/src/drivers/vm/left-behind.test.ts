@@ -1,11 +1,11 @@
 /** What another cluster left on the disks of a host: volumes under the same uid, microVMs under the same name. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SampleCluster } from '@n3x/core/machine/sample';
 import t from 'tap';
 import { exec } from '../../base/exec.ts';
 import { HOST_MARK_FILE, type MemberView, readMark, writeMark } from '../../base/mark.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { PoolMarks } from '../storage/pools/pool-marks.ts';
@@ -44,8 +44,7 @@ class Place {
 }
 
 async function place(t: { teardown(work: () => Promise<void>): void }): Promise<Place> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-left-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   return new Place(directory);
 }
 

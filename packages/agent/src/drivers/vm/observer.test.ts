@@ -1,9 +1,9 @@
-import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
 import { exec } from '../../base/exec.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { Layout } from '../microvm/layout.ts';
 import { Observer } from './observer.ts';
@@ -13,8 +13,7 @@ import { QEMU_ON_FULL_DISK } from './test-qemu.ts';
 
 /** A VM named `vm` that a supervisor has started, and an observer for it. */
 async function started(t: Test, scripts: Readonly<Record<string, (directory: string) => string>>) {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-observer-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const directory = await scratch(t);
   const stateDir = join(directory, 'vms');
   const layout = new Layout({ stateDir, gcrootsDir: join(directory, 'roots'), owner: undefined });
   const runner = join(directory, 'runner');

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import type { Exec } from '../../base/exec.ts';
 import { RUN_ID_VARIABLE } from '../../base/process-identity.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { Layout } from '../microvm/layout.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { changeUnit } from './supervise/unit-drop-in.ts';
@@ -14,8 +14,7 @@ const NONE: ReadonlySet<string> = new Set();
 
 /** A host with one VM of n3x, `web`, whose runner has the interface n3x1x0. */
 async function setUp(t: { teardown(work: () => Promise<void>): void }) {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-orphans-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const directory = await scratch(t);
   const at = (...parts: string[]) => join(directory, ...parts);
   const layout = new Layout({ stateDir: at('vms'), gcrootsDir: at('roots'), owner: undefined });
   const uid = 'u';

@@ -1,8 +1,8 @@
-import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { bootMs } from '../../base/boot-clock.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { nixSystem } from '../host/facts.ts';
 import { Layout } from '../microvm/layout.ts';
@@ -13,8 +13,7 @@ import { VmActions } from './vm-actions.ts';
 t.test(
   'a start that comes to nothing leaves what is known of the ends before, and says when there was no lease',
   async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), 'n3x-actions-'));
-    t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+    const directory = await scratch(t);
     const layout = new Layout({
       stateDir: join(directory, 'vms'),
       gcrootsDir: join(directory, 'roots'),

@@ -1,11 +1,11 @@
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import type { SetPlacementView } from '@n3x/core/api/set-routes';
-import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { setPlacementText } from '../../output/set-placement-text.ts';
+import { either } from './vm-or-set.ts';
 
 /** The placement of a VM, or of the VMs of a set with this name. */
 async function explainEither(
@@ -15,17 +15,10 @@ async function explainEither(
   deadline: Deadline,
 ): Promise<{ readonly vm: PlacementView } | { readonly set: SetPlacementView }> {
   const request = { deadline, params: { name } };
-  try {
-    return { vm: await context.client.call('explainVm', { ...request, query: { ...context.consistency, asOf } }) };
-  } catch (error) {
-    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-    try {
-      return { set: await context.client.call('explainSet', { ...request, query: context.consistency }) };
-    } catch (second) {
-      // Who names something that is not there at all is told about VMs.
-      throw second instanceof N3xError && second.code === ERROR_CODES.notFound ? error : second;
-    }
-  }
+  return await either(
+    () => context.client.call('explainVm', { ...request, query: { ...context.consistency, asOf } }),
+    () => context.client.call('explainSet', { ...request, query: context.consistency }),
+  );
 }
 
 /** `vm explain NAME [--as-of now|decision]`: of a VM or of all of a set. */

@@ -1,6 +1,5 @@
 /** The verbs that change whether VMs run. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { setLine } from '../../output/set-text.ts';
@@ -8,6 +7,7 @@ import { vmLine } from '../../output/vm-text.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { type VmGoal, waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 import { forEachVm } from './several.ts';
+import { either } from './vm-or-set.ts';
 
 /** Flags of these verbs. */
 export interface PowerOptions {
@@ -27,17 +27,10 @@ async function changeEither(
   deadline: Deadline,
 ): Promise<{ readonly vm: RouteResult<'startVm'> } | { readonly set: RouteResult<'startSet'> }> {
   const request = { deadline, params: { name } };
-  try {
-    return { vm: await context.client.call(`${verb}Vm`, { ...request, query: {} }) };
-  } catch (error) {
-    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-    try {
-      return { set: await context.client.call(`${verb}Set`, { ...request, body: {} }) };
-    } catch (second) {
-      // If there is neither, the error is about VMs.
-      throw second instanceof N3xError && second.code === ERROR_CODES.notFound ? error : second;
-    }
-  }
+  return await either(
+    () => context.client.call(`${verb}Vm`, { ...request, query: {} }),
+    () => context.client.call(`${verb}Set`, { ...request, body: {} }),
+  );
 }
 
 async function change(context: Context, verb: Power, names: readonly string[], options: PowerOptions): Promise<void> {

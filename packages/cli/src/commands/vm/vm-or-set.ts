@@ -10,6 +10,23 @@ import { vmLine } from '../../output/vm-text.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 
+/** Asks about a VM, and about a set if there is no such VM. If there is neither, the error is about VMs. */
+export async function either<OfVm, OfSet>(
+  ofVm: () => Promise<OfVm>,
+  ofSet: () => Promise<OfSet>,
+): Promise<{ readonly vm: OfVm } | { readonly set: OfSet }> {
+  try {
+    return { vm: await ofVm() };
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+    try {
+      return { set: await ofSet() };
+    } catch (second) {
+      throw second instanceof N3xError && second.code === ERROR_CODES.notFound ? error : second;
+    }
+  }
+}
+
 /** The VM or set of a name. VMs and sets share their names, so there is only ever one of the two. */
 export async function findEither(
   context: Context,
@@ -17,17 +34,10 @@ export async function findEither(
   deadline: Deadline,
 ): Promise<{ readonly vm: VmView } | { readonly set: SetView }> {
   const read = { deadline, params: { name }, query: context.consistency };
-  try {
-    return { vm: await context.client.call('getVm', read) };
-  } catch (error) {
-    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-    try {
-      return { set: await context.client.call('getSet', read) };
-    } catch (second) {
-      // What was looked for first is what users mean by a name that nothing has.
-      throw second instanceof N3xError && second.code === ERROR_CODES.notFound ? error : second;
-    }
-  }
+  return await either(
+    () => context.client.call('getVm', read),
+    () => context.client.call('getSet', read),
+  );
 }
 
 /** Throws `UsageError` if `error` says that there is no such VM because the name belongs to a set. */

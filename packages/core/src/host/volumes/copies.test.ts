@@ -1,9 +1,7 @@
 import t from 'tap';
-import { applyConfState } from '../../machine/apply.ts';
 import type { Command } from '../../machine/command.ts';
 import type { CommandResult } from '../../machine/command-result.ts';
-import { checkInvariants, checkStep } from '../../machine/invariants.ts';
-import { SampleCluster } from '../../machine/sample.ts';
+import { JudgedCluster } from '../../machine/test-judged.ts';
 import { moveOf } from '../../model/move.ts';
 import type { Vm, VmSpecInput } from '../../model/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
@@ -37,27 +35,19 @@ class Disks {
 }
 
 /** Three hosts, and a VM `db` on the first that has run there at its epoch; the invariants hold after every command. */
-class Lab extends SampleCluster {
+class Lab extends JudgedCluster {
   readonly disks = new Map([1, 2, 3].map((id) => [id, new Disks()]));
 
   constructor(changes: Partial<VmSpecInput> = {}) {
     super();
     this.join('n2');
     this.join('n3');
-    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
+    this.members([1, 2, 3]);
     this.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] }, ...changes });
     this.must(this.assign('db', 1));
     this.disk(1).volume(this.uid, 0);
     this.look(1);
     this.runs();
-  }
-
-  override apply(...args: Parameters<SampleCluster['apply']>): CommandResult {
-    const result = super.apply(...args);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-    return result;
   }
 
   must(result: CommandResult): void {

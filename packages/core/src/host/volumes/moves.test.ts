@@ -1,10 +1,8 @@
 /** Volumes of no VM that go from host to host: the entries of the log and what the hosts make of them. */
 import t from 'tap';
-import { applyConfState } from '../../machine/apply.ts';
 import type { Command } from '../../machine/command.ts';
 import type { CommandResult } from '../../machine/command-result.ts';
-import { checkInvariants, checkStep } from '../../machine/invariants.ts';
-import { SampleCluster } from '../../machine/sample.ts';
+import { JudgedCluster } from '../../machine/test-judged.ts';
 import type { StoredVolume } from '../../model/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
@@ -16,7 +14,7 @@ const MIB = 1_048_576;
 const FAILURE = { ok: false, reason: 'SourceUnreachable', message: 'n1 cannot be reached', retriable: true } as const;
 
 /** Three hosts, and a volume `data` on the first that `db` has left there; the invariants hold after every command. */
-class Lab extends SampleCluster {
+class Lab extends JudgedCluster {
   readonly uid: string;
   readonly epoch: number;
   readonly volumes = new Map<number, Map<string, ObservedVolume>>([1, 2, 3].map((id) => [id, new Map()]));
@@ -27,8 +25,7 @@ class Lab extends SampleCluster {
     super();
     this.join('n2');
     this.join('n3');
-    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
+    this.members([1, 2, 3]);
     this.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } });
     this.must(this.assign('db', 1));
     const vm = this.state.vm('db');
@@ -41,13 +38,6 @@ class Lab extends SampleCluster {
     if (!keep) return;
     this.must(this.apply({ type: 'vmDelete', name: 'db', keepVolumes: true }));
     this.must(this.apply({ type: 'vmRemoved', hostId: 1, name: 'db', uid: 'uid-db', epoch: this.epoch }));
-  }
-
-  override apply(...args: Parameters<SampleCluster['apply']>): CommandResult {
-    const result = super.apply(...args);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-    return result;
   }
 
   must(result: CommandResult): void {

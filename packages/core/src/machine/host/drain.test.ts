@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../apply.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
@@ -7,8 +6,7 @@ import { SampleCluster } from '../sample.ts';
 function lab(): SampleCluster {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   for (const name of ['a', 'b', 'c']) {
     cluster.create(name);
     cluster.assign(name, 1);

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../apply.ts';
 import { SampleCluster } from '../sample.ts';
 
 const source = { kind: 'flake', ref: 'github:me/vms', attribute: 'web' } as const;
@@ -7,8 +6,7 @@ const source = { kind: 'flake', ref: 'github:me/vms', attribute: 'web' } as cons
 t.test('a removed host that is back under its name brings the data of its VM', async (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  const confState = { voters: [1], votersOutgoing: [], learners: [2], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1], [2]);
   cluster.create('web', { source, failover: 'stay' });
   t.match(cluster.assign('web', 2), { ok: true });
   cluster.apply({ type: 'hostRemove', name: 'n2', force: true });

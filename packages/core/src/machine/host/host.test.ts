@@ -274,8 +274,7 @@ t.test('the configuration shows on the hosts', (t) => {
 t.test('a refusal names VMs in the same order whatever order they came in', (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   for (const name of ['z', 'm', 'a']) {
     cluster.create(name);
     cluster.assign(name, 2);

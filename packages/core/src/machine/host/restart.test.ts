@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../apply.ts';
 import { checkInvariants } from '../invariants.ts';
 import { misfits } from '../placement/fit.ts';
 import { SampleCluster } from '../sample.ts';
@@ -9,8 +8,7 @@ import { effectiveStatus } from '../vm/effective.ts';
 function lab() {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  const rest = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, { voters: [1, 2], ...rest });
+  cluster.members([1, 2]);
   cluster.create('web');
   cluster.assign('web', 2);
   const vm = cluster.state.vm('web');

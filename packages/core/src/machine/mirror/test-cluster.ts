@@ -6,8 +6,8 @@ import type { ObservedMirror } from '../../ports/mirrors.ts';
 import { applyConfState } from '../apply.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
-import { checkInvariants, checkStep } from '../invariants.ts';
-import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
+import { sampleFacts, sampleSettings } from '../sample.ts';
+import { JudgedCluster } from '../test-judged.ts';
 
 /** The value, which must exist. */
 export function there<T>(value: T | undefined | null): T {
@@ -16,7 +16,7 @@ export function there<T>(value: T | undefined | null): T {
 }
 
 /** Three hosts. Each has a mirrored pool of the given MiB, or none for 0. */
-export class MirrorLab extends SampleCluster {
+export class MirrorLab extends JudgedCluster {
   /** The types of the commands that had an effect. */
   readonly effects = new Set<string>();
 
@@ -50,8 +50,6 @@ export class MirrorLab extends SampleCluster {
   override apply(command: Command): CommandResult {
     const result = super.apply(command);
     if (result.ok && result.changed) this.effects.add(command.type);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
     return result;
   }
 

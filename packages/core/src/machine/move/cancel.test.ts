@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../apply.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
 
@@ -7,8 +6,7 @@ import { SampleCluster } from '../sample.ts';
 function lab(): SampleCluster {
   const cluster = new SampleCluster();
   for (const name of ['n2', 'n3']) cluster.join(name);
-  const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2, 3]);
   cluster.create('web');
   cluster.assign('web', 1);
   return cluster;

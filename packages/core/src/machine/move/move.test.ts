@@ -1,26 +1,16 @@
 import t from 'tap';
 import type { MoveCause } from '../../model/move.ts';
 import type { VmSpecInput } from '../../model/vm.ts';
-import { applyConfState } from '../apply.ts';
 import type { CommandResult } from '../command-result.ts';
-import { checkInvariants, checkStep } from '../invariants.ts';
-import { SampleCluster } from '../sample.ts';
+import { JudgedCluster } from '../test-judged.ts';
 
 /** n1, n2 and n3, all in the group, with what a test does to them; the invariants hold after every command. */
-class Lab extends SampleCluster {
+class Lab extends JudgedCluster {
   constructor() {
     super();
     this.join('n2');
     this.join('n3');
-    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
-  }
-
-  override apply(...args: Parameters<SampleCluster['apply']>): CommandResult {
-    const result = super.apply(...args);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-    return result;
+    this.members([1, 2, 3]);
   }
 
   vm(name = 'web') {

@@ -1,7 +1,6 @@
 /** Networks whose guests n3x connects between hosts. */
 import t from 'tap';
 import { type NetworkSpec, networkSpecSchema, vxlanOf } from '../../model/network.ts';
-import { applyConfState } from '../apply.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants } from '../invariants.ts';
@@ -22,12 +21,6 @@ class Lab extends SampleCluster {
   /** Gives the hosts their addresses. */
   hosts(name: string): CommandResult {
     return this.apply({ type: 'networkHosts', name, createdIndex: this.found(name)?.createdIndex ?? 1 });
-  }
-
-  /** Changes the group of voters. */
-  members(voters: number[]): void {
-    const confState = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
   }
 
   found(name: string) {

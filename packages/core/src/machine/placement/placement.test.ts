@@ -1,6 +1,5 @@
 import t from 'tap';
 import type { VmStatus } from '../../model/vm.ts';
-import { applyConfState } from '../apply.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
 import { effectivePhase } from '../vm/effective.ts';
@@ -21,8 +20,7 @@ function status(changes: Partial<VmStatus>): VmStatus {
 function pair(): SampleCluster {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   return cluster;
 }
 

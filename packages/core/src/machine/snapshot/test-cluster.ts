@@ -7,11 +7,10 @@ import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { applyConfState } from '../apply.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
-import { checkInvariants, checkStep } from '../invariants.ts';
-import { SAMPLE_START_MS, SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
+import { SAMPLE_START_MS, sampleFacts, sampleSettings } from '../sample.ts';
+import { JudgedCluster } from '../test-judged.ts';
 
 /** A pool with reflinks. */
 export const XFS: PoolAbilities = { backend: 'xfs', snapshots: 'instant', changes: true };
@@ -22,7 +21,7 @@ export function said(result: CommandResult): string {
 }
 
 /** Three hosts, and a running VM `db` on the first, with the volumes `data` and `log`. Invariants are always checked. */
-export class DataCluster extends SampleCluster {
+export class DataCluster extends JudgedCluster {
   wallMs = SAMPLE_START_MS;
   readonly volumes = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedVolume>()]));
   readonly snapshots = new Map([1, 2, 3].map((id) => [id, new Map<string, ObservedSnapshot>()]));
@@ -36,8 +35,7 @@ export class DataCluster extends SampleCluster {
     super();
     this.join('n2');
     this.join('n3');
-    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
+    this.members([1, 2, 3]);
     for (const hostId of [1, 2, 3]) this.pool(hostId, { can });
     const volumes = ['data', 'log'].map((name) => ({ name, sizeMib: 100 }));
     this.create('db', { source: { kind: 'inline', volumes }, ...spec });
@@ -48,8 +46,6 @@ export class DataCluster extends SampleCluster {
   override apply(command: Command): CommandResult {
     const result = super.apply(command, { atMs: this.wallMs });
     if (result.ok && result.changed) this.effects.add(command.type);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
     return result;
   }
 

@@ -1,19 +1,12 @@
 import t from 'tap';
-import { applyConfState } from '../apply.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
-
-/** Takes hosts 1 and 2 into the group. */
-function letIn({ state }: SampleCluster): void {
-  const rest = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(state, state.index + 1, { voters: [1, 2], ...rest });
-}
 
 /** A cluster with a VM on its second host, and the command to take it off there. */
 function lab(changes: Parameters<SampleCluster['create']>[1] = {}) {
   const cluster = new SampleCluster();
   cluster.join('n2');
-  letIn(cluster);
+  cluster.members([1, 2]);
   cluster.create('web', changes);
   cluster.assign('web', 2);
   const vm = cluster.state.vm('web');
@@ -64,8 +57,7 @@ t.test('a VM that is being deleted goes with its lost host, a stopped one stays 
 
 t.test('a host that is removed is out only once its leases have ended', (t) => {
   const { cluster, command } = lab();
-  const rest = { votersOutgoing: [], learners: [2], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, { voters: [1], ...rest });
+  cluster.members([1], [2]);
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.match(cluster.apply({ type: 'hostRemove', name: 'n2', force: false }), { ok: true });
   t.match(cluster.apply({ type: 'hostRemoved', hostId: 2 }), {
@@ -81,7 +73,7 @@ t.test('a host that is removed is out only once its leases have ended', (t) => {
 t.test("what is fenced goes only where the dead-man's switch works", (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2', { facts: { fence: { works: false, message: 'systemd-run is missing' } } });
-  letIn(cluster);
+  cluster.members([1, 2]);
   cluster.create('web');
   t.match(cluster.assign('web', 2), {
     ok: false,

@@ -1,24 +1,15 @@
 /** What `vm update` refuses, and what it says then. */
 import t from 'tap';
 import type { VmSpecInput } from '../../model/vm.ts';
-import { applyConfState } from '../apply.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from '../bootstrap.ts';
-import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
-import { checkInvariants, checkStep } from '../invariants.ts';
-import { SampleCluster, sampleFacts, sampleSettings, sampleSpec } from '../sample.ts';
+import { type SampleCluster, sampleFacts, sampleSettings, sampleSpec } from '../sample.ts';
 import { STATE_LIMITS } from '../state/history.ts';
 import { ClusterState } from '../state/state.ts';
+import { JudgedCluster } from '../test-judged.ts';
 
 /** A cluster that is judged after every command. */
-class Judged extends SampleCluster {
-  override apply(command: Command): CommandResult {
-    const result = super.apply(command);
-    const wrong = [...checkInvariants(this.state), ...checkStep(this.state, this.last.objectChanges)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-    return result;
-  }
-
+class Judged extends JudgedCluster {
   /** A VM on n1. */
   put(name: string, changes: Partial<VmSpecInput> = {}): void {
     for (const result of [this.create(name, changes), this.assign(name)]) {
@@ -133,8 +124,7 @@ t.test('what does not fit where it is', (t) => {
 t.test('what is not the time for it', (t) => {
   const cluster = new Judged();
   cluster.join('n2');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   cluster.put('web');
   t.match(
     cluster.update('wbe', {}),

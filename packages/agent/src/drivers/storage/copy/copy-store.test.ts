@@ -1,8 +1,8 @@
-import { cp, mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { STAMP_FILE, writeStamp } from '../volumes/stamp.ts';
 import { VolumeStore } from '../volumes/volume-store.ts';
@@ -68,8 +68,7 @@ class Place {
 }
 
 async function place(t: { teardown(work: () => Promise<void>): void }): Promise<Place> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-copies-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   return new Place(join(directory, 'pool'));
 }
 

@@ -1,13 +1,12 @@
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { VolumeStore } from '../volumes/volume-store.ts';
 import { MARK_FILE, PoolMarks } from './pool-marks.ts';
 
-const directory = await mkdtemp(join(tmpdir(), 'n3x-pool-marks-'));
-t.teardown(() => rm(directory, { recursive: true, force: true }));
+const directory = await scratch(t);
 
 t.test('a pool is known again, and nothing is made where its disk is not mounted', async (t) => {
   const pool = { name: 'fast', path: join(directory, 'fast') };

@@ -1,19 +1,13 @@
-import { chmod, lstat, mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, lstat, mkdir, readdir, readFile, readlink, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { measurePools } from './pool-sizes.ts';
 import { VolumeStore } from './volume-store.ts';
 
 const VOLUME = { uid: 'v5-0', name: 'data', pool: 'default', sizeMib: 16, fsType: 'ext4' as const };
-
-async function place(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-volumes-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 function storeIn(directory: string, run = exec): VolumeStore {
   const pools = [{ name: 'default', path: join(directory, 'pool') }];
@@ -21,7 +15,7 @@ function storeIn(directory: string, run = exec): VolumeStore {
 }
 
 t.test('a volume is made once, sparse, with its file system and a stamp', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   t.equal(await store.find(VOLUME), undefined);
   await store.create(VOLUME);
@@ -44,7 +38,7 @@ t.test('a volume is made once, sparse, with its file system and a stamp', async 
 });
 
 t.test('an image that every user could read is closed', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   await store.create(VOLUME);
   const image = join(directory, 'pool/v5-0', IMAGE_FILE);
@@ -54,7 +48,7 @@ t.test('an image that every user could read is closed', async (t) => {
 });
 
 t.test('stamps only rise, and survive', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   const attached = { ...VOLUME, writer: 0 };
   await t.rejects(store.stamp(attached, 3), { reason: 'VolumeMissing', message: /is gone/ });
@@ -65,7 +59,7 @@ t.test('stamps only rise, and survive', async (t) => {
 });
 
 t.test('what n3x did not make is never overwritten', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   await mkdir(join(directory, 'pool/v5-0'), { recursive: true });
   await writeFile(join(directory, 'pool/v5-0', IMAGE_FILE), 'precious');
@@ -84,7 +78,7 @@ t.test('what n3x did not make is never overwritten', async (t) => {
 });
 
 t.test('an image is linked, and a link of before replaced', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   const link = join(directory, 'data.img');
   await store.link(link, '/one');
@@ -95,7 +89,7 @@ t.test('an image is linked, and a link of before replaced', async (t) => {
 });
 
 t.test('a failed creation is reported and leaves nothing that looks like a volume', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const failing = storeIn(directory, async () => ({
     ...{ code: 1, signal: null, stdout: '', timedOut: false },
     stderr: 'mkfs.ext4: No space left on device',
@@ -114,7 +108,7 @@ t.test('a failed creation is reported and leaves nothing that looks like a volum
 });
 
 t.test('removal leaves nothing', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   await store.create(VOLUME);
   await store.remove(VOLUME);
@@ -124,7 +118,7 @@ t.test('removal leaves nothing', async (t) => {
 });
 
 t.test('a volume with a damaged stamp is reported and counts as missing', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const store = storeIn(directory);
   await store.create(VOLUME);
   await writeFile(join(directory, 'pool/v5-0/stamp.json'), 'not json');
@@ -134,7 +128,7 @@ t.test('a volume with a damaged stamp is reported and counts as missing', async 
 });
 
 t.test('pools are measured, and a missing pool has size 0', async (t) => {
-  const directory = await place(t);
+  const directory = await scratch(t);
   const lines: string[] = [];
   const journal = { log: (_: string, event: string) => void lines.push(event), fatal: () => undefined };
   const pools = [

@@ -1,11 +1,11 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
 import { microvmOptionsSchema } from '@n3x/core/guest/test-microvm-options';
 import { type Allocation, hypervisorSchema, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { NIX_CONFIG, TINY_GUEST } from '../test-host.ts';
 
 t.setTimeout(300_000);
@@ -62,8 +62,7 @@ const SPECS: readonly VmSpecInput[] = [
 ];
 
 t.test('every field is of the type that microvm.nix declares, and arrives as it was given', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-flake-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   await mkdir(join(directory, 'mirror'));
   await writeFile(join(directory, 'mirror/flake.nix'), MIRROR);
   for (const [index, input] of SPECS.entries()) {
@@ -122,8 +121,7 @@ t.test('every field is of the type that microvm.nix declares, and arrives as it 
 });
 
 t.test('the tiny guest, in their place, takes every option that is written', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-flake-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const spec = vmSpecSchema.parse(SPECS.at(-1));
   const { source } = spec;
   if (source.kind !== 'inline') throw new Error('it is inline');

@@ -1,10 +1,10 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
 import { type Allocation, vmSpecSchema } from '@n3x/core/model/vm';
 import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { NIX_CONFIG, TINY_GUEST } from '../test-host.ts';
 
 t.setTimeout(300_000);
@@ -29,8 +29,7 @@ const allocation: Allocation = {
 
 /** What Nix makes of the flake for a VM with these inputs. */
 async function evaluated(t: Test, ref: string, apply: string): Promise<unknown> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-flake-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const written = writeFlake({
     ...{ name: 'vm', uid: 'u', spec, allocation, system: 'x86_64-linux', nixpkgs: ref, microvm: ref },
   });

@@ -1,13 +1,12 @@
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { helperCommand } from './helper-script.ts';
 
 t.test('interfaces are given to the user of the VMs, also where there is no user microvm', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-helper-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
+  const directory = await scratch(t);
   const script = join(directory, 'tap-up');
   // The lines of microvm.nix's tap-up and macvtap-up that name a user, with echo for ip and chown.
   const lines = [
