@@ -15,7 +15,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { unlessMissing } from '../base/files.ts';
+import { exists, unlessMissing } from '../base/files.ts';
 import type { Owner } from '../base/owner.ts';
 
 /** The types of tmpfs and ramfs; statfs(2). */
@@ -56,8 +56,7 @@ export class MemoryFolder {
     }
     if (!(await this.#exists(place))) await mkdir(place, 0o700);
     await chmod(place, 0o711);
-    if (place !== this.#path && (await unlessMissing(lstat(this.#path))) === undefined)
-      await symlink(place, this.#path);
+    if (place !== this.#path && !(await exists(this.#path))) await symlink(place, this.#path);
     const [path, temporary] = [join(place, name), join(place, '.new')];
     if ((await unlessMissing(readFile(path)))?.equals(content) === true) return path;
     await rm(temporary, { force: true });
@@ -69,7 +68,7 @@ export class MemoryFolder {
 
   /** Whether it has a file. */
   async has(name: string): Promise<boolean> {
-    return (await lstat(join(await this.#place(), name)).catch(unlessMissing)) !== undefined;
+    return await exists(join(await this.#place(), name));
   }
 
   /** Removes all files but the wanted ones, and returns the names of those. */
