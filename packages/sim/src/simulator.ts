@@ -318,7 +318,7 @@ class Run {
     if (workload.casualties === true) casualties.start();
     const movers = makeMovers(world, this.#random.fork('movers'), this.#trace);
     if (workload.moves === true) movers.start();
-    const rollers = makeRollers(world, this.#random.fork('rollers'), this.#trace, workload.sharedLocks === true);
+    const rollers = makeRollers(world, this.#random.fork('rollers'), this.#trace, workload);
     if (workload.rollouts === true) rollers.start();
     const volumeKeepers = makeVolumeKeepers(world, this.#random.fork('volumes'), this.#trace);
     if (workload.volumeKeepers === true) volumeKeepers.start();

@@ -1,19 +1,21 @@
 /** Rollouts in the form for clients. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
-import { hostsOf, whyNeeded } from '@n3x/core/machine/rollout/guard';
-import { nextTurn, whoBuilds } from '@n3x/core/machine/rollout/turns';
+import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guard';
+import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout';
 import { isThrough, type RolloutHost } from '@n3x/core/model/rollout-host';
 
 /** What keeps this host from going on, whatever the limits of the rollout. Empty when nothing does. */
-function obstacle(state: ClusterState, one: RolloutHost): string {
+function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): string {
   // An updated host still has to stay well.
   if (isThrough(one) && one.step !== 'updated') return '';
   const host = state.host(one.hostId);
   if (host === undefined) return `${one.host} is no member any more`;
   if (!host.reachable) return `${one.host} is unreachable`;
-  return one.step === 'ready' || one.step === 'building' ? (whyNeeded(state, host, []) ?? '') : '';
+  if (one.step === 'draining') return whyNotSwitch(state, rollout, one, host, []) ?? '';
+  if (one.step !== 'ready' && one.step !== 'building') return '';
+  return whyNeeded(state, host, []) ?? whyOnlyVoter(state, host) ?? '';
 }
 
 /** In the order of their turns: the leader goes last. */
@@ -33,6 +35,9 @@ function isSoaking(state: ClusterState, { spec }: Rollout, one: RolloutHost, now
 /** Why no further host begins while the rollout goes on. */
 function whyNoneBegins(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[], nowMs: number): string {
   const soaking = new Set(all.filter((one) => isSoaking(state, rollout, one, nowMs)).map(({ hostId }) => hostId));
+  const draining = all.filter(({ step }) => step === 'draining').map((one) => obstacle(state, rollout, one));
+  const held = draining.find((why) => why !== '');
+  if (held !== undefined) return held;
   const next = nextTurn(state, rollout, 0, { lost: [], soaking });
   return 'why' in next ? next.why : '';
 }
@@ -65,9 +70,10 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
 }
 
 function hostView(state: ClusterState, parent: Rollout, one: RolloutHost): RolloutHostView {
-  const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, ...shown } = one;
+  const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, vms, mayStop, yields, ...shown } =
+    one;
   const reachable = state.host(one.hostId)?.reachable === true;
-  return { ...shown, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, one) };
+  return { ...shown, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
 }
 
 /** A rollout with its hosts, in the order of their turns. */

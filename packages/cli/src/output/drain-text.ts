@@ -34,7 +34,8 @@ export function drainLine(view: DrainView): string {
   if (view.moving > 0) parts.push(`${view.moving} moving`);
   if (view.waiting > 0) parts.push(`${view.waiting} waiting`);
   if (view.stuck > 0) parts.push(`${view.stuck} stuck`);
-  return parts.join(', ');
+  const note = view.drain?.outcome === undefined ? view.drain?.message : undefined;
+  return `${parts.join(', ')}${note === undefined ? '' : `; ${printable(note)}`}`;
 }
 
 /** A note about detached volumes on a drained host. Empty if there are none. */

@@ -1,6 +1,7 @@
 /** Reports the progress of a drain, VM by VM, for people. */
 import { copiedText } from '../machine/move/copy.ts';
 import { goesAnyway } from '../machine/move/moving.ts';
+import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Drain } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
@@ -12,7 +13,7 @@ import { LOOKS_PER_HOST } from './moves.ts';
 /** One VM on a host that is being drained. */
 export interface DrainedVm {
   readonly name: string;
-  /** `moving`: it is leaving. `waiting`: its turn will come. `stuck`: it fits nowhere else now. */
+  /** `moving`: it is leaving. `waiting`: its turn will come. `stuck`: it fits nowhere else now, or its set cannot spare it. */
   readonly state: 'moving' | 'waiting' | 'stuck';
   /** Its new host, once chosen. */
   readonly to: string | null;
@@ -66,8 +67,15 @@ function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedV
   if (failure !== undefined && wallMs >= failure.atMs && wallMs < failure.atMs + MOVE_RETRY_MS) {
     return { name, state: 'stuck', to: null, text: `failed to move and will be tried again: ${failure.message}` };
   }
-  const goal = relocate(state, vm, host.drain?.mode ?? 'drain');
+  const mode = host.drain?.mode ?? 'drain';
+  const goal = relocate(state, vm, mode);
   if (goal.type === 'stuck') return { name, state: 'stuck', to: null, text: goal.message };
+  const hold = sparesSets(mode) ? setHold(state, goal.type === 'together' ? goal.vms : [vm]) : undefined;
+  if (hold?.isStuck === false) return { name, state: 'waiting', to: null, text: `waits, because ${hold.message}` };
+  if (hold !== undefined) {
+    const text = `waits, because ${hold.message}: mend the set, raise its --max-unavailable, or evacuate the host`;
+    return { name, state: 'stuck', to: null, text };
+  }
   if (goal.type === 'together') {
     const others = goal.vms.slice(1).map((one) => one.name);
     const text = `waits for its turn, together with ${others.join(', ')} (near ${goal.labels.join(', ')})`;

@@ -11,6 +11,7 @@
  */
 import { nextFormat } from '../machine/cluster/formats.ts';
 import { reads } from '../machine/format-range.ts';
+import { takenHosts, yieldsVote } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone, wasLost } from '../model/host.ts';
 import { isFenced } from '../model/vm.ts';
@@ -117,10 +118,24 @@ function rebalanced(look: Look, contenders: readonly Contender[], chosen: readon
   if (nowMs - view.confSinceMs < forMs || nowMs - view.leaderSinceMs < forMs) return undefined;
   const isSettled = ({ id, well }: Contender): boolean => well && isSteady(look, id, forMs);
   if (!chosen.every((one) => one.votes && isSettled(one))) return undefined;
-  const spare = contenders.filter((one) => !one.votes && isSettled(one));
+  const spare = contenders.filter((one) => !one.votes && isSettled(one) && !yieldsVote(look.state, one.id));
   const exchange = bestExchange(chosen, spare);
   if (exchange === undefined) return undefined;
   return [...chosen.filter((one) => one !== exchange.out), exchange.in].map(({ id }) => id);
+}
+
+/** The host that should vote in place of a single voter whose turn in a rollout has come. */
+function heirOf(look: Look, contenders: readonly Contender[], chosen: readonly Contender[]): NodeId[] | undefined {
+  const { state, view, options } = look;
+  const [only] = chosen;
+  if (only === undefined || chosen.length > 1 || !yieldsVote(state, only.id)) return undefined;
+  const taken = takenHosts(state);
+  const able = contenders.filter(({ id, well }) => well && !taken.has(id) && !yieldsVote(state, id));
+  // A step that is in flight may take the host that would get the vote.
+  const isCalm = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
+  const steady = able.filter(({ id }) => isCalm && isSteady(look, id, options.lostAfterMs));
+  const heir = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
+  return heir === undefined ? undefined : [heir.id];
 }
 
 /** The successor of a leader that will lose its vote: the remaining voter with most of the log. */
@@ -177,7 +192,7 @@ function planVoters(look: Look): Decision[] {
   const chosen = chooseVoters(contenders, wanted, voters.length);
   // No host may vote any more. The group stays as it is, because it cannot exist without voters.
   if (chosen.length === 0) return [];
-  let target = chosen.map(({ id }) => id);
+  let target = heirOf(look, contenders, chosen) ?? chosen.map(({ id }) => id);
   if (changesTo(look, target) === undefined) target = rebalanced(look, contenders, chosen) ?? target;
   if (!target.includes(view.selfId)) {
     const to = successor(look, target);

@@ -3,9 +3,11 @@
  * follow from the state alone, so a new leader continues where the last one stopped.
  */
 
+import { firstFew } from '../base/first-few.ts';
 import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
+import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Drain, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
@@ -58,14 +60,23 @@ function planCancellations(state: ClusterState): Decision[] {
   return decisions;
 }
 
+/** What one pass over all hosts has decided so far. */
+interface Pass {
+  readonly loads: PassLoads;
+  /** Names of the VMs that it moves. */
+  readonly planned: Set<string>;
+}
+
 /** The result of one pass over the VMs of a host. */
 interface Progress {
   readonly moves: readonly Decision[];
   /** The examined VMs that fit nowhere else, with reasons. */
   readonly stuck: readonly string[];
+  /** The sets that can spare an examined VM as soon as other members are ready. */
+  readonly awaited: ReadonlySet<string>;
   /** Number of VMs that are not moving, whether examined or not. */
   readonly rest: number;
-  /** Whether any VM is moving or about to move. */
+  /** Whether any VM is moving, or will move without anybody's help. */
   readonly getsOn: boolean;
   /** Whether all VMs were examined. */
   readonly isWhole: boolean;
@@ -90,7 +101,7 @@ function planHost(
   state: ClusterState,
   host: Host,
   drain: Drain,
-  loads: PassLoads,
+  { loads, planned }: Pass,
   { wallMs, selfId: by }: View,
 ): Progress {
   const moves: Decision[] = [];
@@ -100,6 +111,16 @@ function planHost(
   const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
   const looked = inTurn(candidates, drain, all.length, wallMs);
   const gone = new Set<string>();
+  const awaited = new Set<string>();
+  /** Whether their sets let these VMs go. Notes why not. */
+  const areSpared = (vm: Vm, vms: readonly Vm[]): boolean => {
+    const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
+    const hold = sparesSets(drain.mode) ? setHold(state, vms, isDue) : undefined;
+    if (hold === undefined) for (const { name } of vms) planned.add(name);
+    else if (hold.isStuck) stuck.push(`${vm.name} waits, because ${hold.message}`);
+    else awaited.add(hold.set);
+    return hold === undefined;
+  };
   for (const vm of looked) {
     if (room <= 0 || vm.assignment === null) break;
     if (gone.has(vm.name)) continue;
@@ -121,6 +142,7 @@ function planHost(
       }
       // A group larger than the limit moves when no other VM is moving.
       if (goal.vms.length > room && room < drain.parallel) continue;
+      if (!areSpared(vm, goal.vms)) continue;
       moves.push(moveTogether(goal, drain.mode, by));
       for (const one of goal.vms) {
         loads.reserve(one, goal.host.id);
@@ -129,6 +151,7 @@ function planHost(
       room -= goal.vms.length;
       continue;
     }
+    if (!areSpared(vm, [vm])) continue;
     const target = goal.type === 'to' ? { targetId: goal.host.id, weighing: goal.weigh(by) } : {};
     if (goal.type === 'to') loads.reserve(vm, goal.host.id);
     const of = { name: vm.name, uid: vm.uid, epoch: vm.assignment.epoch };
@@ -136,10 +159,10 @@ function planHost(
     moves.push({ type: 'command', key: PREFIX + vm.name, command });
     room -= 1;
   }
-  const getsOn = moves.length > 0 || all.length > candidates.length;
+  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0;
   const alone = moves.length - moves.filter(isTogether).length;
   const rest = candidates.length - alone - gone.size;
-  return { moves, stuck, rest, getsOn, isWhole: looked.length === candidates.length };
+  return { moves, stuck, awaited, rest, getsOn, isWhole: looked.length === candidates.length };
 }
 
 /** The command that moves several VMs together. */
@@ -184,10 +207,22 @@ function note(
     const why = progress.stuck.length === 0 ? '' : `; ${stuckText(progress)}`;
     return decide('expired', `the deadline passed with ${left} of ${drain.total} VMs left${why}`.slice(0, 1024));
   }
-  if (progress.getsOn) return decide(undefined, '');
+  const sets = [...progress.awaited].sort();
+  const waits = sets.length === 0 ? '' : `waits for ${sets.length === 1 ? 'set' : 'sets'} ${firstFew(sets, 3)}`;
+  if (progress.getsOn) return decide(undefined, waits);
+  // The VMs that wait for a set may not have been examined in this turn.
+  if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
+    if ([...state.vmsOnHost(host.id)].some((vm) => setHold(state, [vm])?.isStuck === false)) return undefined;
+  }
   // Only some VMs were examined, so the earlier note about all of them stays valid.
   if (!progress.isWhole && drain.outcome === 'stuck' && drain.left === left) return undefined;
   return decide('stuck', stuckText(progress));
+}
+
+/** Whether the state may not show all moves that the leader has decided on. */
+export function isMoveInFlight({ inFlight }: Pick<View, 'inFlight'>): boolean {
+  for (const key of inFlight) if (key.startsWith(PREFIX)) return true;
+  return false;
 }
 
 /**
@@ -195,10 +230,10 @@ function note(
  * them yet.
  */
 export function planMoves(state: ClusterState, view: View): Decision[] {
-  for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
+  if (isMoveInFlight(view)) return [];
   const decisions = planCancellations(state);
   if (decisions.length > 0) return decisions;
-  let loads: PassLoads | undefined;
+  let pass: Pass | undefined;
   for (const host of state.hosts()) {
     const { drain } = host;
     if (!isDraining(drain) || host.membership === 'leaving') continue;
@@ -207,8 +242,8 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     // An unreachable host cannot stop its VMs. They fail over, or wait for the host.
     if (!host.reachable && !isLate && !isEmpty) continue;
     if (drain.outcome === 'drained' && isEmpty) continue;
-    loads ??= new PassLoads(state);
-    const progress = planHost(state, host, drain, loads, view);
+    pass ??= { loads: new PassLoads(state), planned: new Set() };
+    const progress = planHost(state, host, drain, pass, view);
     if (!isLate) decisions.push(...progress.moves);
     const told = note(state, host, drain, progress, isLate);
     if (told !== undefined) decisions.push(told);

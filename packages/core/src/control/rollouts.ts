@@ -1,17 +1,21 @@
 /**
- * Moves rollouts on: gives hosts their turn, a few at a time, and stops when hosts fail. Everything but the soak times
+ * Moves rollouts on: gives hosts their turn, a few at a time, and stops when hosts fail. Everything but the timers
  * follows from the state, so a new leader just continues. `apply` checks the limits of each step again.
  *
- * The leader counts soak times on its monotonic clock. A new leader has seen none of them, so it starts them again.
+ * The leader counts soak times and ready timeouts on its monotonic clock. A new leader has seen none of them, so it starts them again.
  */
+import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
-import { hostsOf, listed, newFailuresOf } from '../machine/rollout/guard.ts';
-import { nextTurn } from '../machine/rollout/turns.ts';
+import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout/guard.ts';
+import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
+import { isSettling } from '../machine/rollout/vms.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
-import { isFinished, type Rollout } from '../model/rollout.ts';
+import { goesOn, isFinished, type Rollout } from '../model/rollout.ts';
 import { isTaken, isThrough, type RolloutHost } from '../model/rollout-host.ts';
 import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
+import { isMoveInFlight } from './moves.ts';
+import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';
 
 /** One host of a rollout, with its member of the cluster. */
 interface Part {
@@ -67,40 +71,91 @@ function canSkip({ one, host, isGone }: Part, rollout: Rollout, othersAreThrough
   return !isTaken(one) && !host.reachable && othersAreThrough && !mayWait;
 }
 
-/** The next steps of one rollout, at most one for each host. */
-function nextControls(
-  state: ClusterState,
-  rollout: Rollout,
-  parts: readonly Part[],
-  view: LeaderView,
-  nowMs: number,
-): RolloutControl[] {
-  const lost = lostVoters(view, nowMs);
-  const steps: RolloutControl[] = [];
-  for (const { one, host } of parts) {
-    const isEmptied = one.step === 'draining' && host !== undefined && host.drain?.outcome !== undefined;
-    const others = lost.filter((id) => id !== one.hostId);
-    if (isEmptied) steps.push({ type: 'drained', hostId: one.hostId, lost: others });
+/** One rollout in one pass of the leader. */
+interface Look {
+  readonly state: ClusterState;
+  readonly rollout: Rollout;
+  readonly parts: readonly Part[];
+  readonly view: LeaderView;
+  readonly lost: readonly number[];
+  readonly timers: Timers;
+}
+
+/** Whether a draining host may switch, or drops out after an abort. */
+function isDrainOver({ state, rollout, view, lost }: Look, { one, host }: Part): boolean {
+  if (one.step !== 'draining' || host === undefined) return false;
+  if (rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true)) return true;
+  if (rollout.state === 'paused' || host.drain?.outcome === undefined) return false;
+  // A drain that was stuck may be about to go on.
+  if (host.drain.outcome === 'stuck' && isMoveInFlight(view)) return false;
+  return whyNotSwitch(state, rollout, one, host, lost) === undefined;
+}
+
+/** Sends VMs to the hosts whose turn is over. A host keeps its list through its soak time, for VMs that fit only later. */
+function nextSettling({ state, rollout, parts }: Look, all: readonly RolloutHost[]): RolloutControl | undefined {
+  for (const { one, host, isSoaking } of parts) {
+    const next = isSettling(one) ? nextReturn(state, rollout, all, one, host) : 'wait';
+    if (typeof next !== 'string') return next;
+    if (next === 'done' && !isSoaking) return { type: 'settle', hostId: one.hostId };
   }
+  return undefined;
+}
+
+/** The step for hosts that only their vote or a set holds up, once no other host is under way. */
+function nextForHeld(
+  { state, rollout, parts, timers }: Look,
+  ready: readonly RolloutHost[],
+): RolloutControl | undefined {
+  const emptied = parts.filter(({ one, host }) => one.step === 'draining' && host?.drain?.outcome !== undefined);
+  const isBusy = (part: Part) =>
+    part.isSoaking || isSettling(part.one) || (isTaken(part.one) && !emptied.includes(part));
+  if (parts.some(isBusy)) return undefined;
+  const held = emptied.length > 0 ? emptied.map(({ one }) => one) : ready;
+  for (const one of held) {
+    const host = state.host(one.hostId);
+    if (host?.reachable !== true) continue;
+    if (one.yields !== true && whyOnlyVoter(state, host) !== undefined) return { type: 'yield', hostId: host.id };
+    const rebootsNext = one.step === 'draining' || rollout.spec.drainSeconds === 0;
+    const step = rebootsNext ? overdueReboot(state, rollout, one, timers) : undefined;
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+/** The next steps of one rollout, at most one for each host. */
+function nextControls(look: Look): RolloutControl[] {
+  const { state, rollout, parts, view, lost, timers } = look;
+  const all = parts.map(({ one }) => one);
   const away = parts.filter(({ one, host }) => !isTaken(one) && !isThrough(one) && host?.reachable === false);
   const open = parts.filter(({ one }) => !isThrough(one));
   const isStill = rollout.state === 'planned' || rollout.state === 'paused';
-  for (const part of parts) {
-    if (canSkip(part, rollout, !isStill && away.length === open.length)) {
-      steps.push({ type: 'skip', hostId: part.one.hostId });
-    }
-  }
-  if (steps.length > 0 || isStill) return steps;
+  const skips = parts
+    .filter((part) => canSkip(part, rollout, !isStill && away.length === open.length))
+    .map(({ one }): RolloutControl => ({ type: 'skip', hostId: one.hostId }));
+  if (skips.length > 0 || isStill) return skips;
   const isOver =
     open.length === 0 && parts.every(({ one, isSoaking, isGone }) => !isSoaking && !isGone && one.ill !== true);
   // After the last host there is nothing to resume.
   const message = rollout.state === 'running' && !isOver ? whyPause(state, rollout, parts) : undefined;
   if (message !== undefined) return [{ type: 'pause', message }];
-  if (open.length === 0) return parts.some(({ isSoaking }) => isSoaking) ? [] : [{ type: 'finish' }];
+  const aboutVms = goesOn(rollout) ? (overdueVms(state, rollout, all, timers) ?? nextSettling(look, all)) : undefined;
+  if (aboutVms !== undefined) return [aboutVms];
+  const others = (hostId: number) => lost.filter((id) => id !== hostId);
+  const drained = parts.filter((part) => isDrainOver(look, part)).map(({ one }) => one.hostId);
+  if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: others(hostId) }));
+  if (open.length === 0) {
+    const waits = parts.some(({ one, isSoaking }) => isSoaking || (goesOn(rollout) && isSettling(one)));
+    return waits ? [] : [{ type: 'finish' }];
+  }
   if (rollout.state === 'stopping') return [];
-  const soaking = new Set(parts.flatMap(({ one, isSoaking }) => (isSoaking ? [one.hostId] : [])));
+  // The leader changes with the only vote. The soak times were over before that, and need not start again.
+  const hasYielded = all.some(({ step, yields }) => step === 'ready' && yields === true);
+  const soaks = ({ host, isSoaking }: Part) => isSoaking && !(hasYielded && host?.reachable === true);
+  const soaking = new Set(parts.filter(soaks).map(({ one }) => one.hostId));
   const next = nextTurn(state, rollout, view.selfId, { lost, soaking });
-  return 'why' in next ? [] : [{ type: 'begin', ...next, lost: lost.filter((id) => id !== next.hostId) }];
+  if (!('why' in next)) return [{ type: 'begin', ...next, lost: others(next.hostId) }];
+  const step = inForce(state, 6) ? nextForHeld(look, next.held ?? []) : undefined;
+  return step === undefined ? [] : [step];
 }
 
 function keyOf({ name }: Rollout, step: RolloutControl): string {
@@ -109,24 +164,32 @@ function keyOf({ name }: Rollout, step: RolloutControl): string {
 
 /** Moves all rollouts on while this host is leader. */
 export class Rollouts {
-  /** When this leader first saw an updated host well, by the host's record. */
-  #wellSinceMs = new Map<string, number>();
+  /** When each of this leader's timers began. */
+  #sinceMs = new Map<string, number>();
 
   /** Call this when this host stops being leader. */
   clear(): void {
-    this.#wellSinceMs = new Map();
+    this.#sinceMs = new Map();
   }
 
   /** The next steps of all rollouts. */
   plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
-    const before = this.#wellSinceMs;
-    this.#wellSinceMs = new Map();
+    const before = this.#sinceMs;
+    this.#sinceMs = new Map();
+    const timers: Timers = {
+      runs: (key) => before.has(key),
+      elapsedMs: (key) => {
+        const sinceMs = before.get(key) ?? nowMs;
+        this.#sinceMs.set(key, sinceMs);
+        return nowMs - sinceMs;
+      },
+    };
     const decisions: Decision[] = [];
     for (const rollout of state.table('rollout').all()) {
       if (isFinished(rollout)) continue;
       const { name, createdIndex } = rollout;
-      const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, before, nowMs));
-      for (const step of nextControls(state, rollout, parts, view, nowMs)) {
+      const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
+      for (const step of nextControls({ state, rollout, parts, view, lost: lostVoters(view, nowMs), timers })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
         if (!view.inFlight.has(key)) decisions.push({ type: 'command', key, command });
@@ -140,7 +203,7 @@ export class Rollouts {
     rollout: Rollout,
     one: RolloutHost,
     view: LeaderView,
-    before: ReadonlyMap<string, number>,
+    timers: Timers,
     nowMs: number,
   ): Part {
     const host = state.host(one.hostId);
@@ -152,9 +215,7 @@ export class Rollouts {
       return { one, host, isSoaking: !isGone && !isTaken(one), isGone };
     }
     if (isTaken(one)) return { one, host, isSoaking: false, isGone: false };
-    const key = `${one.rollout}.${one.hostId}.${one.modifiedIndex}`;
-    const sinceMs = before.get(key) ?? nowMs;
-    this.#wellSinceMs.set(key, sinceMs);
-    return { one, host, isSoaking: nowMs - sinceMs < rollout.spec.soakSeconds * 1000, isGone: false };
+    const wellMs = timers.elapsedMs(`${one.rollout}.${one.hostId}.${one.token}.${one.ill}`);
+    return { one, host, isSoaking: wellMs < rollout.spec.soakSeconds * 1000, isGone: false };
   }
 }

@@ -1,6 +1,7 @@
 /** Says what has become of a VM after an event, why, and what would help. */
 import type { VmFate } from '../api/forecast-routes.ts';
 import { findProject } from '../machine/project/find.ts';
+import { setHold } from '../machine/set/spare.ts';
 import { chooseFailover } from '../machine/snapshot/failover.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -85,7 +86,14 @@ function boundTo(vm: Vm, host: string): Why {
 function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
   const goal = relocate(state, vm, 'drain');
   const remedy = `move it yourself: n3xctl vm migrate ${vm.name}`;
-  if (goal.type !== 'stuck') return { reason: 'Stays', message: 'cannot move now', remedy };
+  if (goal.type !== 'stuck') {
+    const hold = setHold(state, goal.type === 'together' ? goal.vms : [vm]);
+    return {
+      reason: 'Stays',
+      message: hold === undefined ? 'cannot move now' : `waits, because ${hold.message}`,
+      remedy,
+    };
+  }
   if (goal.reason === 'HasData') return hasData(vm, host.name);
   if (goal.reason === 'Pinned') return pinned(host.name);
   if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);

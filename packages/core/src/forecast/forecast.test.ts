@@ -3,7 +3,7 @@ import type { HostEvent, HostForecast } from '../api/forecast-routes.ts';
 import { assert } from '../base/assert.ts';
 import { complete } from '../base/steps.ts';
 import { MirrorLab } from '../machine/mirror/test-cluster.ts';
-import { SAMPLE_START_MS, type SampleCluster } from '../machine/sample.ts';
+import { SAMPLE_START_MS, type SampleCluster, sampleSpec } from '../machine/sample.ts';
 import type { VmSpecInput } from '../model/vm.ts';
 import { forecastDeaths, forecastHost } from './forecast.ts';
 import { snapshotOf } from './sandbox.ts';
@@ -67,6 +67,22 @@ t.test('a VM with a mirror goes to the host that has its data', async (t) => {
     t.match(ask(lab, 'n1').vms, [{ to: 'n2', message: 'keeps its mirrored data' }], engine);
     t.same(fates(ask(lab, 'n1', 'drains')), ['db n2'], engine);
   }
+});
+
+t.test('the VMs of a set leave a drained host one after the other', async (t) => {
+  const cluster = clusterWith(2, []);
+  const limits = { replicas: 2, maxUnavailable: 1, onFailure: 'pause' } as const;
+  cluster.apply({ type: 'vmSetCreate', name: 'web', uid: 'web', template: sampleSpec(), ...limits });
+  for (const ordinal of [0, 1]) {
+    cluster.apply({ type: 'vmSetStep', name: 'web', uid: 'web', step: { type: 'create', ordinal } });
+    cluster.assign(`web-${ordinal}`, 2);
+    const vm = cluster.state.vm(`web-${ordinal}`);
+    assert(vm !== undefined && vm.assignment !== null, 'it has a host');
+    const status = { ...vm.status, phase: 'running' } as const;
+    const reports = [{ name: vm.name, uid: vm.uid, epoch: vm.assignment.epoch, status }];
+    cluster.apply({ type: 'vmReport', hostId: 2, reports });
+  }
+  t.same(fates(ask(cluster, 'n2', 'drains')), ['web-0 n1', 'web-1 n1']);
 });
 
 t.test('an important VM preempts another', async (t) => {

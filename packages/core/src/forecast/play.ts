@@ -13,6 +13,7 @@ import type { Host } from '../model/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
 import { isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
+import { memberName } from '../model/vm-set.ts';
 import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
 import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
@@ -33,6 +34,21 @@ function nextReport(state: ClusterState, vm: Vm): Command | undefined {
   const target = { name, uid, index: move.index, hostId: move.targetId ?? 0 };
   if (move.step === 'prepare') return { type: 'vmMoveBuilt', ...target };
   return { type: 'vmMoveCopied', ...target, volumes: vmVolumes(vm).map(({ uid, writer }) => ({ uid, epoch: writer })) };
+}
+
+/** The report that a VM is ready, if it is on its way to that. */
+function readyReport({ name, uid, assignment, status }: Vm): Command | undefined {
+  if (assignment === null || (status.phase !== 'building' && status.phase !== 'starting')) return undefined;
+  const report = { name, uid, epoch: assignment.epoch, status: { ...status, phase: 'running' as const } };
+  return { type: 'vmReport', hostId: assignment.hostId, reports: [report] };
+}
+
+/** Names of all members of the sets that have one on this host. */
+function membersAround(state: ClusterState, hostId: number): string[] {
+  const sets = new Set([...state.vmsOnHost(hostId)].flatMap(({ memberOf }) => memberOf?.set ?? []));
+  return [...sets].flatMap((set) =>
+    Array.from({ length: state.table('vmset').get(set)?.replicas ?? 0 }, (_, ordinal) => memberName(set, ordinal)),
+  );
 }
 
 /** One event in a sandbox. */
@@ -78,11 +94,15 @@ export class Play {
     const { id, name, drain } = this.#host;
     if (!isDraining(drain)) this.#sandbox.apply({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
     // The controller examines only some VMs of a large host in each turn.
-    yield* this.#settle(Math.floor(this.#sandbox.state.indexes.onHost(id).size / LOOKS_WHEN_STUCK));
+    const { state } = this.#sandbox;
+    yield* this.#settle(Math.floor(state.indexes.onHost(id).size / LOOKS_WHEN_STUCK), membersAround(state, id));
   }
 
-  /** Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. */
-  *#settle(patience: number): Steps<void> {
+  /**
+   * Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. `awaited`: the
+   * VMs whose guests get ready, because a drain waits for that.
+   */
+  *#settle(patience: number, awaited: readonly string[] = []): Steps<void> {
     const { state, atMs } = this.#sandbox;
     const selfId = this.#host.id;
     let idle = 0;
@@ -95,6 +115,7 @@ export class Play {
       if (state.table('vm').version === version) {
         const vms = [...state.indexes.moving].flatMap((name) => state.vm(name) ?? []);
         yield* this.#apply(vms.flatMap((vm) => nextReport(state, vm) ?? []));
+        yield* this.#apply(awaited.flatMap((name) => state.vm(name) ?? []).flatMap((vm) => readyReport(vm) ?? []));
       }
       idle = state.table('vm').version === version ? idle + 1 : 0;
     }

@@ -33,6 +33,11 @@ function isPublished(source: unknown): boolean {
   return forwards.length > 0 && !interfaces.some(({ type }) => type === 'user');
 }
 
+/** Steps of a rollout that are about VMs or the only vote. */
+function isNewStep(step: unknown): boolean {
+  return hasParts(step) && ['yield', 'send', 'settle', 'overdue'].includes(String(step['type']));
+}
+
 /** Several fields of one object. */
 function ofFormat3(
   command: Command['type'],
@@ -54,6 +59,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'stateVersion'], since: 6, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'template'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
+  { command: 'rolloutControl', path: ['step', 'type'], since: 6, before: 'refuse', isNew: isNewStep },
   // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.
   { command: 'vmCreate', path: ['spec', ...SSH_KEYS], since: 3, before: 'omit' },
   { command: 'vmSetCreate', path: ['template', ...SSH_KEYS], since: 3, before: 'omit' },

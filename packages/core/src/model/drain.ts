@@ -40,7 +40,7 @@ export const drainSchema = z.strictObject({
   outcome: drainOutcomeSchema.optional(),
   /** VMs left on the host when `outcome` was set. */
   left: z.int().min(0).optional(),
-  /** Which VMs stayed and why, when `outcome` was set. */
+  /** Which VMs stayed and why, when `outcome` was set. Without one: which sets the drain waits for. */
   message: z.string().max(1024).optional(),
 });
 /** A drain. */

@@ -1,6 +1,10 @@
 /** The progress of one host in one rollout. */
 import { z } from 'zod';
 import { nameSchema } from './names.ts';
+import { vmNameSchema } from './vm-name.ts';
+
+/** Most VMs of one host that a rollout follows. */
+export const ROLLOUT_VMS_MAX = 1024;
 
 /** A store path of a NixOS system. */
 export const systemPathSchema = z
@@ -66,6 +70,18 @@ export const rolloutHostSchema = z.strictObject({
   drained: z.literal(true).optional(),
   /** Set when the rollout was aborted and takes the host back: `to` is then the system from before the rollout. */
   back: z.literal(true).optional(),
+  /**
+   * The VMs that were ready on it before its reboot, until they are ready again and have returned. `sent`: the rollout
+   * does not move this one to the host again.
+   */
+  vms: z
+    .array(z.strictObject({ name: vmNameSchema, uid: z.string(), sent: z.literal(true).optional() }))
+    .max(ROLLOUT_VMS_MAX)
+    .optional(),
+  /** Set when its reboot may stop more VMs of a set than the set allows, because the rollout has paused for that. */
+  mayStop: z.literal(true).optional(),
+  /** Set when it is the only voter and its turn has come. Until that is over, another host should vote. */
+  yields: z.literal(true).optional(),
 });
 /** The progress of one host in one rollout. */
 export type RolloutHost = z.infer<typeof rolloutHostSchema>;
@@ -78,6 +94,11 @@ export function rolloutHostName({ rollout, hostId }: Pick<RolloutHost, 'rollout'
 /** Whether the host is away from service for its rollout. */
 export function isTaken({ step }: Pick<RolloutHost, 'step'>): boolean {
   return step === 'draining' || step === 'switching' || step === 'keeping';
+}
+
+/** Whether the host was updated to another system than it had. */
+export function hasNewSystem({ step, back, from, to }: RolloutHost): boolean {
+  return step === 'updated' && back !== true && from !== to;
 }
 
 /** Whether the host's part in its rollout is over. */

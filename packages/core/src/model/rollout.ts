@@ -127,6 +127,11 @@ export function isFinished({ state }: Pick<Rollout, 'state'>): boolean {
   return state === 'done' || state === 'aborted';
 }
 
+/** Whether hosts may begin, on the way to the new system or back. */
+export function goesOn({ state }: Pick<Rollout, 'state'>): boolean {
+  return state === 'running' || state === 'returning';
+}
+
 /** Most hosts that a rollout over `total` hosts may take at the same time. At least one. */
 export function shareOf(share: HostShare, total: number): number {
   if (typeof share === 'number') return share;

@@ -6,6 +6,7 @@
 import { staysPut } from '../machine/move/moving.ts';
 import { misfits, needsOf } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
+import { setHold } from '../machine/set/spare.ts';
 import { type Loads, Occupancy, withoutVm } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster.ts';
@@ -95,7 +96,8 @@ function taken(state: ClusterState, host: Host): number {
   return Math.max(share(load.vcpu, capacity.vcpu), share(load.memoryMib, capacity.memoryMib));
 }
 
-function mayMove(state: ClusterState, vm: Vm): boolean {
+/** Whether a VM may be moved only because it would score higher elsewhere. */
+export function mayMove(state: ClusterState, vm: Vm): boolean {
   if (vm.deleting || vm.moving !== undefined || vm.power === 'stopped' || vm.assignment === null) return false;
   const { placement } = vm.spec;
   if (placement.host !== undefined || staysPut(vm, 'rebalance') !== undefined) return false;
@@ -124,6 +126,12 @@ function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[
   return best;
 }
 
+/** Whether a move to `to` would gain enough. */
+export function isBetterOn(state: ClusterState, vm: Vm, to: Host): boolean {
+  const from = state.host(vm.assignment?.hostId ?? 0);
+  return from !== undefined && bestMove(state, vm, from, [to], state.indexes, state.indexes) !== undefined;
+}
+
 /** Plans at most `max` moves, starting with the fullest hosts. Deterministic. Empty when nothing gains enough. */
 export function planRebalance(state: ClusterState, max: number): RebalancePlan {
   const moves: PlannedMove[] = [];
@@ -135,6 +143,7 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
   const held = new PassLoads(state);
   const later = new Later(state.indexes);
   let [pairs, considered] = [0, 0];
+  const isDue = (vm: Vm) => vm.moving !== undefined || moves.some(({ name }) => name === vm.name);
   for (const { host: from } of sources) {
     for (const vm of [...state.vmsOnHost(from.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
       if (moves.length >= max || pairs >= PAIRS_MAX) return { moves, considered };
@@ -142,7 +151,7 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
       pairs += hosts.length;
       considered += 1;
       const best = bestMove(state, vm, from, hosts, held, later);
-      if (best === undefined) continue;
+      if (best === undefined || setHold(state, [vm], isDue) !== undefined) continue;
       held.reserve(vm, best.to.id);
       later.move(vm, from, best.to);
       const { name, uid, assignment } = vm;

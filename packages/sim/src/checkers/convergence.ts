@@ -11,6 +11,7 @@ import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { whyWrapsNotSettled } from './secrets.ts';
+import { lacksOthers } from './upkeep.ts';
 
 /** Name of the rule. */
 export const CONVERGENCE = 'L1 convergence';
@@ -107,7 +108,7 @@ function whyDrainsNotDone(state: ClusterState, living: readonly Host[]): string 
     if (drain.outcome === 'drained' && left.length > 0)
       return `${name} is reported as empty, but has ${left.length} VMs`;
     for (const vm of left) {
-      const why = whyNeedNotStay(state, vm, living);
+      const why = lacksOthers(state, vm) ? undefined : whyNeedNotStay(state, vm, living);
       if (why !== undefined) return `VM ${vm.name} is still on ${name}, which is draining, although ${why}`;
     }
   }
@@ -134,6 +135,8 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   // A VM that n3x must not touch has the same name on that host. Users must decide about it.
   const isInTheWay = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId ?? 0)?.driver.hasOther(vm.name);
   if (isInTheWay === true && where.length === 0) return undefined;
+  // Users have left its host on a system that runs no guest.
+  if (world.hostById(vm.assignment?.hostId ?? 0)?.driver.bootsGuests === false) return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
   if (where.length !== 1) return `runs on ${where.length} hosts`;
   return vm.status.observedRestarts === vm.restarts ? undefined : 'still needs a restart';

@@ -5,7 +5,7 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Rollout, shareOf } from '@n3x/core/model/rollout';
-import type { RolloutHost } from '@n3x/core/model/rollout-host';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 
@@ -39,6 +39,8 @@ export class RolloutRules implements WorldObserver {
   readonly #revisions = new Map<string, string>();
   /** Records of hosts that are drained for a rollout. */
   readonly #drained = new Set<string>();
+  /** Tokens of the changes whose end was checked. */
+  readonly #over = new Set<number>();
   #updated = 0;
   #returned = 0;
 
@@ -142,10 +144,10 @@ export class RolloutRules implements WorldObserver {
   }
 
   /** A host that was drained for its rollout takes VMs again after its part. */
-  #cordoned({ rollout, hostId, host, drained }: RolloutHost): void {
+  #cordoned({ rollout, hostId, host, drained, step }: RolloutHost): void {
     const key = `${rollout}.${hostId}`;
     if (drained === true) this.#drained.add(key);
-    else if (this.#drained.delete(key) && this.#view.state()?.host(hostId)?.drain !== undefined) {
+    else if (this.#drained.delete(key) && !isTaken({ step }) && this.#view.state()?.host(hostId)?.drain !== undefined) {
       throw new Violation(ROLLOUT_TRUTH, `${host} is still drained after its part in ${rollout}`);
     }
   }
@@ -195,9 +197,10 @@ export class RolloutRules implements WorldObserver {
   }
 
   /** The machine starts the system that its report names, also after a power cut. */
-  #ended({ hostId, host, step, back, from, to }: RolloutHost): void {
+  #ended({ hostId, host, step, back, from, to, token = 0 }: RolloutHost): void {
     const systems = this.#view.host(hostId)?.system.systems;
-    if (systems === undefined) return;
+    if (systems === undefined || this.#over.has(token)) return;
+    this.#over.add(token);
     const kept = (step === 'updated') !== (back === true);
     if (kept) this.#updated++;
     else this.#returned++;
@@ -226,7 +229,8 @@ export function whyRolloutsNotDone(
       continue;
     }
     if (now !== 'paused' && now !== 'planned') return `rollout ${name} is ${now}`;
-    const busy = taken.find(({ step }) => step === 'draining' || step === 'switching' || step === 'keeping');
+    // A pause holds for a host that is draining.
+    const busy = taken.find(({ step }) => step === 'switching' || step === 'keeping');
     if (busy !== undefined) return `${busy.host} is ${busy.step} for rollout ${name}`;
   }
   for (const id of living) {

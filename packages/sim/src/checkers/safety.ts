@@ -23,6 +23,7 @@ import { ReferenceMachine, type Watch } from './reference-machine.ts';
 import { SecretRules } from './secrets.ts';
 import { SetRules } from './sets.ts';
 import { SourceRules } from './sources.ts';
+import { UpkeepRules } from './upkeep.ts';
 
 /** The state of a host at the last check. */
 interface Seen {
@@ -50,6 +51,7 @@ export class SafetyCheckers implements WorldObserver {
   readonly secrets = new SecretRules();
   /** Compares applies with their plans. */
   readonly collections = new CollectionRules();
+  readonly #upkeep = new UpkeepRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -93,6 +95,8 @@ export class SafetyCheckers implements WorldObserver {
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);
+        const isLeaders = proposal?.proposal.command.type === 'rolloutControl';
+        if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isLeaders);
         this.sources.applied(changes);
         this.#applied(changes, proposal);
       });

@@ -13,7 +13,7 @@ export const SET_AVAILABLE = 'sets max-unavailable';
 export const SET_GATE = 'sets gate';
 
 /** Whether a member is available, as far as the log knows and its host is up. */
-function serves({ status, revision, power, deleting, restarts }: Vm): boolean {
+export function serves({ status, revision, power, deleting, restarts }: Vm): boolean {
   if (restarts > status.observedRestarts) return false;
   const proven = revision === undefined || revision.state === 'ready';
   return status.phase === 'running' && proven && power === 'running' && !deleting;

@@ -39,6 +39,7 @@ import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
 import { NEVER_BUILDS } from '../checkers/standby.ts';
+import { PAUSE_HOLDS, ROLLOUT_WAITS, SET_SPARED, VMS_RETURN, VOTE_FIRST } from '../checkers/upkeep.ts';
 import { VM_ONCE } from '../checkers/vm-once.ts';
 import { VOLUME_DATA } from '../checkers/volume-data.ts';
 import { SCENARIOS } from '../explore/scenarios.ts';
@@ -106,6 +107,11 @@ export const RULES: Readonly<Record<string, string>> = {
   [ROLLOUT_REVISION]: 'all hosts of a rollout build the same revision of its flake',
   [ROLLOUT_TRUTH]: 'every host of a rollout ends with the system that is reported',
   [ROLLOUT_PAUSE]: 'a rollout takes no further host after a failure until a user decides',
+  [SET_SPARED]: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
+  [ROLLOUT_WAITS]: 'a rollout goes on only when the VMs that it has moved or stopped are ready again',
+  [PAUSE_HOLDS]: 'a paused rollout drains and switches no host',
+  [VMS_RETURN]: 'a canary gets a guest, and VMs return to their spread, before a rollout goes on',
+  [VOTE_FIRST]: 'a rollout never takes the only voter of several hosts',
   [SHARED_SLOTS]: 'hosts of rollouts and clients together never have more than the slots of a lock',
   [RESTART_POLICY]: 'a VM that ended restarts as its policy allows, and not after n3x has given up',
   [GUEST_TIME]: 'no wall clock change restarts an unhealthy guest too early',

@@ -287,6 +287,32 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'A host was away without a slot, or more claims than slots were held. Look at the entries that gave the slot and took it back.',
     shows: ['entries', 'applies'],
   },
+  'L2 set-spared': {
+    promise: 'Drains, rebalancing and rollouts stop a ready VM of a set only while the set can spare it.',
+    broken:
+      'A VM was stopped while too many others were down. Look at the entries that began its move and let it leave.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 rollout-waits': {
+    promise: 'A rollout goes on only when the VMs that it has moved or stopped are ready again.',
+    broken: 'A host began or switched, or the rollout ended, too early. Look at the last reports about the VM.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 pause-holds': {
+    promise: 'A paused rollout moves no further VM, and lets no further host switch.',
+    broken: 'A host went on after the pause. Look at its step when the pause was applied.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 vms-return': {
+    promise: 'After a reboot, a canary gets a guest, and the VMs of a set return to their spread.',
+    broken: 'The rollout went on, although a VM could have returned at any time. Look at the steps after the update.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 vote-first': {
+    promise: 'The vote moves to another host before a rollout takes the only voter.',
+    broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',
+    shows: ['entries', 'applies'],
+  },
   'S6 rollout-pause': {
     promise: 'When a host fails in a rollout, no further host begins until a user has decided.',
     broken: 'Another host was given its turn after a failure. Look at the order of the two entries.',

@@ -32,6 +32,7 @@ import { SNAPSHOT_MUTATIONS } from './snapshots.ts';
 import { SOURCE_MUTATIONS } from './sources.ts';
 import { STANDBY_MUTATIONS } from './standby.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
+import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
 import { VOLUME_MUTATIONS } from './volumes.ts';
@@ -66,6 +67,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ADOPTION_MUTATIONS,
   ...OTHERS_MUTATIONS,
   ...ROLLOUT_MUTATIONS,
+  ...UPKEEP_MUTATIONS,
   ...ACCESS_MUTATIONS,
   ...SECRET_MUTATIONS,
   ...COLLECTION_MUTATIONS,

@@ -77,6 +77,8 @@ export interface Workload {
   readonly moves?: true;
   /** Adds users who roll out new NixOS systems. */
   readonly rollouts?: true;
+  /** These users keep sets of VMs, drain hosts too, and roll out only new kernels. */
+  readonly upkeep?: true;
   /** Hosts of rollouts need slots of the locks that clients claim. */
   readonly sharedLocks?: true;
   /** Adds users who manage detached volumes. */

@@ -7,14 +7,17 @@ import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import { LOCK_SLOTS } from './locks.ts';
+import type { Workload } from './operation.ts';
+import { maintainers } from './upkeep.ts';
 
 /** Number of different configurations. */
 const FLAKES = 12;
 /** Lifetime of a claim on a lock for a reboot, in ms. */
 const REBOOT_MS = 15_000;
 
-/** The users who change NixOS systems. `sharedLocks`: most of their rollouts need a lock. */
-export function rollers(world: World, random: Random, trace: Trace, sharedLocks: boolean): Asker<Command> {
+/** The users who change NixOS systems. With `sharedLocks`, most of their rollouts need a lock. */
+export function rollers(world: World, random: Random, trace: Trace, { sharedLocks, upkeep }: Workload): Asker<Command> {
+  if (upkeep) return maintainers(world, random, trace);
   return new Asker(world, random, trace, {
     ...{ name: 'roller', pauseMs: 2_500 },
     choose: (state, _through, pick) => {

@@ -302,6 +302,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 2, pauseMs: 2_000, membership: false, rollouts: true },
     next: (source) => vmWrite(source, 'running'),
   },
+  upkeep: {
+    ...{ name: 'upkeep', summary: 'sets of VMs under drains, rebalancing and new kernels, some of which run no guest' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, next: vmRead },
+  },
+  'upkeep-one-voter': {
+    ...{ name: 'upkeep-one-voter', summary: 'like upkeep, with a single voter as in a cluster of two' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, voters: 1, next: vmRead },
+  },
   slots: {
     ...{ name: 'slots', summary: 'rollouts and clients of locks that share slots' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, locks: true, rollouts: true, sharedLocks: true, next: token },

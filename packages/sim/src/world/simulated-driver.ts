@@ -112,6 +112,8 @@ export class SimulatedDriver {
   #fencedEnds = 0;
   /** The member whose daemon runs here. */
   tenant: Tenant = NOBODY;
+  /** Whether guests get ready on the machine's NixOS system. */
+  bootsGuests = true;
 
   /**
    * `onProcess` is called when the process of a VM begins or ends for any reason, and `onCourse` before it, with the
@@ -458,7 +460,7 @@ export class SimulatedDriver {
     vm.ready = false;
     vm.lastExit = undefined;
     vm.bootedRunner = vm.runner;
-    const isBad = vm.runner.endsWith('/boot');
+    const isBad = vm.runner.endsWith('/boot') || !this.bootsGuests;
     this.#later(vm, this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs), () => {
       if (isBad) return;
       vm.ready = true;

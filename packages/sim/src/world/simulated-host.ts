@@ -133,6 +133,7 @@ export class SimulatedHost implements ObservedHost {
     );
     this.system = new SimulatedSystem(timeline, random.fork('system'), this.clock, name, {
       reboot: () => this.#reboot(),
+      driver: this.driver,
       daemon: (runs) => this.#enable(runs),
       network: (works) => parts.network.plug(this.#id, works),
       changed: (event, token) => parts.observer.system?.(this, event, token),

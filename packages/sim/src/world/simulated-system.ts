@@ -25,6 +25,9 @@ import type { HostClock } from './clock.ts';
 const MISDEEDS = ['build-fails', 'fails', 'hangs', 'no-network', 'no-daemon', 'ill', 'no-boot'] as const;
 type Misdeed = (typeof MISDEEDS)[number];
 
+/** How the names of flakes with a new kernel begin. These pass all checks, but with `noGuests` no guest gets ready. */
+export const KERNELS = { good: 'kernel', noGuests: 'kernel-no-guests' } as const;
+
 /** In ms: finding a revision, building, activating, and checking during and after a change. */
 const LOCK_MS: readonly [number, number] = [20, 800];
 const BUILD_MS: readonly [number, number] = [100, 4_000];
@@ -56,6 +59,8 @@ interface Record {
 export interface SystemEffects {
   /** Restarts the machine. */
   reboot(): void;
+  /** Runs its guests. */
+  readonly driver: { bootsGuests: boolean };
   /** Stops the daemon until the next system starts it. */
   daemon(runs: boolean): void;
   /** Cuts the machine off, or connects it again. */
@@ -185,12 +190,14 @@ export class SimulatedSystem {
   }
 
   #misdeed(path: string): Misdeed | undefined {
+    if (path.includes(KERNELS.good)) return undefined;
     const random = this.#of(path);
     if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD) return undefined;
     return MISDEEDS[random.below(MISDEEDS.length)];
   }
 
   #wayTo(path: string): RolloutWay {
+    if (path.includes(KERNELS.good)) return 'reboot';
     return this.sureWay ?? (this.#of(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
   }
 
@@ -356,6 +363,7 @@ export class SimulatedSystem {
   #enter(path: string): void {
     this.#running = path;
     const misdeed = this.#misdeed(path);
+    this.#effects.driver.bootsGuests = !path.includes(KERNELS.noGuests);
     this.#effects.network(misdeed !== 'no-network');
     this.#effects.daemon(misdeed !== 'no-daemon');
   }

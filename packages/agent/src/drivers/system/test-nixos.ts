@@ -41,6 +41,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
       *list-units*--state=auto-restart*) grep -lx 'restarting [0-9]*' "$D"/states/* | sed 's|.*/||' ;;
       *list-units*--state=active,activating*) grep -lxE 'active|activating' "$D"/states/* | sed 's|.*/||' ;;
       *list-units*) grep -lx active "$D"/states/* | sed 's|.*/||' ;;
+      *--property=Transient*) if [ -e "$D/transient-$unit" ]; then echo yes; else echo no; fi ;;
       *--property=Id,*)
         shift 3
         for unit; do

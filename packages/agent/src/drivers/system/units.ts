@@ -23,6 +23,9 @@ const NOT_RESTORED = /^(?:microvm|n3x-|user@|user-runtime-dir@|run-)/;
  */
 const NOT_JUDGED = /^(?:n3x-rollout-|systemd-bless-boot\.service$)/;
 
+/** `microvm@NAME.service` and its helpers. They fail when a guest crashes, and the leader watches the VMs themselves. */
+const OF_GUEST = /^microvm(?:-[a-z-]+)?@/;
+
 /** The units of the host. */
 export class Units {
   readonly #environment: NodeJS.ProcessEnv;
@@ -41,14 +44,13 @@ export class Units {
 
   /** Units that have failed, and that systemd has given up. */
   async failed(): Promise<string[]> {
-    return (await this.#list(['--state=failed'])).filter((unit) => !NOT_JUDGED.test(unit));
+    return await this.#judged('failed');
   }
 
   /** Services that systemd is about to start again after a failure. Some are also started again after a good end. */
   async restarting(): Promise<string[]> {
     const units: string[] = [];
-    for (const unit of await this.#list(['--state=auto-restart'])) {
-      if (NOT_JUDGED.test(unit)) continue;
+    for (const unit of await this.#judged('auto-restart')) {
       if ((await this.show(unit, 'ExecMainStatus')).trim() !== '0') units.push(unit);
     }
     return units;
@@ -95,6 +97,16 @@ export class Units {
   /** A property of a unit. Rejects when systemd does not answer. */
   async show(unit: string, property: string): Promise<string> {
     return (await this.#must(['systemctl', 'show', `--property=${property}`, '--value', unit])).stdout;
+  }
+
+  /** The units in a state that say something about the system. A transient unit is no part of it. */
+  async #judged(state: string): Promise<string[]> {
+    const units: string[] = [];
+    for (const unit of await this.#list([`--state=${state}`])) {
+      if (NOT_JUDGED.test(unit) || OF_GUEST.test(unit)) continue;
+      if ((await this.show(unit, 'Transient')).trim() !== 'yes') units.push(unit);
+    }
+    return units;
   }
 
   async #list(args: readonly string[]): Promise<string[]> {

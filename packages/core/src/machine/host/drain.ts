@@ -4,6 +4,7 @@ import { type Drain, isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { moveOf } from '../../model/move.ts';
 import { aboutHost } from '../about.ts';
+import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -84,15 +85,17 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   if (outcome === 'drained' && left > 0) {
     return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vms(left)} left`, { name: host.name });
   }
-  const message = outcome === undefined ? '' : clip(command.message, 1024);
+  const message = outcome === undefined && !inForce(tx.state, 6) ? '' : clip(command.message, 1024);
   if (before.outcome === outcome && (before.message ?? '') === message) return unchanged();
   const { outcome: _outcome, message: _message, left: _left, ...rest } = before;
-  const drain: Drain = { ...rest, ...(outcome === undefined ? {} : { outcome, message, left }) };
+  const waits = message === '' ? {} : { message };
+  const drain: Drain = { ...rest, ...(outcome === undefined ? waits : { outcome, message, left }) };
   if (outcome === 'expired') stopEmptying(tx, host, `the deadline of the drain of ${host.name} passed`);
   tx.put({ ...host, drain });
   switch (outcome) {
     case undefined:
-      tx.event(aboutHost(host), 'DrainGoesOn', 'VMs are moved off again');
+      if (message !== '') tx.event(aboutHost(host), 'DrainWaits', message);
+      else if (before.outcome !== undefined) tx.event(aboutHost(host), 'DrainGoesOn', 'VMs are moved off again');
       break;
     case 'drained':
       tx.event(aboutHost(host), 'Drained', message);

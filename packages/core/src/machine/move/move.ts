@@ -11,6 +11,7 @@ import type { Vm } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
+import { setHold, sparesSets } from '../set/spare.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -72,6 +73,8 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   }
   const full = together === undefined ? drainRefusal(tx.state, vm, source, cause) : undefined;
   if (full !== undefined) return full;
+  const hold = together === undefined && sparesSets(cause) ? setHold(tx.state, [vm]) : undefined;
+  if (hold !== undefined) return refused(vm, `waits: ${hold.message}`);
   const target = targetId === undefined ? undefined : tx.state.host(targetId);
   if (target === undefined) {
     if (targetId !== undefined) return notFound('host', String(targetId), 'it left while the move was planned');
@@ -152,6 +155,12 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
     const message = `${hostNameOf(tx.state, command.hostId)} cannot build it: ${command.failure}`.slice(0, 256);
     const moveFailure = { hostId: command.hostId, message, atMs: tx.atMs };
     giveUp(tx, { ...vm, moveFailure }, message);
+    return done();
+  }
+  // Another member may have failed during the build. Members that are only being built elsewhere are asked in their turn.
+  const lacks = sparesSets(move.cause) ? setHold(tx.state, [vm], () => false) : undefined;
+  if (lacks !== undefined) {
+    giveUp(tx, vm, lacks.message);
     return done();
   }
   leave(tx, vm, move);

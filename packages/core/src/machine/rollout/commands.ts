@@ -3,7 +3,11 @@ import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout.ts';
 import { rolloutWaySchema, systemPathSchema } from '../../model/rollout-host.ts';
-import { hostId } from '../command-fields.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { epoch, hostId, uid } from '../command-fields.ts';
+
+/** Most VMs in one step `overdue`. */
+export const OVERDUE_MAX = 256;
 
 const index = z.int().min(1);
 const message = z.string().max(1024);
@@ -52,11 +56,26 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('skip'), hostId }),
   /** Hosts have failed, so a user must decide. `failures`: how many. */
   z.strictObject({ type: z.literal('pause'), message }),
+  /** The only voter is next, so its vote should move. */
+  z.strictObject({ type: z.literal('yield'), hostId }),
+  /** Moves a VM to a host that has rebooted. */
+  z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch }),
+  /** The VMs of a host that has rebooted are ready, and have returned as far as they will. */
+  z.strictObject({ type: z.literal('settle'), hostId }),
+  /** `vms` are not ready in time, or a set keeps `hostId` from rebooting. A user must decide. */
+  z.strictObject({
+    type: z.literal('overdue'),
+    vms: z.array(vmNameSchema).max(OVERDUE_MAX),
+    hostId: hostId.optional(),
+    message,
+  }),
   /** All hosts are through. */
   z.strictObject({ type: z.literal('finish') }),
 ]);
 /** One step of the leader's rollout controller. */
 export type RolloutControl = z.infer<typeof rolloutControlSchema>;
+/** The step with this type. */
+export type ControlOf<T extends RolloutControl['type']> = Extract<RolloutControl, { type: T }>;
 
 /** The commands about rollouts. */
 export const ROLLOUT_COMMANDS = [

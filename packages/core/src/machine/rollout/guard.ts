@@ -6,6 +6,7 @@ import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost, rolloutHostName } from '../../model/rollout-host.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Most names in one message. */
@@ -38,8 +39,52 @@ export function newFailuresOf(state: ClusterState, rollout: Rollout): RolloutHos
   return failuresOf(state, rollout).filter(({ hostId }) => !rollout.accepted.includes(hostId));
 }
 
+/** Whether a rollout has allowed the host to reboot, and has not heard the end of that. */
+export function isRebooting(state: ClusterState, hostId: number): boolean {
+  for (const rollout of state.table('rollout').all()) {
+    const one = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
+    if (one?.way === 'reboot' && (one.step === 'switching' || one.step === 'keeping')) return true;
+  }
+  return false;
+}
+
+/** Whether a rollout wants another host to vote in place of this one. */
+export function yieldsVote(state: ClusterState, hostId: number): boolean {
+  for (const rollout of state.table('rollout').all()) {
+    if (rollout.finishedAtMs === undefined && hostOf(state, rollout, hostId)?.yields === true) return true;
+  }
+  return false;
+}
+
+function otherMembers(state: ClusterState, host: Host): Host[] {
+  return [...state.hosts()].filter(
+    ({ id, membership }) => id !== host.id && membership !== 'leaving' && membership !== 'lost',
+  );
+}
+
+/** Whether the cluster is more than this host. */
+export function hasOtherMembers(state: ClusterState, host: Host): boolean {
+  return otherMembers(state, host).length > 0;
+}
+
+/** Why the vote of `host` has to move before a rollout takes it, in one line; undefined when it need not. */
+export function whyOnlyVoter(state: ClusterState, host: Host): string | undefined {
+  if (host.membership !== 'voter' || !inForce(state, 6)) return undefined;
+  const others = otherMembers(state, host);
+  if (others.length === 0 || others.some(({ membership }) => membership === 'voter')) return undefined;
+  const only = `${host.name} is the only voter`;
+  const able = others.filter(({ settings }) => settings.role !== 'agent');
+  if (able.length === 0)
+    return `${only}, and agents cannot take its vote: \`n3xctl host set HOST --role auto\` lets one`;
+  const taken = takenHosts(state);
+  if (able.some(({ id, reachable }) => reachable && !taken.has(id)))
+    return `${only}: its vote moves to another host first`;
+  const names = listed(able.map(({ name }) => name).sort());
+  return `${only}, and its vote cannot move while ${names} ${able.length === 1 ? 'is' : 'are'} away`;
+}
+
 /** Ids of all hosts that are away for any rollout, or under a claim on a lock. */
-function takenHosts(state: ClusterState): Set<number> {
+export function takenHosts(state: ClusterState): Set<number> {
   const taken = new Set<number>();
   for (const { holders } of state.table('lock').all()) {
     for (const { hostId } of holders) if (hostId !== undefined) taken.add(hostId);
@@ -61,7 +106,7 @@ function takenHosts(state: ClusterState): Set<number> {
 export function whyNeeded(state: ClusterState, host: Host, lost: readonly number[]): string | undefined {
   if (host.membership !== 'voter') return undefined;
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter' || membership === 'leaving');
-  // Nobody else decides in this cluster. It waits until the host is back.
+  // Nobody else decides in this cluster. It waits until the host is back. Rollouts also ask `whyOnlyVoter`.
   if (voters.length === 1) return undefined;
   const taken = takenHosts(state);
   const others = voters.filter(({ id }) => id !== host.id);

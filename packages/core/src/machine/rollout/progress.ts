@@ -1,24 +1,20 @@
 /** The progress of rollouts: reports of hosts, and steps of the leader's controller. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { DRAIN_PARALLEL } from '../../model/drain.ts';
-import type { Host } from '../../model/host.ts';
-import { isFinished, needsRevision, type Rollout } from '../../model/rollout.ts';
+import { goesOn, isFinished, needsRevision, type Rollout } from '../../model/rollout.ts';
 import { isTaken, isThrough, type RolloutHost, type RolloutStep } from '../../model/rollout-host.ts';
-import { applyHostDrain, applyHostUndrain } from '../host/drain.ts';
+import { applyHostUndrain } from '../host/drain.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
-import type { RolloutCommand, RolloutControl, RolloutReport } from './commands.ts';
-import { hostOf, hostsOf, whyNeeded } from './guard.ts';
+import type { ControlOf, RolloutCommand, RolloutReport } from './commands.ts';
+import { startDrain } from './drains.ts';
+import { hostOf, hostsOf } from './guard.ts';
 import { revisionStep } from './revision.ts';
-import { aboutRollout, setState, setStep, takeBack } from './rollout.ts';
-import { whyNotYet } from './turns.ts';
+import { aboutRollout, movedOn, pause, setState, setStep, takeBack } from './rollout.ts';
+import { whyNotSwitch, whyNotYet } from './turns.ts';
+import { giveUpWaiting, send, settle, settled } from './vm-steps.ts';
+import { whoIsNotReady, withReadyVms } from './vms.ts';
 
 type ReportOf<T extends RolloutReport['type']> = Extract<RolloutReport, { type: T }>;
-type ControlOf<T extends RolloutControl['type']> = Extract<RolloutControl, { type: T }>;
-
-function movedOn({ name }: Pick<Rollout, 'name'>): Verdict {
-  return no(ERROR_CODES.conflict, `rollout ${name} has moved on`, { name });
-}
 
 /** The rollout that a report or step is about. */
 function find(tx: Transaction, name: string, createdIndex: number): Rollout | undefined {
@@ -145,35 +141,45 @@ export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'ro
       return skip(tx, rollout, step);
     case 'pause':
       if (rollout.state !== 'running') return movedOn(rollout);
-      setState(tx, rollout, 'paused', step.message);
-      tx.event(aboutRollout(rollout), 'Paused', step.message, 'error');
+      pause(tx, rollout, step.message);
       return done();
+    case 'yield':
+      return yieldVote(tx, rollout, step);
+    case 'send':
+      return send(tx, rollout, step);
+    case 'settle':
+      return settle(tx, rollout, step);
+    case 'overdue':
+      return giveUpWaiting(tx, rollout, step);
     case 'finish':
       return finish(tx, rollout);
   }
 }
 
-/** Drains a host that has to reboot. Returns whether the rollout must end the drain again. */
-function startDrain(tx: Transaction, { name, cordonedSinceMs }: Host, seconds: number): boolean {
-  const deadlineMs = tx.atMs + seconds * 1000;
-  applyHostDrain(tx, { type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL, deadlineMs });
-  return cordonedSinceMs === undefined;
+/** The membership controller moves the vote of a host with this mark. */
+function yieldVote(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'yield'>): Verdict {
+  const one = hostOf(tx.state, rollout, hostId);
+  if ((one?.step !== 'ready' && one?.step !== 'draining') || !goesOn(rollout)) return movedOn(rollout);
+  if (one.yields === true) return unchanged();
+  tx.put({ ...one, yields: true });
+  tx.event(aboutRollout(rollout), 'VoteMoves', `${one.host} is the only voter, so its vote moves before its turn`);
+  return done();
 }
 
 function begin(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<'begin'>): Verdict {
   const host = tx.state.host(hostId);
   const one = hostOf(tx.state, rollout, hostId);
-  const goes = rollout.state === 'running' || rollout.state === 'returning';
-  if (host === undefined || one?.step !== 'ready' || !goes) return movedOn(rollout);
+  if (host === undefined || one?.step !== 'ready' || !goesOn(rollout)) return movedOn(rollout);
   const why = whyNotYet(tx.state, rollout, host, { lost, soaking: new Set() });
   if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name, host: host.name });
   const { drainSeconds } = rollout.spec;
+  const vms = withReadyVms(tx.state, one);
   if (one.way === 'reboot' && drainSeconds > 0 && [...tx.state.vmsOnHost(hostId)].length > 0) {
     const cordons = startDrain(tx, host, drainSeconds);
-    setStep(tx, one, { step: 'draining', ...(cordons ? { drained: true } : {}) });
+    setStep(tx, one, { step: 'draining', ...vms, ...(cordons ? { drained: true } : {}) });
     return done();
   }
-  setStep(tx, one, { step: 'switching', token: tx.index });
+  setStep(tx, one, { step: 'switching', token: tx.index, ...vms });
   return done();
 }
 
@@ -189,9 +195,9 @@ function drained(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<
     setStep(tx, rest, { step: 'skipped', message: 'the rollout was aborted' });
     return done();
   }
-  const why = whyNeeded(tx.state, host, lost);
+  const why = whyNotSwitch(tx.state, rollout, one, host, lost);
   if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name, host: host.name });
-  setStep(tx, one, { step: 'switching', token: tx.index });
+  setStep(tx, one, { step: 'switching', token: tx.index, ...withReadyVms(tx.state, one) });
   return done();
 }
 
@@ -221,6 +227,9 @@ function skip(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>):
 function finish(tx: Transaction, rollout: Rollout): Verdict {
   const all = hostsOf(tx.state, rollout);
   if (rollout.state === 'planned' || rollout.state === 'paused' || !all.every(isThrough)) return movedOn(rollout);
+  const why = goesOn(rollout) ? whoIsNotReady(tx.state, rollout, all) : undefined;
+  if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name });
+  for (const one of all) if (one.vms !== undefined) tx.put(settled(one));
   const counts = new Map<RolloutStep, number>();
   for (const { step } of all) counts.set(step, (counts.get(step) ?? 0) + 1);
   const message = [...counts].map(([step, count]) => `${count} ${step}`).join(', ');

@@ -326,11 +326,16 @@ t.test('a host that must reboot is drained first, and takes VMs again after it',
   lab.turn(2);
   t.match(lab.host(2), { step: 'draining', drained: true });
   t.match(lab.state.host(2), { drain: { mode: 'drain' } });
+  t.match(lab.control({ type: 'drained', hostId: 2, lost: [] }), { error: { message: 'n2 is draining' } });
+  const index = lab.state.host(2)?.drain?.index ?? 0;
+  lab.apply({ type: 'hostDrainNote', hostId: 2, index, outcome: 'expired', message: 'the deadline passed' });
   lab.control({ type: 'drained', hostId: 2, lost: [] });
   const token = lab.host(2)?.token ?? 0;
   t.equal(lab.host(2)?.step, 'switching');
   lab.report(2, { type: 'ended', token, kept: true, message: '' });
   t.equal(lab.state.host(2)?.cordonedSinceMs, undefined);
+  t.match(lab.turn(1), { error: { message: /n2 is .* getting VMs back/ } });
+  lab.control({ type: 'settle', hostId: 2 });
   lab.turn(1);
   t.equal(lab.host(1)?.step, 'switching', 'a host without VMs needs no drain');
   t.end();
@@ -349,8 +354,10 @@ t.test('a host that a user cordons or drains during its rollout stays so', (t) =
     lab.turn(2);
     t.ok(lab.apply(wish).ok);
     t.notOk(lab.host(2)?.drained);
+    const index = lab.state.host(2)?.drain?.index ?? 0;
+    lab.apply({ type: 'hostDrainNote', hostId: 2, index, outcome: 'expired', message: 'the deadline passed' });
     lab.control({ type: 'drained', hostId: 2, lost: [] });
-    lab.report(2, { type: 'ended', token: lab.host(2)?.token ?? 0, kept: true, message: '' });
+    t.ok(lab.report(2, { type: 'ended', token: lab.host(2)?.token ?? 0, kept: true, message: '' }).ok);
     t.match(lab.state.host(2), { cordonedSinceMs: Number });
   }
   t.end();

@@ -9,12 +9,18 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { RolloutCommand } from './commands.ts';
+import { holdDrains, resumeDrains } from './drains.ts';
 import { failuresOf, hostOf, hostsOf, listed } from './guard.ts';
 
 const HINT = '`n3xctl rollout history` lists them';
 /** The subject of an event about a rollout. */
 export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'; name: string } {
   return { kind: 'rollout', name };
+}
+
+/** The refusal of a report or step that comes too late. */
+export function movedOn({ name }: Pick<Rollout, 'name'>): Verdict {
+  return no(ERROR_CODES.conflict, `rollout ${name} has moved on`, { name });
 }
 
 function hosts(count: number): string {
@@ -169,6 +175,13 @@ export function setState(tx: Transaction, rollout: Rollout, state: RolloutState,
   return tx.put({ ...rollout, state, message, ...over });
 }
 
+/** Pauses a rollout because something is wrong. */
+export function pause(tx: Transaction, rollout: Rollout, message: string): void {
+  setState(tx, rollout, 'paused', message);
+  tx.event(aboutRollout(rollout), 'Paused', message, 'error');
+  holdDrains(tx, rollout);
+}
+
 /** Changes the step of a host. It has a slot of the rollout's lock exactly while it is away from service. */
 export function setStep(
   tx: Transaction,
@@ -179,7 +192,8 @@ export function setStep(
   const [before, after] = [isTaken(host), isTaken(change)];
   if (rollout !== undefined && after && !before) takeSlot(tx, rollout, host);
   if (rollout !== undefined && before && !after) freeSlot(tx, rollout, host);
-  tx.put({ ...host, message: '', ...change, sinceMs: tx.atMs });
+  const { mayStop: _mayStop, yields: _yields, ...lasting } = host;
+  tx.put({ ...(isThrough(change) ? lasting : host), message: '', ...change, sinceMs: tx.atMs });
 }
 
 function wrongState({ name, state }: Rollout, action: string): Verdict {
@@ -243,12 +257,14 @@ export function applyRolloutSet(tx: Transaction, { name, action, back }: Rollout
       if (state !== 'running') return wrongState(rollout, 'paused');
       setState(tx, rollout, 'paused', 'paused by a user');
       tx.event(about, 'Paused', 'no further host begins');
+      holdDrains(tx, rollout);
       return done({ name });
     case 'resume':
       if (state === 'running') return unchanged({ name });
       if (state !== 'paused') return wrongState(rollout, 'resumed');
       setState(tx, { ...rollout, accepted: accepted(tx.state, rollout) }, 'running', '');
       tx.event(about, 'Resumed', 'further hosts begin');
+      resumeDrains(tx, rollout);
       return done({ name });
     case 'abort': {
       // A finished rollout can still be taken back, as long as its hosts are in no later one.

@@ -5,9 +5,11 @@
 import type { Host } from '../../model/host.ts';
 import { type Rollout, shareOf } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
+import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
 import type { ClusterState } from '../state/state.ts';
-import { hostsOf, listed, newFailuresOf, whyNeeded } from './guard.ts';
+import { hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
+import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
 
 /** What the state does not say about the present. */
 export interface Present {
@@ -31,7 +33,21 @@ function whoIsAway(
   if (taken.length > 0) return `${be(taken)} being updated`;
   const silent = soaking.filter(({ hostId }) => state.host(hostId)?.reachable === false);
   if (silent.length > 0) return `${be(silent)} unreachable since the update`;
+  const settling = soaking.filter(isSettling);
+  if (settling.length > 0) return `${be(settling)} in the soak time, or getting VMs back`;
   return soaking.length > 0 ? `${be(soaking)} in the soak time` : undefined;
+}
+
+/** Hosts whose turn is over, and that do not count as available yet. */
+function onProbation(all: readonly RolloutHost[], now: Present): RolloutHost[] {
+  return all.filter((one) => now.soaking.has(one.hostId) || isSettling(one));
+}
+
+/** Why no host may begin or switch, whatever the limits, in one line; undefined when nothing is wrong. */
+function whatIsWrong(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[]): string | undefined {
+  const failures = rollout.state === 'running' ? newFailuresOf(state, rollout) : [];
+  if (failures.length > 0) return `${listed(failures.map((one) => one.host))} failed`;
+  return whoIsNotReady(state, rollout, all);
 }
 
 /** Why no host may begin now, in one line; undefined when some may. */
@@ -41,12 +57,12 @@ function whyNobody(
   all: readonly RolloutHost[],
   now: Present,
 ): string | undefined {
-  const failures = rollout.state === 'running' ? newFailuresOf(state, rollout) : [];
-  if (failures.length > 0) return `${listed(failures.map((one) => one.host))} failed`;
+  const wrong = whatIsWrong(state, rollout, all);
+  if (wrong !== undefined) return wrong;
   const taken = all.filter(isTaken);
-  const soaking = all.filter(({ hostId }) => now.soaking.has(hostId));
+  const soaking = onProbation(all, now);
   const away = taken.length + soaking.length;
-  const well = all.filter(({ step }) => step === 'updated' || step === 'tried').length - soaking.length;
+  const well = all.filter((one) => (one.step === 'updated' || one.step === 'tried') && !soaking.includes(one)).length;
   const { canary, maxUnavailable } = rollout.spec;
   // While canaries are under way or soaking, no other host begins.
   const areCanaries = rollout.state === 'running' && away + well >= canary && well < canary;
@@ -59,7 +75,30 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
   const locked = whyNoSlot(state, rollout, host.name);
   if (locked !== undefined) return locked;
   if (!host.reachable || now.lost.includes(host.id)) return `${host.name} is unreachable`;
-  return whyNeeded(state, host, now.lost);
+  const one = hostOf(state, rollout, host.id);
+  // With a drain, the sets are asked for each move, and again before the reboot.
+  const hold = one !== undefined && rollout.spec.drainSeconds === 0 ? rebootHold(state, one, host) : undefined;
+  return whyNeeded(state, host, now.lost) ?? whyOnlyVoter(state, host) ?? hold?.message;
+}
+
+/** Why a host that is draining may not switch yet, in one line; undefined when it may. */
+export function whyNotSwitch(
+  state: ClusterState,
+  rollout: Rollout,
+  one: RolloutHost,
+  host: Host,
+  lost: readonly number[],
+): string | undefined {
+  if (!inForce(state, 6)) return whyNeeded(state, host, lost);
+  if (rollout.state === 'paused') return 'the rollout is paused';
+  const wrong = whatIsWrong(state, rollout, hostsOf(state, rollout));
+  if (wrong !== undefined) return wrong;
+  const { drain, name } = host;
+  if (drain === undefined)
+    return `somebody has ended the drain of ${name}: pause and resume the rollout to start it again`;
+  if (drain.outcome === undefined)
+    return `${name} is draining${drain.message === undefined ? '' : `, and ${drain.message}`}`;
+  return whyNeeded(state, host, lost) ?? whyOnlyVoter(state, host) ?? rebootHold(state, one, host)?.message;
 }
 
 /** Why `host` has to wait for its turn, in one line; undefined when it may begin. */
@@ -69,14 +108,14 @@ export function whyNotYet(state: ClusterState, rollout: Rollout, host: Host, now
 
 /**
  * The next host whose turn it is, or why none begins. The leader goes last, because each change of leaders costs a moment
- * without writes.
+ * without writes. `held`: the hosts that could begin, if it were not for a reason of their own.
  */
 export function nextTurn(
   state: ClusterState,
   rollout: Rollout,
   leaderId: number,
   now: Present,
-): { readonly hostId: number } | { readonly why: string } {
+): { readonly hostId: number } | { readonly why: string; readonly held?: readonly RolloutHost[] } {
   const all = hostsOf(state, rollout);
   const ready = all.filter(({ step }) => step === 'ready');
   const nobody = whyNobody(state, rollout, all, now);
@@ -92,12 +131,8 @@ export function nextTurn(
     if (reason === undefined) return { hostId: one.hostId };
     why ??= reason;
   }
-  if (why !== undefined) return { why };
-  const away = whoIsAway(
-    state,
-    all.filter(isTaken),
-    all.filter(({ hostId }) => now.soaking.has(hostId)),
-  );
+  if (why !== undefined) return { why, held: inOrder };
+  const away = whoIsAway(state, all.filter(isTaken), onProbation(all, now));
   return { why: away ?? whoBuilds(state, all) };
 }
 

@@ -1,0 +1,130 @@
+/**
+ * What a rollout does about VMs: it sends them back to hosts that have rebooted, and notices when it waits in vain. A
+ * host gets one VM first, and the others when a guest is ready there.
+ */
+import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { misfits } from '../machine/placement/fit.ts';
+import { OVERDUE_MAX, type RolloutControl } from '../machine/rollout/commands.ts';
+import { isRebooting } from '../machine/rollout/guard.ts';
+import { awaitedVms, listedVms, rebootHold, vmsAre } from '../machine/rollout/vms.ts';
+import { isServing, setHold } from '../machine/set/spare.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { DRAIN_PARALLEL } from '../model/drain.ts';
+import type { Host } from '../model/host.ts';
+import type { Rollout } from '../model/rollout.ts';
+import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout-host.ts';
+import type { Vm } from '../model/vm.ts';
+import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
+
+/** Times on the leader's monotonic clock. Each lasts for as long as every pass asks for it. */
+export interface Timers {
+  /** Time in ms since the first of the passes that asked for `key`. */
+  elapsedMs(key: string): number;
+  /** Whether the last pass asked for `key`. */
+  runs(key: string): boolean;
+}
+
+function byName(a: Vm, b: Vm): number {
+  return a.name < b.name ? -1 : 1;
+}
+
+function hasGuest(state: ClusterState, hostId: number): boolean {
+  return [...state.vmsOnHost(hostId)].some((vm) => isServing(state, vm));
+}
+
+function advice({ name, state }: Rollout, resumed: string): string {
+  if (state !== 'running') return '';
+  return `: \`n3xctl rollout resume ${name}\` ${resumed}, \`n3xctl rollout abort ${name} --rollback\` goes back`;
+}
+
+function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Timers): boolean {
+  // A reboot, and a move between hosts that are heard, have time limits of their own.
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host !== undefined && (isRebooting(state, host.id) || (vm.moving !== undefined && host.reachable))) return false;
+  const key = `${name}/${vm.uid}/${vm.assignment?.epoch}`;
+  const limitMs = vm.spec.readyTimeoutSeconds * 1000;
+  if (timers.elapsedMs(key) > limitMs + spec.timeoutSeconds * 1000) return true;
+  const isBuilt = vm.status.phase !== 'building' || timers.runs(`${key}/built`);
+  return isBuilt && timers.elapsedMs(`${key}/built`) > limitMs;
+}
+
+/** The step for VMs that are not ready in time, or that an updated host without a guest could not build. */
+export function overdueVms(
+  state: ClusterState,
+  rollout: Rollout,
+  all: readonly RolloutHost[],
+  timers: Timers,
+): RolloutControl | undefined {
+  const overdue = (vms: readonly Vm[], what: string): RolloutControl => ({
+    ...{ type: 'overdue', vms: vms.slice(0, OVERDUE_MAX).map(({ name }) => name) },
+    message: `${what.slice(0, 700)}${advice(rollout, 'accepts that')}`,
+  });
+  const late = awaitedVms(state, rollout, all).filter((vm) => isLate(state, rollout, vm, timers));
+  if (late.length > 0) return overdue(late, `${vmsAre(state, late)} not ready again in time`);
+  for (const one of all) {
+    if (one.vms === undefined || !hasNewSystem(one) || hasGuest(state, one.hostId)) continue;
+    const isSent = ({ name }: Vm) => one.vms?.some((entry) => entry.name === name && entry.sent === true);
+    const vm = listedVms(state, one).find((vm) => vm.moveFailure?.hostId === one.hostId && isSent(vm));
+    if (vm !== undefined) return overdue([vm], `VM ${vm.name} did not move: ${vm.moveFailure?.message}`);
+  }
+  return undefined;
+}
+
+/** The step for a host whose reboot a set has held up for the ready timeout of its VMs, with no end in sight. */
+export function overdueReboot(
+  state: ClusterState,
+  rollout: Rollout,
+  one: RolloutHost,
+  timers: Timers,
+): RolloutControl | undefined {
+  const host = state.host(one.hostId);
+  const hold = host === undefined || one.mayStop === true ? undefined : rebootHold(state, one, host);
+  const key = `${rollout.name}/${one.hostId}/held`;
+  // A member that crashes again and again is on its way most of the time.
+  if (hold === undefined || !(hold.isStuck || timers.runs(key))) return undefined;
+  const member = [...state.vmsOnHost(one.hostId)].find(({ memberOf }) => memberOf?.set === hold.set);
+  if (timers.elapsedMs(key) <= (member?.spec.readyTimeoutSeconds ?? 0) * 1000) return undefined;
+  const message = `${one.host} cannot reboot, because ${hold.message}${advice(rollout, 'reboots it anyway')}`;
+  return { type: 'overdue', vms: [], hostId: one.hostId, message: message.slice(0, 1024) };
+}
+
+/** VMs that could prove a new system: those of its host, or else of hosts that will have to give them up anyway. */
+function firstGuests(state: ClusterState, all: readonly RolloutHost[], one: RolloutHost, own: readonly Vm[]): Vm[] {
+  const open = all.filter((other) => !isThrough(other));
+  const isProven = all.some((other) => hasNewSystem(other) && other.way === 'reboot' && hasGuest(state, other.hostId));
+  if (!hasNewSystem(one) || isProven || open.length === 0) return [];
+  if (one.vms?.some(({ sent }) => sent === true)) return [...own];
+  const next = open.filter(({ step, way }) => step === 'building' || (step === 'ready' && way === 'reboot'));
+  return [...own, ...next.flatMap(({ hostId }) => [...state.vmsOnHost(hostId)].sort(byName))];
+}
+
+/** The next VM for a host whose turn is over. `wait`: more may follow. `done`: all is as it will stay. */
+export function nextReturn(
+  state: ClusterState,
+  rollout: Rollout,
+  all: readonly RolloutHost[],
+  one: RolloutHost,
+  host: Host | undefined,
+): RolloutControl | 'wait' | 'done' {
+  const listed = listedVms(state, one);
+  const awaited = awaitedVms(state, rollout, [one]);
+  const busy = new Set([...awaited, ...listed.filter(({ moving }) => moving !== undefined)]).size;
+  const rest = busy > 0 ? 'wait' : 'done';
+  if (host === undefined || one.ill === true || isRebooting(state, host.id)) return rest;
+  const isProven = hasGuest(state, host.id);
+  if (busy >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
+  const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
+  const own = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
+  const better = own.filter((vm) => mayMove(state, vm) && isBetterOn(state, vm, host));
+  let waits = false;
+  for (const vm of [...better, ...(isProven ? [] : firstGuests(state, all, one, own))]) {
+    const { name, uid, assignment } = vm;
+    if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
+    if (staysPut(vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
+    if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
+    const hold = setHold(state, [vm]);
+    if (hold === undefined) return { type: 'send', hostId: host.id, name, uid, epoch: assignment.epoch };
+    waits ||= !hold.isStuck;
+  }
+  return waits ? 'wait' : rest;
+}

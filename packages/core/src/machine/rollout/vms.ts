@@ -1,0 +1,69 @@
+/**
+ * The VMs that a rollout answers for. A host that reboots lists those that were ready on it, from its turn until they
+ * are ready again and have returned. Since command format 6.
+ */
+import type { Host } from '../../model/host.ts';
+import type { Rollout } from '../../model/rollout.ts';
+import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout-host.ts';
+import { isHalted, type Vm } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import { isServing, type SetHold, setHold } from '../set/spare.ts';
+import type { ClusterState } from '../state/state.ts';
+import { hasOtherMembers, hostOf, listed } from './guard.ts';
+
+/** The VMs of a host's list that still exist and should run. */
+export function listedVms(state: ClusterState, { vms = [] }: RolloutHost): Vm[] {
+  return vms.flatMap(({ name, uid }) => {
+    const vm = state.vm(name);
+    return vm?.uid === uid && !vm.deleting && vm.power === 'running' ? vm : [];
+  });
+}
+
+/** The list of a host that drains or switches now. It may be empty, because a canary can get a guest from elsewhere. */
+export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<RolloutHost, 'vms'> {
+  if (!inForce(state, 6) || one.way !== 'reboot' || state.vmCount === 0) return {};
+  const ready = [...state.vmsOnHost(one.hostId)].filter((vm) => isServing(state, vm));
+  const vms = [...new Set([...listedVms(state, one), ...ready])].map(({ name, uid }) => ({ name, uid }));
+  return { vms: vms.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, ROLLOUT_VMS_MAX) };
+}
+
+function isAwaited(state: ClusterState, rollout: Rollout, vm: Vm): boolean {
+  if (isServing(state, vm)) return false;
+  const there = hostOf(state, rollout, vm.assignment?.hostId ?? 0);
+  // It may need the way back of its host to get ready.
+  if (there?.back === true && (there.step === 'ready' || there.step === 'draining')) return false;
+  // A guest that has ended on the previous system says nothing about the new one.
+  return !isHalted(vm) || (there !== undefined && hasNewSystem(there));
+}
+
+/** The VMs of these hosts that are not ready again. */
+export function awaitedVms(state: ClusterState, rollout: Rollout, hosts: readonly RolloutHost[]): Vm[] {
+  return [...new Set(hosts.flatMap((one) => listedVms(state, one)))].filter((vm) => isAwaited(state, rollout, vm));
+}
+
+/** VMs with their hosts, as the subject of a sentence: `VM web on n2 is`. */
+export function vmsAre(state: ClusterState, vms: readonly Vm[]): string {
+  const names = vms.map(({ name, assignment }) => {
+    const host = state.host(assignment?.hostId ?? 0);
+    return host === undefined ? `${name} without a host` : `${name} on ${host.name}`;
+  });
+  return vms.length === 1 ? `VM ${listed(names)} is` : `VMs ${listed(names)} are`;
+}
+
+/** Which VMs the rollout waits for, in one line; undefined when all are ready. */
+export function whoIsNotReady(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[]): string | undefined {
+  const vms = awaitedVms(state, rollout, all);
+  return vms.length === 0 ? undefined : `${vmsAre(state, vms)} not ready again`.slice(0, 1024);
+}
+
+/** Whether the host's turn is over, and its VMs may still return. */
+export function isSettling(one: RolloutHost): boolean {
+  return one.vms !== undefined && isThrough(one);
+}
+
+/** Why the host may not reboot with the VMs that it has now; undefined when it may. */
+export function rebootHold(state: ClusterState, one: RolloutHost, host: Host): SetHold | undefined {
+  if (one.way !== 'reboot' || !hasOtherMembers(state, host)) return undefined;
+  const hold = setHold(state, [...state.vmsOnHost(host.id)]);
+  return one.mayStop === true && hold?.improves === false ? undefined : hold;
+}

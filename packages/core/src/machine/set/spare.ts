@@ -1,0 +1,96 @@
+/**
+ * Decides whether sets can spare members for planned work: a drain, a rebalancing, or the reboot of a rollout. The
+ * controllers ask before they propose, `apply` asks again, and users see the same reasons.
+ */
+import { firstFew } from '../../base/first-few.ts';
+import type { MoveCause } from '../../model/move.ts';
+import type { Vm, VmPhase } from '../../model/vm.ts';
+import { isMember, memberName, type VmSet } from '../../model/vm-set.ts';
+import { inForce } from '../in-force.ts';
+import { isRebooting } from '../rollout/guard.ts';
+import type { ClusterState } from '../state/state.ts';
+import { effectivePhase } from '../vm/effective.ts';
+import { isAvailable } from './progress.ts';
+
+/** Why a set cannot spare members now. */
+export interface SetHold {
+  readonly set: string;
+  /** One line that names the set, and the members that it lacks. */
+  readonly message: string;
+  /** Whether a member that it lacks is on its way to being ready. */
+  readonly improves: boolean;
+  /** Whether it could not spare them even if all those got ready. */
+  readonly isStuck: boolean;
+}
+
+/** Phases that end without anybody's help. */
+const PASSING: ReadonlySet<VmPhase> = new Set<VmPhase>(['building', 'starting', 'running', 'stopping']);
+
+/** Whether moves for this cause keep the limits of sets. A migration or an evacuation is a user's order to move now. */
+export function sparesSets(cause: MoveCause): boolean {
+  return cause === 'drain' || cause === 'rebalance';
+}
+
+/** Whether the guest is ready, and its host is not about to reboot. */
+export function isServing(state: ClusterState, vm: Vm): boolean {
+  return isAvailable(state, vm) && !isRebooting(state, vm.assignment?.hostId ?? 0);
+}
+
+function isOnItsWay(state: ClusterState, vm: Vm | undefined): boolean {
+  if (vm === undefined || vm.power !== 'running' || vm.assignment === null) return false;
+  const { hostId } = vm.assignment;
+  const phase = effectivePhase(vm, state.host(hostId));
+  if (isRebooting(state, hostId) || (vm.moving !== undefined && phase !== 'lost')) return true;
+  return PASSING.has(phase) && vm.revision?.state !== 'failed';
+}
+
+/** The set that counts on a VM. */
+function setOf(state: ClusterState, vm: Vm): VmSet | undefined {
+  const set = vm.memberOf === undefined ? undefined : state.table('vmset').get(vm.memberOf.set);
+  return set !== undefined && !set.deleting && isMember(set, vm) && vm.memberOf.ordinal < set.replicas
+    ? set
+    : undefined;
+}
+
+function holdOf(state: ClusterState, set: VmSet, going: readonly string[], isDue: (vm: Vm) => boolean) {
+  const lacking: string[] = [];
+  let coming = 0;
+  for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
+    const name = memberName(set.name, ordinal);
+    const found = state.vm(name);
+    const vm = isMember(set, found) ? found : undefined;
+    if (going.includes(name) || (vm !== undefined && isServing(state, vm) && !isDue(vm))) continue;
+    lacking.push(name);
+    if (isOnItsWay(state, vm)) coming += 1;
+  }
+  const beyond = going.length + lacking.length - set.maxUnavailable;
+  if (beyond <= 0) return undefined;
+  const why =
+    going.length > set.maxUnavailable
+      ? `${firstFew(going, 3)} would stop together`
+      : `${firstFew(lacking, 3)} ${lacking.length === 1 ? 'is' : 'are'} moving or not ready`;
+  const limit = `${set.maxUnavailable} ${set.maxUnavailable === 1 ? 'VM' : 'VMs'}`;
+  const message = `set ${set.name} may have ${limit} unavailable, and ${why}`;
+  return { set: set.name, message, improves: coming > 0, isStuck: beyond > coming };
+}
+
+/**
+ * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop. `isDue`:
+ * whether another member counts as unavailable although it is ready, by default because its move has begun.
+ */
+export function setHold(
+  state: ClusterState,
+  vms: readonly Vm[],
+  isDue: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
+): SetHold | undefined {
+  if (!inForce(state, 6)) return undefined;
+  const going = new Map<VmSet, string[]>();
+  for (const vm of vms) {
+    const set = setOf(state, vm);
+    if (set !== undefined && isServing(state, vm)) going.set(set, [...(going.get(set) ?? []), vm.name]);
+  }
+  // The text is stored, so it must not depend on the order of an index.
+  const sets = [...going].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
+  const holds = sets.flatMap(([set, names]) => holdOf(state, set, names.sort(), isDue) ?? []);
+  return holds.find(({ isStuck }) => isStuck) ?? holds[0];
+}

@@ -1,0 +1,209 @@
+/**
+ * L2 for drains, rebalancing and rollouts: they keep the limit of each set, wait for the VMs that they have taken down,
+ * hold while they are paused, and leave the cluster a voter. The code follows the promises, not `apply`.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isLeaving, moveOf } from '@n3x/core/model/move';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { type Rollout, shareOf } from '@n3x/core/model/rollout';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { isHalted, type Vm } from '@n3x/core/model/vm';
+import { Violation } from '../world/observer.ts';
+import { whyNeedNotStay } from './room.ts';
+import { serves } from './sets.ts';
+
+/** Names of the rules. */
+export const SET_SPARED = 'L2 set-spared';
+export const ROLLOUT_WAITS = 'L2 rollout-waits';
+export const PAUSE_HOLDS = 'L2 pause-holds';
+export const VMS_RETURN = 'L2 vms-return';
+export const VOTE_FIRST = 'L2 vote-first';
+
+/** The first command format with these rules. */
+const SINCE_FORMAT = 6;
+
+function isUp(state: ClusterState, vm: Vm | undefined): vm is Vm {
+  return vm !== undefined && serves(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId ?? 0)?.reachable === true;
+}
+
+/** The places of the VM's set, with their members. Empty for a VM that no set needs. */
+function placesOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
+  const set = state.table('vmset').get(memberOf?.set ?? '');
+  if (set === undefined || set.deleting || set.uid !== memberOf?.uid || memberOf.ordinal >= set.replicas) return [];
+  return Array.from({ length: set.replicas }, (_, ordinal) => state.vm(`${set.name}-${ordinal}`));
+}
+
+/** Whether another member of the VM's set is not ready. */
+export function lacksOthers(state: ClusterState, vm: Vm): boolean {
+  return placesOf(state, vm).some((other) => other?.name !== vm.name && !isUp(state, other));
+}
+
+/** What one rollout has done to VMs. */
+interface Doings {
+  state: Rollout['state'];
+  /** Whether it has paused itself, so that a user has decided since. */
+  hasAsked: boolean;
+  /** VMs that were ready when their host began to drain, with that host. */
+  readonly homes: Map<string, number>;
+  /** Indexes of the moves by which it sends VMs to updated hosts. */
+  readonly sent: Set<number>;
+  /** VMs that it has moved or stopped, and that have not been ready since. */
+  readonly down: Set<string>;
+  /** Updated hosts that could have had one of their VMs back at any time since. */
+  readonly owed: Set<number>;
+}
+
+/** Follows moves and rollouts in the log. */
+export class UpkeepRules {
+  readonly #vms = new Map<string, Vm>();
+  readonly #steps = new Map<string, RolloutHost['step']>();
+  readonly #rollouts = new Map<string, Doings>();
+  /** Hosts that reboot for a rollout. */
+  readonly #rebooting = new Set<number>();
+
+  /** Processes the changes of one entry. `isLeaders`: a rollout's controller has proposed it. Throws `Violation`. */
+  applied(changes: readonly ObjectChange[], state: ClusterState, isLeaders: boolean): void {
+    if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
+    for (const { kind, name, object } of changes) {
+      if (object?.kind === 'rollout') this.#rollout(state, object, isLeaders);
+      if (object?.kind === 'vm') this.#vm(state, object, isLeaders);
+      else if (kind === 'vm') this.#vms.delete(name);
+    }
+    for (const { object } of changes) if (object?.kind === 'rollouthost') this.#host(state, object);
+    for (const [name, doings] of this.#rollouts) {
+      for (const vmName of doings.down) {
+        const vm = state.vm(vmName);
+        if (vm === undefined || vm.deleting || vm.power === 'stopped' || isHalted(vm) || this.#works(state, vm))
+          doings.down.delete(vmName);
+      }
+      for (const hostId of doings.owed) if (!this.#isOwed(state, name, doings, hostId)) doings.owed.delete(hostId);
+    }
+  }
+
+  #works(state: ClusterState, vm: Vm | undefined): boolean {
+    return isUp(state, vm) && !this.#rebooting.has(vm.assignment?.hostId ?? 0);
+  }
+
+  #rollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {
+    const doings = this.#rollouts.get(name) ?? {
+      ...{ state: now, hasAsked: false },
+      ...{ homes: new Map(), sent: new Set(), down: new Set(), owed: new Set() },
+    };
+    if (now === 'done') this.#needRest(state, name, doings, `${name} is done`, true);
+    if (now === 'paused' && doings.state !== now && isLeaders) {
+      doings.hasAsked = true;
+      for (const part of [doings.homes, doings.sent, doings.down, doings.owed]) part.clear();
+    }
+    doings.state = now;
+    if (now === 'done' || now === 'aborted') this.#rollouts.delete(name);
+    else this.#rollouts.set(name, doings);
+  }
+
+  #vm(state: ClusterState, vm: Vm, isLeaders: boolean): void {
+    const before = this.#vms.get(vm.name);
+    this.#vms.set(vm.name, vm);
+    const move = moveOf(vm);
+    if (vm.deleting || vm.power === 'stopped') for (const { homes } of this.#rollouts.values()) homes.delete(vm.name);
+    if (before === undefined || (move?.cause !== 'drain' && move?.cause !== 'rebalance')) return;
+    const hostId = vm.assignment?.hostId ?? 0;
+    const isNew = moveOf(before)?.index !== move.index;
+    const leaves = isLeaving(vm) && !isLeaving(before);
+    for (const [name, doings] of this.#rollouts) {
+      const source = state.table('rollouthost').get(`${name}.${hostId}`);
+      const isDrained = move.cause === 'drain' && source?.step === 'draining';
+      if (isDrained && source.drained === true && doings.state === 'paused' && isNew) {
+        throw new Violation(PAUSE_HOLDS, `${vm.name} is moved off ${source.host}, although ${name} is paused`);
+      }
+      const target = state.table('rollouthost').get(`${name}.${move.targetId}`);
+      if (isNew && isLeaders && target !== undefined && doings.state === 'running') {
+        doings.sent.add(move.index);
+        doings.owed.delete(target.hostId);
+      }
+      const isItsMove = isDrained ? doings.homes.get(vm.name) === hostId : doings.sent.has(move.index);
+      if (leaves && isItsMove) doings.down.add(vm.name);
+    }
+    if (leaves && this.#works(state, before)) this.#needSpare(state, vm, `a ${move.cause} stops ${vm.name}`);
+  }
+
+  #needSpare(state: ClusterState, vm: Vm, what: string): void {
+    const set = state.table('vmset').get(vm.memberOf?.set ?? '');
+    const down = placesOf(state, vm).filter((member) => !this.#works(state, member)).length;
+    if (set === undefined || down <= set.maxUnavailable) return;
+    throw new Violation(
+      SET_SPARED,
+      `${what}, so that ${down} of ${set.replicas} VMs in set ${set.name} are down; the limit is ${set.maxUnavailable}`,
+    );
+  }
+
+  #host(state: ClusterState, one: RolloutHost): void {
+    const { rollout: name, hostId, host, step, way } = one;
+    const before = this.#steps.get(`${name}.${hostId}`);
+    this.#steps.set(`${name}.${hostId}`, step);
+    const doings = this.#rollouts.get(name);
+    if (before === step) return;
+    if (!isTaken(one) && (before === 'switching' || before === 'keeping')) this.#rebooting.delete(hostId);
+    if (doings === undefined) return;
+    if (step === 'updated' && one.back !== true) doings.owed.add(hostId);
+    if (step !== 'draining' && step !== 'switching') return;
+    if (doings.state === 'paused') throw new Violation(PAUSE_HOLDS, `${host} is ${step}, although ${name} is paused`);
+    this.#needRest(state, name, doings, `${host} is ${step} for ${name}`, before === 'ready');
+    this.#needVoter(state, one);
+    if (way !== 'reboot') return;
+    const ready = [...state.vmsOnHost(hostId)].filter((vm) => isUp(state, vm));
+    for (const vm of ready) doings.homes.set(vm.name, hostId);
+    if (step === 'draining') return;
+    this.#rebooting.add(hostId);
+    // A user has accepted it, the rollout cannot ask while it goes back, or there is no other host.
+    const isAllowed = doings.hasAsked || doings.state === 'returning' || membersOf(state).length === 1;
+    for (const vm of ready) {
+      doings.down.add(vm.name);
+      if (!isAllowed) this.#needSpare(state, vm, `${host} reboots with ${vm.name}`);
+    }
+  }
+
+  /** No VM is down through the rollout. `isNext`: it is done with its earlier hosts, so their VMs have returned. */
+  #needRest(state: ClusterState, name: string, doings: Doings, what: string, isNext: boolean): void {
+    if (doings.state !== 'running') return;
+    if (doings.down.size > 0) {
+      throw new Violation(ROLLOUT_WAITS, `${what}, although ${[...doings.down].join(', ')} is not ready again`);
+    }
+    const rollout = state.table('rollout').get(name);
+    const [owed] = doings.owed;
+    if (owed === undefined || rollout === undefined || !isNext) return;
+    if (rollout.state !== 'done' && shareOf(rollout.spec.maxUnavailable, rollout.hosts.length) > 1) return;
+    throw new Violation(VMS_RETURN, `${what}, although no VM has returned to ${state.host(owed)?.name}`);
+  }
+
+  #needVoter(state: ClusterState, { hostId, host, rollout }: RolloutHost): void {
+    const others = membersOf(state).filter(({ id }) => id !== hostId);
+    if (state.host(hostId)?.membership !== 'voter' || others.length === 0) return;
+    if ([...state.hosts()].some(({ id, membership }) => id !== hostId && ['voter', 'leaving'].includes(membership)))
+      return;
+    throw new Violation(VOTE_FIRST, `${rollout} takes ${host}, the only voter of ${others.length + 1} hosts`);
+  }
+
+  /** Whether a VM that has left the host could return now, and would be its first guest or get back its spread. */
+  #isOwed(state: ClusterState, name: string, { homes }: Doings, hostId: number): boolean {
+    const host = state.host(hostId);
+    const one = state.table('rollouthost').get(`${name}.${hostId}`);
+    if (host?.reachable !== true || one?.step !== 'updated' || one.ill === true) return false;
+    const here = [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)];
+    if (here.some((vm) => !isUp(state, vm) || vm.moving !== undefined)) return false;
+    const parts = [...state.table('rollouthost').all()].filter(({ rollout }) => rollout === name);
+    const isFirst = one.from !== one.to && parts.filter(({ step }) => step === 'updated').length === 1;
+    const needsProof = isFirst && here.length === 0 && parts.some(({ step }) => step === 'ready');
+    return [...homes].some(([vmName, home]) => {
+      const vm = state.vm(vmName);
+      if (home !== hostId || vm === undefined || vm.moving !== undefined || !this.#works(state, vm)) return false;
+      const places = placesOf(state, vm);
+      if (places.some((other) => other?.moving !== undefined || !this.#works(state, other))) return false;
+      const on = (id: number | undefined) => places.filter((other) => other?.assignment?.hostId === id).length;
+      const isCrowded = on(vm.assignment?.hostId) > 1 && on(hostId) === 0;
+      return (needsProof || isCrowded) && whyNeedNotStay(state, vm, [host]) !== undefined;
+    });
+  }
+}
+
+function membersOf(state: ClusterState) {
+  return [...state.hosts()].filter(({ membership }) => membership !== 'leaving' && membership !== 'lost');
+}

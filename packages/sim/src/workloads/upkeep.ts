@@ -1,0 +1,70 @@
+/** Users who keep sets of VMs, and meanwhile drain, rebalance and reboot the hosts. Some new systems run no guest. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isFinished, type Rollout } from '@n3x/core/model/rollout';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { planRebalance } from '@n3x/core/scheduler/rebalance';
+import type { Trace } from '../trace/trace.ts';
+import { KERNELS } from '../world/simulated-system.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+
+const SETS = ['web', 'db'] as const;
+const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, readyTimeoutSeconds: 8 });
+
+/** The users who maintain the hosts. */
+export function maintainers(world: World, random: Random, trace: Trace): Asker<Command> {
+  return new Asker(world, random, trace, {
+    ...{ name: 'maintainer', pauseMs: 1_500 },
+    choose: (state, _through, pick) => {
+      const missing = SETS.filter((name) => state.table('vmset').get(name) === undefined);
+      if (missing.length > 0) return missing.map((name) => newSet(name, random));
+      const open = [...state.table('rollout').all()].find((rollout) => !isFinished(rollout));
+      return open === undefined ? begin(state, pick, random) : steer(state, open, random);
+    },
+    text: (command) => `asks for ${command.type}${command.type === 'rolloutSet' ? ` ${command.action}` : ''}`,
+  });
+}
+
+function newSet(name: string, random: Random): Command {
+  const limits = { replicas: 2 + random.below(4), maxUnavailable: name === 'web' ? 1 : 1 + random.below(2) };
+  return { type: 'vmSetCreate', name, uid: name, template, ...limits, onFailure: 'pause' };
+}
+
+/** Work on the hosts while no rollout runs. */
+function begin(state: ClusterState, pick: Pick, random: Random): Command[] {
+  const hosts = [...state.hosts()];
+  const drained = hosts.find(({ drain }) => drain !== undefined);
+  if (drained !== undefined) {
+    const isOver = drained.drain?.outcome !== undefined || random.below(8) === 0;
+    return isOver ? [{ type: 'hostUndrain', name: drained.name }] : [];
+  }
+  const kind = random.below(10);
+  if (kind < 2) return [{ type: 'hostDrain', name: pick(hosts)?.name ?? '', mode: 'drain', parallel: 4 }];
+  if (kind < 5) {
+    const moves = planRebalance(state, 8).moves.map(({ from: _from, to: _to, gain: _gain, ...move }) => move);
+    return moves.length === 0 ? [] : [{ type: 'clusterRebalance', moves }];
+  }
+  const kernel = random.below(3) === 0 ? KERNELS.noGuests : KERNELS.good;
+  return [
+    {
+      ...{ type: 'rolloutCreate', plan: false },
+      spec: {
+        ...{ action: 'switch', flake: `sim:${kernel}${random.below(100)}`, checks: [], offline: 'skip' },
+        ...{ canary: random.below(2), maxUnavailable: random.below(4) === 0 ? 2 : 1, soakSeconds: random.below(3) },
+        ...{ timeoutSeconds: 30, drainSeconds: pick([0, 4, 30, 30, 30]) ?? 0 },
+      },
+    },
+  ];
+}
+
+function steer(state: ClusterState, { name, state: now }: Rollout, random: Random): Command[] {
+  if (now === 'paused' && random.below(3) === 0) {
+    return [
+      { type: 'rolloutSet', name, ...(random.below(3) === 0 ? { action: 'abort', back: true } : { action: 'resume' }) },
+    ];
+  }
+  const drains = [...state.hosts()].some(({ drain }) => drain !== undefined);
+  return now === 'running' && drains && random.below(8) === 0 ? [{ type: 'rolloutSet', name, action: 'pause' }] : [];
+}
