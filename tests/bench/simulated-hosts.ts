@@ -67,6 +67,7 @@ export class SimulatedHosts {
         driver: {
           perform: () => undefined,
           cancel: () => undefined,
+          thaw: () => undefined,
           watch: () => undefined,
           keepSources: () => undefined,
         },

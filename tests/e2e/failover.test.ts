@@ -2,7 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-import { processOf } from './processes.ts';
+import { isFrozen, processOf } from './processes.ts';
 
 const MOVED_MS = 120_000;
 
@@ -59,7 +59,7 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   await n3.kill('SIGKILL');
   const moved = await runningOn('web', [n1, n2]);
   t.not(moved, web);
-  t.equal(await processOf(web), undefined, 'the switch has ended it on its lost host');
+  t.ok(await isFrozen(web), 'the switch has frozen it on its lost host');
   t.ok(await processOf(db), 'what stays runs on there');
   t.match(await show('db'), { hostName: 'n3', phase: 'lost' });
   const { stdout } = await n1.ctl(['events', '--kind', 'vm', '--lines', '50']);
@@ -78,7 +78,7 @@ await t.test('the host comes back: it keeps what stayed, and nothing of what mov
   t.match(await show('web'), { phase: 'running', failover: 'restart' });
 });
 
-await t.test('fenced VMs of a host end even if its daemon hangs', async (t) => {
+await t.test('fenced VMs of a host are frozen even if its daemon hangs', async (t) => {
   const home = (await show('web')).hostName;
   const [from, other] = [n1, n2, n3].flatMap((host) => (host.name === home ? [host] : []));
   if (from === undefined || other !== undefined) throw new Error(`web is on ${home}`);
@@ -90,11 +90,12 @@ await t.test('fenced VMs of a host end even if its daemon hangs', async (t) => {
       const seen = await asked.json<VmSeen>(['vm', 'show', 'web']);
       return seen.phase === 'running' && seen.hostName !== home;
     });
-    t.equal(await processOf(pid), undefined, 'it was ended although its daemon is stopped');
+    t.ok(await isFrozen(pid), 'it was frozen although its daemon is stopped');
   } finally {
     await from.kill('SIGCONT');
   }
   await until('nothing of it is left there', 60_000, async () => !(await readdir(from.stateDirectory)).includes('web'));
+  t.equal(await processOf(pid), undefined, 'and ended once its host knew that another one has it');
 });
 
 await t.test('what cannot be is refused in one line', async (t) => {

@@ -1,8 +1,8 @@
-/** The dead-man's switch with real daemons and a real guest: a fenced VM ends with its host's lease and leaves nothing behind. */
+/** The dead-man's switch with real daemons and a real guest: a fenced VM is frozen with its host's lease, and goes on or leaves nothing behind. */
 import { readdir } from 'node:fs/promises';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-import { processOf } from './processes.ts';
+import { isFrozen, processOf } from './processes.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
@@ -49,7 +49,7 @@ await t.test('a daemon that hangs loses its VM to another host, and comes back t
   t.equal(made.code, 0, made.stderr);
   const first = await running(n1);
   await first.host.kill('SIGSTOP');
-  await until('its process is gone', LEASE_MS, async () => (await processOf(first.pid)) === undefined);
+  await until('its process is frozen', LEASE_MS, () => isFrozen(first.pid));
   const asked = hosts.find((host) => host !== first.host) ?? n1;
   const second = await running(asked, first.host.name);
   await first.host.kill('SIGCONT');
@@ -58,6 +58,7 @@ await t.test('a daemon that hangs loses its VM to another host, and comes back t
     // The default pool, the cluster's sources, and the runners that it holds as a standby host.
     return left.every((entry) => ['.volumes', '.sources', '.standby'].includes(entry));
   });
+  t.equal(await processOf(first.pid), undefined);
   await until('it says why', LEASE_MS, async () => /fence\.fired/.test(await first.host.log()));
   t.match((await asked.ctl(['host', 'orphans'], { timeoutMs: 60_000 })).stdout, /^no leftovers/);
   t.equal((await running(asked)).pid, second.pid, 'and the other one was not disturbed');
@@ -82,7 +83,7 @@ await t.test('what is not fenced runs on when its daemon is killed, and is found
 });
 
 await t.test(
-  'a VM that ended with its host’s lease says so and starts again; a VM that was killed does not',
+  'a VM that was frozen with its host’s lease says so and goes on; a VM that was killed does not',
   async (t) => {
     // Whoever leads after a loss of the quorum waits for all leases: the host of the VM is back before that.
     const home = await cluster.leader();
@@ -96,15 +97,15 @@ await t.test(
     const once = () => home.json<VmView & { status: { reason: string } }>(['vm', 'show', 'once']);
     const first = (await once()).status.pid ?? 0;
     for (const host of others) await host.kill('SIGSTOP');
-    await until('its process is gone', LEASE_MS, async () => (await processOf(first)) === undefined);
+    await until('its process is frozen', LEASE_MS, () => isFrozen(first));
     for (const host of others) await host.kill('SIGCONT');
-    const second = await until('it runs again', BOOT_MS, async () => {
-      const { phase, status } = await once();
-      return phase === 'running' && status.pid !== first && status.pid;
+    await until('it goes on', BOOT_MS, async () => !(await isFrozen(first)) && (await once()).phase === 'running');
+    t.equal((await once()).status.pid, first, 'with the same process');
+    await until('it has said so', LEASE_MS, async () => {
+      const { stdout } = await home.ctl(['events', '--kind', 'vm', '--name', 'once', '--lines', '20']);
+      return /Frozen: unhealthy: its host lost its lease/.test(stdout);
     });
-    const { stdout } = await home.ctl(['events', '--kind', 'vm', '--name', 'once', '--lines', '20']);
-    t.match(stdout, /LeaseLost: starting: its host lost its lease/);
-    process.kill(second, 'SIGKILL');
+    process.kill(first, 'SIGKILL');
     await until('it is left at that', LEASE_MS, async () => (await once()).phase === 'failed');
     t.match(await once(), { status: { reason: 'Exited' } });
   },

@@ -38,3 +38,8 @@ export async function processesIn(directory: string): Promise<number[]> {
   }
   return found;
 }
+
+/** Whether a process exists and is stopped, as the dead-man's switch leaves a VM. */
+export async function isFrozen(pid: number): Promise<boolean> {
+  return /\) T /.test(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''));
+}

@@ -2,8 +2,9 @@
  * Three daemons on this machine, with all their connections through a relay, VMs whose guests count, and a watcher. Can
  * apply faults to them, and wait until everything has recovered.
  */
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { readdir, readlink, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { signalProcess } from '@n3x/agent/base/exec';
 import { Cluster, type Host } from '../e2e/cluster.ts';
 import { processesIn } from '../e2e/processes.ts';
@@ -126,8 +127,10 @@ export class Lab {
   /** Restarts the daemon if it has ended, and continues it and its VMs if they are stopped. */
   async restore(host: Host): Promise<void> {
     if (this.#frozen.delete(host)) {
-      // Continue the VMs first, so that the daemon finds their real state.
-      for (const pid of await processesIn(host.stateDirectory)) signalProcess(pid, 'SIGCONT');
+      // Continue the VMs first, so that the daemon finds their real state. A host that wakes up thaws nothing.
+      for (const pid of await processesIn(host.stateDirectory)) {
+        if (!(await isFrozenBySwitch(host, pid))) signalProcess(pid, 'SIGCONT');
+      }
       await host.kill('SIGCONT');
     }
     if (!host.running) host.spawn();
@@ -154,4 +157,12 @@ export class Lab {
     if (!keep) return this.cluster.destroy();
     for (const host of this.cluster.hosts) await this.killHost(host);
   }
+}
+
+/** Whether the dead-man's switch of a host has frozen the VM in whose directory a process runs. */
+async function isFrozenBySwitch(host: Host, pid: number): Promise<boolean> {
+  const vm = basename(await readlink(`/proc/${pid}/cwd`).catch(() => ''));
+  const run = dirname(host.socket);
+  const switches = (await readdir(run)).filter((entry) => entry.startsWith('fence-'));
+  return switches.some((entry) => existsSync(join(run, entry, 'frozen', vm)));
 }

@@ -1,4 +1,4 @@
-/** Finds the QEMU processes of VMs in /proc, independently of n3x. */
+/** Finds the QEMU processes of VMs that execute, in /proc and independently of n3x. A frozen one counts as ended. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Seen } from './watch-report.ts';
@@ -86,11 +86,11 @@ export function inGroup(group: string, stateDirectory: string): Locate {
   };
 }
 
-/** Field 22 of /proc/PID/stat. Undefined for an ended process or a zombie. */
+/** Field 22 of /proc/PID/stat. Undefined for an ended or stopped process, or a zombie. */
 function startOf(stat: string | undefined): string | undefined {
   if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields[0] === 'Z' || fields[0] === 'X' ? undefined : fields[19];
+  return ['Z', 'X', 'T'].includes(fields[0] ?? '') ? undefined : fields[19];
 }
 
 /** Reads facts about a process. Undefined when it has ended or is not ours. */

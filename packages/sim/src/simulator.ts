@@ -6,7 +6,6 @@
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import type { ClusterSettings } from '@n3x/core/model/cluster';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
 import { CONVERGENCE, CONVERGENCE_MS, whyNotConverged } from './checkers/convergence.ts';
@@ -17,11 +16,13 @@ import { GuestReach } from './checkers/guest-reach.ts';
 import { GuestTime } from './checkers/guest-time.ts';
 import { checkLinearizability, LinearizabilityJudge } from './checkers/linearizability.ts';
 import { MembershipRules } from './checkers/membership.ts';
+import { NeedlessEnds } from './checkers/needless-ends.ts';
 import { OthersLeftAlone } from './checkers/others.ts';
 import { checkQueues } from './checkers/queue-bounds.ts';
 import { RestartRules } from './checkers/restarts.ts';
 import { RolloutRules } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
+import { hasSingleFaults, SingleFaults } from './checkers/single-faults.ts';
 import { VmOnce } from './checkers/vm-once.ts';
 import { VolumeData } from './checkers/volume-data.ts';
 import { AimedFaults } from './faults/aims.ts';
@@ -29,6 +30,7 @@ import { type Fault, formatFault, type TimedFault } from './faults/fault.ts';
 import { Nemesis } from './faults/inflict.ts';
 import { drawSchedule } from './faults/random-schedule.ts';
 import { PROFILES } from './profiles/profile.ts';
+import { COMPACTIONS, settingsOf } from './run-settings.ts';
 import type { RunOptions, RunResult } from './run-types.ts';
 import { Trace } from './trace/trace.ts';
 import { AccessClients } from './workloads/access.ts';
@@ -67,23 +69,6 @@ const SECOND_MS = 1_000;
 /** Factor for the latency of disks while a cluster with replicas settles. */
 const RESTING_DISK = 0.01;
 
-/** Log compaction settings. The seed chooses one. */
-const COMPACTIONS: readonly HostLoopOptions[] = [
-  { compactAfterEntries: 10_000, keepEntries: 5_000, lagEntries: 20_000 },
-  { compactAfterEntries: 400, keepEntries: 150, lagEntries: 600 },
-  { compactAfterEntries: 200, keepEntries: 100, lagEntries: 200 },
-];
-
-/** Time after which another host replaces a silent voter. */
-const REPLACE_AFTER_SECONDS = 15;
-/** Lease for a restart of n3xd. Some restarts take longer. */
-const RESTART_LEASE_SECONDS = 10;
-
-/** All hosts vote, or all but one to keep the number odd. */
-function votersOf(hosts: number): ClusterSettings['voters'] {
-  return hosts >= 7 ? 7 : hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
-}
-
 /** Runs one world to its end. Throws only for defects of the simulator itself. */
 export function simulate(options: RunOptions): RunResult {
   return new Run(options).run();
@@ -101,6 +86,8 @@ class Run {
   });
   readonly #checkers = new SafetyCheckers(this.#stateCodec, (changes, proposal) => {
     this.#rollouts.applied(changes);
+    this.#ends.applied(changes);
+    if (proposal !== undefined && changes.length > 0) this.#single?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
     this.#standby?.rules.applied(changes, proposal);
@@ -110,6 +97,8 @@ class Run {
   readonly #judge: LinearizabilityJudge;
   readonly #restarts = new RestartRules(() => this.#state);
   readonly #guestTime = new GuestTime((id) => this.#world.hostById(id));
+  readonly #ends = new NeedlessEnds(() => this.#state);
+  readonly #single: SingleFaults | undefined;
   readonly #fullDisks = new FullDisks();
   readonly #once: VmOnce;
   readonly #volumeData: VolumeData;
@@ -156,6 +145,7 @@ class Run {
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
     this.#standby = options.workload.standby && new StandbyParts(() => this.#world, this.#random.fork('standby'));
+    this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -175,11 +165,7 @@ class Run {
       () => this.#world.hosts,
       () => this.#world.timeline.nowMs,
     );
-    const voters = options.workload.voters ?? votersOf(options.hosts);
-    const cluster = {
-      ...{ voters, replaceAfterSeconds: REPLACE_AFTER_SECONDS },
-      restartLeaseSeconds: RESTART_LEASE_SECONDS,
-    };
+    const cluster = settingsOf(options);
     this.#rules = new MembershipRules({
       nowMs: () => this.#world.timeline.nowMs,
       views: this.#checkers.views,
@@ -200,6 +186,8 @@ class Run {
         this.#checkers,
         this.#rules,
         this.#once,
+        this.#ends,
+        ...(this.#single === undefined ? [] : [this.#single]),
         this.#restarts,
         this.#guestTime,
         this.#volumeData,
@@ -229,6 +217,7 @@ class Run {
     });
     const tell = (fault: Fault): void => {
       this.#faultsSeen++;
+      this.#single?.fault(fault);
       const text = formatFault({ atMs: 0, fault }).slice('at 0s '.length);
       const leader = `leader (${this.#world.leader?.name ?? 'nobody'})`;
       this.#trace.record({ type: 'fault', text: text.replace(/\bleader\b/, leader) });
@@ -316,7 +305,7 @@ class Run {
       join: () => this.#operators.join(),
     });
     if (workload.casualties === true) casualties.start();
-    const movers = makeMovers(world, this.#random.fork('movers'), this.#trace);
+    const movers = makeMovers(world, this.#random.fork('movers'), this.#trace, workload.graces);
     if (workload.moves === true) movers.start();
     const rollers = makeRollers(world, this.#random.fork('rollers'), this.#trace, workload);
     if (workload.rollouts === true) rollers.start();
@@ -364,6 +353,7 @@ class Run {
     this.#dead = casualties.dead;
     this.#changes = membership.changes;
     this.#aimed.on = false;
+    this.#single?.relent();
     this.#nemesis.relent();
     // Replicas never stop adding entries. With slow links or disks, the hosts would never all have the last one.
     if (workload.data !== undefined) world.network.setProfile(PROFILES['calm']?.links ?? profile.links);
@@ -434,6 +424,7 @@ class Run {
       checkQueues(this.#world, this.#checkers.views, this.#compaction.lagEntries);
       if (this.#state !== undefined) this.#fullDisks.look(this.#world, this.#state);
       this.#data?.failovers.look(this.#world.leader, this.#checkers.views);
+      this.#single?.look();
       this.#judge.judge();
       this.#world.discardGone((id) => this.#state?.host(id) !== undefined);
       this.#options.onSecond?.(timeline.nowMs, this.#world);
@@ -476,6 +467,8 @@ class Run {
         historiesGivenUp: this.#linearizable.gaveUp,
         ...this.#restarts.counts,
         vmsFenced: hosts.reduce((sum, host) => sum + host.driver.fencedEnds, 0),
+        vmsThawed: this.#ends.thaws,
+        ...(this.#single === undefined ? {} : { singleFaults: this.#single.judged }),
         illRestarts: this.#guestTime.restarts,
         goneFromFullDisks: this.#fullDisks.gone,
         vmCopiesAtOnce: this.#once.sightings,

@@ -1,6 +1,7 @@
 /** Replaces n3xd: a process with a dead-man's switch that arms it and starts VMs on command. */
+
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { childEnvironment, execDetached } from '@n3x/agent/base/exec';
 import { exists } from '@n3x/agent/base/files';
 import { readProcess } from '@n3x/agent/base/process-identity';
@@ -10,12 +11,16 @@ import { FormerSwitches } from '@n3x/agent/drivers/fence/former-switches';
 import { HostFence } from '@n3x/agent/drivers/fence/host-fence';
 import { WatchdogProcess } from '@n3x/agent/drivers/fence/watchdog-process';
 import { WatchdogUnit } from '@n3x/agent/drivers/fence/watchdog-unit';
+import { FrozenVms } from '@n3x/agent/drivers/vm/frozen-vms';
 import { changeUnit, restoreUnit } from '@n3x/agent/drivers/vm/supervise/unit-drop-in';
 
 /** Commands to it. */
 export type Order =
   | { readonly type: 'arm'; readonly deadlineMs: number }
   | { readonly type: 'start'; readonly name: string; readonly fenced: boolean }
+  /** Starts a fenced VM with a helper in another session, and lists it for freezing. */
+  | { readonly type: 'startFreezable'; readonly name: string; readonly graceMs: number }
+  | { readonly type: 'thaw'; readonly name: string; readonly untilMs: number }
   /** Takes over what runs, or hands it back. */
   | { readonly type: 'adopt' | 'release'; readonly name: string }
   | { readonly type: 'close'; readonly fencedRun: boolean };
@@ -37,6 +42,8 @@ const log = (level: string, event: string, fields?: object) => {
 };
 await new FormerSwitches(make, { log }).endOthers(directory);
 
+const frozen = new FrozenVms(() => directory);
+const runOf = (name: string) => `${basename(base)}.${name}.`;
 const unitOf = (name: string) => `microvm@${name}.service`;
 
 /** The process of a VM, in the form for the lists. */
@@ -58,8 +65,9 @@ async function release(name: string): Promise<void> {
 }
 
 /** Starts a VM like the supervisors do. */
-async function startProcess(name: string, fenced: boolean): Promise<void> {
-  const argv = ['/bin/sh', '-c', 'sleep 1000 & wait'] as const satisfies [string, ...string[]];
+async function startProcess(name: string, fenced: boolean, helped = false): Promise<void> {
+  const helper = helped ? 'setsid sleep 1000 & echo $! >"$0.new" && mv "$0.new" "$0"; ' : '';
+  const argv = ['/bin/sh', '-c', `${helper}sleep 1000 & wait`, join(base, `${name}-helper.pid`)] as const;
   if (kind === 'systemd') {
     if (fenced) await directory.listUnit(unitOf(name));
     else await directory.unlistUnit(unitOf(name));
@@ -74,7 +82,7 @@ async function startProcess(name: string, fenced: boolean): Promise<void> {
   const gated = fenced ? directory.gated(argv) : argv;
   const child = await execDetached(kind === 'systemd' ? [...told, ...gated] : gated, {
     cwd: '/',
-    env: childEnvironment(fenced && kind === 'direct' ? directory.environment : {}),
+    env: childEnvironment({ ...(fenced && kind === 'direct' ? directory.environment : {}), N3X_RUN_ID: runOf(name) }),
     stdio: [none.fd, none.fd, none.fd],
   });
   if (kind === 'direct') await writeFile(file, String(child.pid));
@@ -90,6 +98,16 @@ process.on('message', (order: Order) => {
         return;
       case 'start':
         await startProcess(order.name, order.fenced);
+        break;
+      case 'startFreezable': {
+        const { name, graceMs } = order;
+        await startProcess(name, true, true);
+        while (!(await exists(join(base, `${name}-helper.pid`)))) await pause(5, NEVER);
+        await directory.keepFreezing(name, { ...(await processOf(name)), id: runOf(name), graceMs });
+        break;
+      }
+      case 'thaw':
+        await frozen.thaw(order.name, { id: runOf(order.name), pid: (await processOf(order.name)).pid }, order.untilMs);
         break;
       case 'adopt':
         await adopt(order.name);

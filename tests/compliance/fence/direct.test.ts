@@ -6,6 +6,7 @@ import { signalGroup, signalProcess } from '@n3x/agent/base/exec';
 import { readProcess } from '@n3x/agent/base/process-identity';
 import t from 'tap';
 import { endedProcesses } from './ended.ts';
+import { frozenProcesses } from './frozen.ts';
 import { memberships } from './memberships.ts';
 import { RealHost } from './real-host.ts';
 import { removedDirectories } from './removed.ts';
@@ -17,6 +18,7 @@ fenceCompliance('watchdog process', () => RealHost.create('direct'));
 removedDirectories('watchdog process', () => RealHost.create('direct'));
 memberships('watchdog process', () => RealHost.create('direct'));
 endedProcesses('watchdog process', () => RealHost.create('direct'));
+frozenProcesses('watchdog process', () => RealHost.create('direct'));
 
 async function makeHost(t: { teardown(work: () => Promise<void>): void }): Promise<RealHost> {
   const host = await RealHost.create('direct');

@@ -56,16 +56,24 @@ export class RealHost implements FenceHost {
   }
 
   async startVm(name: string, fenced: boolean): Promise<void> {
+    await this.order({ type: 'start', name, fenced });
+  }
+
+  /** Gives the daemon an order, and waits until it is done. */
+  async order(order: Order): Promise<void> {
     const answer = this.#expect((said) => said.type === 'done');
-    this.#tell({ type: 'start', name, fenced });
+    this.#tell(order);
     await answer;
+  }
+
+  /** Whether the first process of a VM is stopped. */
+  async isFrozen(name: string): Promise<boolean> {
+    return stateOf(String(await this.pid(name))).state === 'T';
   }
 
   /** Tells the daemon to take over an unfenced running VM, or to hand back a VM that it started. */
   async pass(name: string, how: 'adopt' | 'release'): Promise<void> {
-    const answer = this.#expect((said) => said.type === 'done');
-    this.#tell({ type: how, name });
-    await answer;
+    await this.order({ type: how, name });
   }
 
   async runs(name: string): Promise<boolean> {
@@ -97,14 +105,18 @@ export class RealHost implements FenceHost {
 
   /** Ends the daemon in an orderly way. */
   async close(fencedRun: boolean): Promise<void> {
-    const answer = this.#expect((said) => said.type === 'done');
-    this.#tell({ type: 'close', fencedRun });
-    await answer;
+    await this.order({ type: 'close', fencedRun });
     await this.#end();
   }
 
   async nextDaemon(): Promise<void> {
     await this.close(true);
+    await this.#startDaemon();
+  }
+
+  /** Starts another daemon in the place of one that is lost. */
+  async nextDaemonAfterLoss(): Promise<void> {
+    await this.#end();
     await this.#startDaemon();
   }
 
@@ -121,7 +133,7 @@ export class RealHost implements FenceHost {
 
   async stop(): Promise<void> {
     await this.#end();
-    for (const name of ['a', 'b', 'bystander', 'late', 'taken', 'released']) {
+    for (const name of ['a', 'a-helper', 'b', 'b-helper', 'bystander', 'late', 'taken', 'released']) {
       const pid = await this.pid(name).catch(() => 0);
       if (await this.runs(name)) signalGroup(pid, 'SIGKILL');
     }

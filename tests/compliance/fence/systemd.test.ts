@@ -1,8 +1,10 @@
 /** The systemd service, with scripts in the place of systemd. */
+
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { endedProcesses } from './ended.ts';
+import { frozenProcesses } from './frozen.ts';
 import { memberships } from './memberships.ts';
 import { RealHost } from './real-host.ts';
 import { removedDirectories } from './removed.ts';
@@ -15,6 +17,7 @@ fenceCompliance('systemd service', () => RealHost.create('systemd', prepare));
 removedDirectories('systemd service', () => RealHost.create('systemd', prepare));
 memberships('systemd service', () => RealHost.create('systemd', prepare));
 endedProcesses('systemd service', () => RealHost.create('systemd', prepare));
+frozenProcesses('systemd service', () => RealHost.create('systemd', prepare));
 
 async function makeHost(t: { teardown(work: () => Promise<void>): void }): Promise<RealHost> {
   const host = await RealHost.create('systemd', prepare);

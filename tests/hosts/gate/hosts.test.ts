@@ -52,7 +52,16 @@ await t.test('systemctl restart n3xd leaves its process alone', async (t) => {
   t.same(lab.watch.running('web'), [before]);
 });
 
-await t.test('n3xd hangs: its VM ends there before it runs elsewhere', async (t) => {
+await t.test('all cables are out for longer than a lease: the VM goes on with the same process', async (t) => {
+  const [before] = lab.watch.running('web');
+  for (const host of lab.hosts) await host.cable(false);
+  await until('web is frozen', MOVED_MS, async () => lab.watch.running('web').length === 0);
+  for (const host of lab.hosts) await host.cable(true);
+  await until('web goes on', MOVED_MS, async () => lab.watch.running('web').length > 0);
+  t.same(lab.watch.running('web'), [before]);
+});
+
+await t.test('n3xd hangs: its VM is frozen there before it runs elsewhere', async (t) => {
   const host = hostOf('web');
   await host.signalDaemon('SIGSTOP');
   // As each `nixos-rebuild switch` does: the switch must go off with what systemd then reads anew.
@@ -63,7 +72,7 @@ await t.test('n3xd hangs: its VM ends there before it runs elsewhere', async (t)
 });
 
 await t.test(
-  'n3xd is stopped for longer than a restart takes: its VM ends there before it runs elsewhere',
+  'n3xd is stopped for longer than a restart takes: its VM is frozen there before it runs elsewhere',
   async (t) => {
     await n1.must(['n3xctl', 'cluster', 'set', 'restart-lease=0']);
     const host = hostOf('web');

@@ -4,6 +4,7 @@ import type { ObservedVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { Layout } from '../drivers/microvm/layout.ts';
+import { FrozenVms } from '../drivers/vm/frozen-vms.ts';
 import { Observer } from '../drivers/vm/observer.ts';
 import { DirectSupervisor } from '../drivers/vm/supervise/direct-supervisor.ts';
 import { bootedAtMs, keepBootWall } from './boot-wall.ts';
@@ -48,7 +49,7 @@ t.test('the start of a process is told by the kernel, whatever wall time its mar
   }));
   let seen: readonly ObservedVm[] = [];
   const observer = new Observer({
-    ...{ layout, exec, supervisorOf: () => supervisor },
+    ...{ layout, exec, supervisorOf: () => supervisor, frozen: new FrozenVms(() => fence) },
     onObserved: (vms) => {
       seen = vms;
     },

@@ -315,11 +315,14 @@ export class Daemon {
   }
 
   /**
-   * If the whole host is shutting down: shuts its VMs down while their lease is still renewed, and gives them the time
+   * If the whole host is shutting down: announces that, and shuts its VMs down under a lease that gives them the time
    * that they need.
    */
   async shutDownGuests(): Promise<void> {
-    if (this.#member !== null && (await isShuttingDown())) await this.#driver.shutDownGuests();
+    const shell = this.#member?.shell;
+    if (shell === undefined || !(await isShuttingDown())) return;
+    shell.handle({ type: 'restarting', cause: 'shutdown' });
+    if (await this.#driver.shutDownGuests()) shell.handle({ type: 'guestsOff' });
   }
 
   /** Hands over leadership and ends everything except the VMs. May be called twice. */
@@ -331,8 +334,7 @@ export class Daemon {
   async #stop(): Promise<void> {
     this.#end.abort();
     const member = this.#member;
-    // If the whole host shuts down, its VMs end anyway and should soon start elsewhere.
-    if (member !== null && !(await isShuttingDown())) await member.holdLease(this.#journal);
+    await member?.holdLease(this.#journal);
     await member?.handOver();
     this.#addresses.stop();
     await this.#fleetlock?.close();
@@ -421,6 +423,9 @@ export class Daemon {
     await member.leave();
     await member.stop();
     await this.#data.leaveCluster();
+    // Nobody would thaw what the switch of that membership freezes.
+    this.#driver.watch([]);
+    await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
     this.#loaded = underName(this.#loaded, undefined);
     this.#node.letStrangersIn(true);
     this.#journal.log('info', 'daemon.left', { cluster: member.membership.clusterId });

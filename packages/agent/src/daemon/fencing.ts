@@ -68,10 +68,11 @@ export class Fencing {
       mechanism: this.#make(directory),
       onArmed: this.#onArmed,
       onTrouble: (error) => journal.log('warn', 'fence.unread', { error: String(error) }),
-      onFired: (deadlineMs, hasKilled) => {
+      onFired: (deadlineMs, hasHit) => {
         // Its last deadline also passes after the last fenced VM has stopped or left.
-        if (!hasKilled) return journal.log('debug', 'fence.ranOut', { deadlineMs });
-        const message = 'this host could not renew its lease in time: the dead-man’s switch killed its fenced microVMs';
+        if (!hasHit) return journal.log('debug', 'fence.ranOut', { deadlineMs });
+        const message =
+          'this host could not renew its lease in time: the dead-man’s switch froze its fenced microVMs, and killed those that it cannot freeze';
         journal.log('error', 'fence.fired', { deadlineMs, message });
       },
     });

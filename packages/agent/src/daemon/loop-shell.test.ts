@@ -31,6 +31,7 @@ t.test('a VM is placed and built without waiting for a tick', async (t) => {
       driver: {
         perform: (_token, action) => void actions.push(action),
         cancel: () => undefined,
+        thaw: () => undefined,
         watch: () => undefined,
         keepSources: () => undefined,
       },

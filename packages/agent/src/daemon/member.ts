@@ -8,6 +8,7 @@ import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
 import { namedPins } from '@n3x/core/host/vm/sources';
+import { RESTART_WAIT_MS } from '@n3x/core/lease/restart-lease';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { readyHosts } from '@n3x/core/machine/standby/readiness';
@@ -56,9 +57,6 @@ import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
 import { Processes } from './processes.ts';
 import { Rekeying } from './rekeying.ts';
-
-/** Time in ms for which a stopping daemon waits for the longer lease of a restart. */
-const RESTART_LEASE_MS = 3_000;
 
 /** The message for a host that is no longer a member, with the next steps. */
 export const TAKEN_OUT =
@@ -265,6 +263,7 @@ export class Member {
       },
       onUnknown: () => {
         if (!exclusion.unknown(performance.now())) return;
+        member?.shell.handle({ type: 'excluded' });
         journal.log('error', 'cluster.takenOut', { cluster: membership.clusterId, message: TAKEN_OUT });
       },
       supersedes: (clusterId) => {
@@ -326,6 +325,7 @@ export class Member {
   #wasSuperseded(id: number, journal: Journal): void {
     if (this.#superseded) return;
     this.#superseded = true;
+    this.shell.handle({ type: 'excluded' });
     journal.log('error', 'cluster.superseded', {
       peer: id,
       host: this.shell.state.host(id)?.name,
@@ -345,11 +345,11 @@ export class Member {
 
   /**
    * Requests the longer lease under which fenced VMs run while the daemon restarts, and waits for a limited time. The
-   * daemon may end in any case. Without this lease, the VMs end with the current one.
+   * daemon may end in any case. Without this lease, the VMs are frozen at the end of the current one.
    */
   async holdLease(journal: Journal): Promise<void> {
     this.shell.handle({ type: 'restarting' });
-    const deadline = performance.now() + RESTART_LEASE_MS;
+    const deadline = performance.now() + RESTART_WAIT_MS;
     while (this.shell.restartLease === 'none' || this.shell.restartLease === 'waiting') {
       if (performance.now() >= deadline) break;
       await new Promise((resolve) => setTimeout(resolve, 20));
@@ -360,9 +360,9 @@ export class Member {
       const why =
         restartLease === 'failed'
           ? 'the dead-man’s switch could not be armed for a longer lease'
-          : `the cluster granted no lease for the restart within ${RESTART_LEASE_MS / 1000} s; perhaps it has no quorum`;
+          : `the cluster granted no lease for the restart within ${RESTART_WAIT_MS / 1000} s; perhaps it has no quorum`;
       journal.log('warn', 'restart.leaseNotHeld', {
-        message: `${why}: fenced microVMs on this host end in a few seconds unless n3xd returns before`,
+        message: `${why}: fenced microVMs that need it are frozen in a few seconds unless n3xd returns before`,
       });
     }
   }

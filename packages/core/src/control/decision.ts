@@ -1,5 +1,7 @@
 /** Input and output of the leader's controllers. The state is a further input. */
+
 import type { Command } from '../machine/command.ts';
+import type { HostTrouble } from '../model/host-trouble.ts';
 import type { ConfChange, ConfState, LogIndex, NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of another node. */
@@ -15,6 +17,8 @@ export interface PeerView {
    * reachable. So a new leader does not restart the count.
    */
   readonly unreachableSinceMs: number | null;
+  /** Set unless it is known to keep up with the log: why it is behind, or that this is not known yet. */
+  readonly behind?: HostTrouble | 'unknown' | undefined;
 }
 
 /** The leader's view of the group. */

@@ -1,6 +1,9 @@
-/** Tracks which hosts are reachable. For display and placement only; safety never depends on it. */
+/** Tracks which hosts are reachable: the leader hears them, and they keep up with the log. For display and placement only; safety never depends on it. */
+
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
+import type { HostTrouble } from '../model/host-trouble.ts';
 import type { NodeId } from '../raft/types.ts';
 import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
 
@@ -9,12 +12,20 @@ function inGroup(view: LeaderView, id: NodeId): boolean {
   return [voters, votersOutgoing, learners, learnersNext].some((list) => list.includes(id));
 }
 
-/** Whether a host is reachable, if that differs from its record; otherwise undefined. */
-function judge(host: Host, view: LeaderView, nowMs: number, options: ControlOptions): boolean | undefined {
+/** Whether a host is reachable, or its trouble, as far as the leader can tell; otherwise undefined. */
+function judge(
+  host: Host,
+  view: LeaderView,
+  nowMs: number,
+  options: ControlOptions,
+): boolean | HostTrouble | undefined {
   // The leader exchanges no messages with hosts outside the group.
   if (!inGroup(view, host.id)) return undefined;
-  if (!host.reachable) return heard(view, host.id, options.backWithinMs, nowMs) ? true : undefined;
-  if (heard(view, host.id, options.lostAfterMs, nowMs)) return undefined;
+  const behind = view.peers.get(host.id)?.behind;
+  if (heard(view, host.id, options.lostAfterMs, nowMs)) {
+    if (behind !== undefined) return behind === 'unknown' ? undefined : behind;
+    return heard(view, host.id, options.backWithinMs, nowMs) ? true : undefined;
+  }
   // A host that is new to this leader gets time to send its first message.
   const isNew = (view.peers.get(host.id)?.lastHeardMs ?? null) === null;
   const sinceMs = isNew ? Math.max(view.leaderSinceMs, view.confSinceMs) : view.leaderSinceMs;
@@ -30,12 +41,14 @@ export function planReachability(
 ): Decision[] {
   const decisions: Decision[] = [];
   for (const host of state.hosts()) {
-    const reachable = judge(host, view, nowMs, options);
-    if (reachable === undefined) continue;
+    const verdict = judge(host, view, nowMs, options);
+    const reachable = verdict === true;
+    const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;
+    if (verdict === undefined || (reachable === host.reachable && trouble === host.trouble)) continue;
     decisions.push({
       type: 'command',
       key: `reachable/${host.id}`,
-      command: { type: 'hostReachable', hostId: host.id, reachable },
+      command: { type: 'hostReachable', hostId: host.id, reachable, ...(trouble === undefined ? {} : { trouble }) },
     });
   }
   return decisions;

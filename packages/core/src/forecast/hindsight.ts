@@ -1,4 +1,5 @@
 /** Compares the real loss of a host with the forecast from the last state before it. */
+
 import type { VmFate } from '../api/forecast-routes.ts';
 import { ownFailover } from '../control/snapshots.ts';
 import { COMPARED_MAX, type HostCommand } from '../machine/host/commands.ts';
@@ -6,6 +7,7 @@ import { recordKey } from '../machine/state/record-codec.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import type { ClusterEvent } from '../model/event.ts';
+import { assignedAt } from '../model/frozen.ts';
 import type { Host } from '../model/host.ts';
 import type { ObjectChange } from '../model/object.ts';
 import { isFenced, isHalted } from '../model/vm.ts';
@@ -62,7 +64,7 @@ function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Lo
     return { on: null, text: `has no host (${status.reason})`, isFinal };
   }
   if (!host.reachable) return { on: null, text: `waits for ${host.name}`, isFinal: !isFenced(vm.spec) };
-  if ((assignment?.epoch ?? 0) < event.index) {
+  if (assignedAt(vm) < event.index) {
     if (state.host(lost.id)?.reachable === true) return undefined;
     return { on: host.name, text: `stayed on ${host.name}`, isFinal: vm.moving === undefined };
   }

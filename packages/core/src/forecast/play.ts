@@ -8,6 +8,7 @@ import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import { ownFailover } from '../control/snapshots.ts';
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { graceSecondsOf } from '../machine/vm/grace.ts';
 import { DRAIN_PARALLEL, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
@@ -65,13 +66,13 @@ export class Play {
 
   /** The host dies, and the others keep their quorum. */
   *death(): Steps<void> {
-    const { id: hostId, restarting, drain } = this.#host;
+    const { id: hostId, restarting } = this.#host;
     const sandbox = this.#sandbox;
     sandbox.apply({ type: 'hostReachable', hostId, reachable: false });
     if (restarting) sandbox.apply({ type: 'hostRestartOver', hostId, index: restarting.index, cause: 'overdue' });
     const fenced = [...sandbox.state.vmsOnHost(hostId)].filter(({ spec }) => isFenced(spec));
     // A VM with a longer grace period gets only the room that the others have left.
-    const graceOf = ({ spec }: Vm) => (drain?.mode === 'evacuate' ? 0 : (spec.hostLossGraceSeconds ?? 0));
+    const graceOf = (vm: Vm) => graceSecondsOf(sandbox.state, vm, this.#host);
     for (const grace of [...new Set(fenced.map(graceOf))].sort((a, b) => a - b)) {
       const lost = fenced.filter((vm) => graceOf(vm) === grace);
       for (const { name, uid, assignment } of lost) {

@@ -1,7 +1,7 @@
 /**
  * The one way to do work on a host. A worker compares what the cluster wants with what its driver has found, begins
  * actions, and reports to the log. It acts only while the state is known to be current, so that a host that was away
- * neither starts nor deletes anything because of an old state.
+ * neither starts nor deletes anything because of an old state. The one exception is in `loop/alone.ts`.
  *
  * A new worker extends this class, and gets a line in `loop/workers.ts`.
  */
@@ -27,6 +27,8 @@ export interface Turn {
   readonly state: ClusterState;
   /** Whether the state was confirmed to be current. */
   readonly current: boolean;
+  /** Set when it was not, but the host has had no quorum for a while and may act on the state that it has. */
+  readonly alone?: boolean;
   /** Monotonic. */
   readonly nowMs: number;
 }
@@ -43,6 +45,8 @@ export interface Schedule {
   readonly pollTicks?: number;
   /** Fewest ticks between two runs. Default: 0. */
   readonly restTicks?: number;
+  /** Whether it also runs while its host is alone. */
+  readonly runsAlone?: true;
   /** A number that changes when the state needs a run. Default: every change does. */
   readonly revision?: (state: ClusterState) => number;
 }
@@ -98,8 +102,8 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** Reconciles, if a run is due. */
   run(turn: Given): void {
-    const { pollTicks = 10, restTicks = 0, revision } = this.schedule;
-    if (!turn.current || this.#ticks < restTicks) return;
+    const { pollTicks = 10, restTicks = 0, revision, runsAlone } = this.schedule;
+    if (!(turn.current || (runsAlone && turn.alone)) || this.#ticks < restTicks) return;
     const now = revision?.(turn.state);
     const isDue = this.#hasNews || now !== this.#revision || (this.#ticks >= pollTicks && !this.isSettled(turn.state));
     if (!isDue || !this.isReady(turn.state)) return;

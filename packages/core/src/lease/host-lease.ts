@@ -9,6 +9,8 @@ import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.
 
 /** Most unanswered renewals that are remembered. */
 const UNANSWERED_MAX = 64;
+/** Most grants that are kept while the state is too old for them. */
+const EARLIER_MAX = 16;
 /** Time in ms between two requests while there is no lease. */
 const RETRY_MS = 500;
 
@@ -48,6 +50,10 @@ export class HostLease {
   #renewMs = RETRY_MS;
   /** The latest grant, by its deadline. */
   #granted: Granted | null = null;
+  /** The grants before it, oldest first. A host that is always a little behind can use only these. */
+  #earlier: Granted[] = [];
+  /** Whether this run was promised a longer lease, and still needs it. */
+  #isPromised = false;
   /** A deadline that the switch was asked to arm and has not confirmed yet. */
   #arming: number | null = null;
   #armedMs = Number.NEGATIVE_INFINITY;
@@ -110,13 +116,35 @@ export class HostLease {
     for (const earlier of this.#sentAt.keys()) if (earlier <= sequence) this.#sentAt.delete(earlier);
     this.#renewMs = renewMs;
     this.#holdMs = holdMs;
-    const deadlineMs = sentAtMs + holdMs;
-    if (deadlineMs > (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) this.#granted = { index, deadlineMs };
+    this.#take({ index, deadlineMs: sentAtMs + holdMs });
+  }
+
+  #take(granted: Granted): void {
+    if (granted.deadlineMs <= (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) return;
+    if (this.#granted !== null && this.#earlier.push(this.#granted) > EARLIER_MAX) this.#earlier.shift();
+    this.#granted = granted;
   }
 
   /** Records a restart lease, promised by the entry at `index`. It ends at `deadlineMs`, whatever else is granted. */
   promised(index: number, deadlineMs: number): void {
-    if (deadlineMs > (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) this.#granted = { index, deadlineMs };
+    this.#isPromised = true;
+    this.#take({ index, deadlineMs });
+  }
+
+  /** This run no longer needs what it was promised. That ends like the lease of an earlier run. False: ask again later. */
+  standDown(): boolean {
+    // Only a settled switch tells which deadline is in force.
+    if (!this.#isPromised || this.#arming !== null) return !this.#isPromised;
+    this.#formerMs = this.#armedMs;
+    this.#isPromised = false;
+    this.#drop();
+    this.hurry();
+    return true;
+  }
+
+  #drop(): void {
+    this.#granted = null;
+    this.#earlier = [];
   }
 
   /** Whether the switch is not yet armed for this deadline, and has not failed either. */
@@ -131,8 +159,10 @@ export class HostLease {
    */
   wantsArmed(appliedIndex: number, nowMs: number, isRestarting = false): number | undefined {
     const isSteady = this.#judgeRenewals(nowMs);
-    const granted = this.#granted;
-    if (granted === null || this.#arming !== null || granted.index > appliedIndex) return undefined;
+    const isUsable = ({ index }: Granted): boolean => index <= appliedIndex;
+    const granted =
+      this.#granted === null || isUsable(this.#granted) ? this.#granted : this.#earlier.findLast(isUsable);
+    if (granted == null || this.#arming !== null) return undefined;
     if (granted.deadlineMs <= nowMs) return undefined;
     const staysFormer = isRestarting && !isSteady && this.#formerMs > granted.deadlineMs;
     const deadlineMs = staysFormer ? this.#formerMs : granted.deadlineMs;
@@ -155,7 +185,8 @@ export class HostLease {
     this.#problem = problem;
     if (problem !== null) {
       // Drop the grant instead of retrying immediately. The next one comes soon.
-      if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#formerMs) this.#granted = null;
+      if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#formerMs) this.#drop();
+      this.#earlier = [];
       return;
     }
     // Only an earlier run's restart lease is ever replaced with an earlier deadline.

@@ -6,8 +6,11 @@
  *
  * All times are in ms on the leader's boot clock.
  */
+
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { graceSecondsOf } from '../machine/vm/grace.ts';
+import { assignedAt } from '../model/frozen.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
 import { isFenced } from '../model/vm.ts';
 import type { LogIndex, NodeId, Term } from '../raft/types.ts';
@@ -52,6 +55,8 @@ export class LeaseKeeper {
   #proving: { readonly renewals: ReadonlyMap<NodeId, Renewal>; readonly term: Term } | null = null;
   /** For each host, when the last granted renewal was received. */
   readonly #renewedMs = new Map<NodeId, number>();
+  /** For each host, when it last had a longer lease. A grace counts from its end. */
+  readonly #promisedMs = new Map<NodeId, number>();
   /** For each host, when it last was unreachable after the end of its lease. */
   readonly #awayMs = new Map<NodeId, number>();
   /** For each host whose lease has ended: the applied index at that time, and when each later assignment was seen. */
@@ -72,6 +77,7 @@ export class LeaseKeeper {
     this.#waiting.clear();
     this.#proving = null;
     this.#renewedMs.clear();
+    this.#promisedMs.clear();
     this.#awayMs.clear();
     this.#ended.clear();
     this.#restarts.clear();
@@ -140,8 +146,10 @@ export class LeaseKeeper {
   /** Returns overdue restarts, and VMs to start elsewhere because their host has lost its lease. */
   plan(state: ClusterState, term: Term): LeaseDecision[] {
     const decisions: LeaseDecision[] = this.#planRestarts(state);
-    for (const { id, drain, restarting, reachable } of state.hosts()) {
+    for (const host of state.hosts()) {
+      const { id, restarting, reachable } = host;
       const endsMs = this.endsMs(state, id);
+      if (restarting !== undefined) this.#promisedMs.set(id, this.#nowMs);
       if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;
       const fresh = this.#freshEpochs(state, id);
       if (!reachable) this.#awayMs.set(id, this.#nowMs);
@@ -149,11 +157,18 @@ export class LeaseKeeper {
       for (const vm of state.vmsOnHost(id)) {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
-        if (reachable && fresh.has(assignment.epoch)) continue;
-        // An operator who evacuates a lost host does not want its VMs to wait for it.
-        const graceSeconds = drain?.mode === 'evacuate' ? 0 : (spec.hostLossGraceSeconds ?? 0);
-        if (this.#nowMs < endsMs + graceSeconds * 1000) continue;
-        const command = { type: 'vmFailover', name, uid, hostId: id, epoch: assignment.epoch, term } as const;
+        if (reachable && fresh.has(assignedAt(vm))) continue;
+        const graceSeconds = graceSecondsOf(state, vm, host);
+        if (this.#nowMs < Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + graceSeconds * 1000) continue;
+        const command = {
+          type: 'vmFailover',
+          name,
+          uid,
+          hostId: id,
+          epoch: assignment.epoch,
+          term,
+          graceSeconds,
+        } as const;
         decisions.push({ type: 'command', key: failoverKey(id, name), command });
       }
     }
@@ -176,8 +191,8 @@ export class LeaseKeeper {
   #freshEpochs(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
     const { index, seenMs: before } = this.#ended.get(hostId) ?? { index: state.index, seenMs: undefined };
     const seenMs = new Map<LogIndex, number>();
-    for (const { assignment } of state.vmsOnHost(hostId)) {
-      const epoch = assignment?.epoch ?? 0;
+    for (const vm of state.vmsOnHost(hostId)) {
+      const epoch = assignedAt(vm);
       if (epoch > index) seenMs.set(epoch, before?.get(epoch) ?? this.#nowMs);
     }
     this.#ended.set(hostId, { index, seenMs });

@@ -6,29 +6,34 @@
  *    that (`lease-keeper.ts`).
  * 3. The host counts the lease from when it asked, and arms its dead-man's switch for the end (`ports/fence.ts`). Until
  *    then it may run fenced VMs.
- * 4. The leader counts from when it granted, and for longer than any host's clock can be wrong. Then nothing fenced runs
- *    on that host, and its VMs may start elsewhere (`machine/vm/failover.ts`).
- * 5. Before a planned restart of n3xd a host gets a longer lease (`restart-lease.ts`).
+ * 4. The leader counts from when it granted, and for longer than any host's clock can be wrong. Then no fenced guest
+ *    executes on that host, and its VMs may start elsewhere (`machine/vm/failover.ts`).
+ * 5. Before planned work a host gets a longer lease (`restart-lease.ts`, `planned-work.ts`).
  *
  * The limits are in `model/lease-timing.ts`. This module joins both sides: the lease of this host and, while it is
  * leader, those of all hosts. A leader renews its own lease by the same rules.
  */
 
 import type { Command } from '../machine/command.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { isFenced } from '../model/vm.ts';
+import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
+import type { RestartCause } from '../model/restarting.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { Ports } from '../ports/ports.ts';
 import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseMessage } from '../wire/peer-message.ts';
 import { HostLease, type LeaseState } from './host-lease.ts';
 import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';
+import { needsLease, plannedWork } from './planned-work.ts';
 import { RestartLease, type RestartLeaseState } from './restart-lease.ts';
 
 /** What leases need to know of this host's part in the Raft group. */
 export interface Leadership {
   readonly isLeader: boolean;
-  readonly applied: { readonly index: LogIndex };
+  readonly applied: { readonly index: LogIndex; readonly confState: { readonly voters: readonly NodeId[] } };
+  /** Whether a write to this host's log has been waiting for long. */
+  readonly isDiskSlow: boolean;
   readonly node: { readonly role: string; readonly term: Term; readonly lastIndex: LogIndex };
 }
 
@@ -42,6 +47,8 @@ export interface LeaseRun {
   readonly proveLeadership: () => void;
   /** Whether the state was confirmed to be current. */
   readonly current: boolean;
+  /** Whether an operator has said that all other hosts are off. */
+  readonly runsAlone: boolean;
   /** Proposes a command unless one with the same key is in progress. */
   readonly propose: (key: string, command: Command) => void;
 }
@@ -57,6 +64,7 @@ export class Leases {
   #leader: NodeId = NONE;
   #isStateNew = true;
   #isNeeded = false;
+  #work: RestartCause | undefined;
 
   /** `fencedUntilMs` is the option of the same name in `LoopOptions`. */
   constructor(
@@ -85,9 +93,14 @@ export class Leases {
     return this.#restart.state;
   }
 
-  /** Call this when this run of the daemon is about to end for a planned restart. */
-  restarting(): void {
-    this.#restart.ask(this.#nowMs);
+  /** Call this when this run of the daemon is about to end for a planned restart, or with its host. */
+  restarting(cause?: 'shutdown'): void {
+    this.#restart.ask(this.#nowMs, cause);
+  }
+
+  /** Call this when the host shuts down and all its guests have ended. */
+  guestsOff(): void {
+    this.#restart.guestsOff();
   }
 
   /** Sets the current time; see `HostLoop.clock`. */
@@ -122,17 +135,23 @@ export class Leases {
   }
 
   /** Sends a renewal, arms the switch and asks for proof of leadership, whichever is due. */
-  run({ state, leadership, leader, proveLeadership, current, propose }: LeaseRun): void {
+  run({ state, leadership, leader, proveLeadership, current, runsAlone, propose }: LeaseRun): void {
     if (leader !== this.#leader) {
       this.#leader = leader;
       this.#own.hurry();
     }
-    const request = leader === NONE ? undefined : this.#own.renew(this.#nowMs);
+    if (runsAlone) this.#grantSelf(state);
+    const request = leader === NONE || runsAlone ? undefined : this.#own.renew(this.#nowMs);
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
-    else if (request !== undefined) this.#ports.transport.send(leader, request);
+    else if (request !== undefined) {
+      const tellsDisk = leadership.isDiskSlow && inForce(state, 6);
+      this.#ports.transport.send(leader, tellsDisk ? { ...request, isDiskSlow: true } : request);
+    }
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
-    const isNeeded = this.#needed(state);
-    this.#restart.run({ state, lease: this.#own, isNeeded, nowMs: this.#nowMs, current, propose });
+    const { voters } = leadership.applied.confState;
+    this.#readState(state, voters);
+    const [isNeeded, work] = [this.#isNeeded, this.#work];
+    this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
     if (!isNeeded && !this.#own.isFormer) return;
     const isRestarting = state.host(this.#hostId)?.restarting !== undefined;
     const deadlineMs = this.#own.wantsArmed(leadership.applied.index, this.#nowMs, isRestarting);
@@ -163,21 +182,30 @@ export class Leases {
     return this.#keeper.plan(state, leadership.node.term);
   }
 
+  /** A short lease as any other, so that it is over before a leader that comes back can give a VM away. */
+  #grantSelf(state: ClusterState): void {
+    const request = this.#own.renew(this.#nowMs);
+    if (request === undefined) return;
+    const timing = leaseTimingOf(state.cluster?.settings);
+    this.#own.granted({
+      ...request,
+      type: 'leaseGrant',
+      index: 0,
+      holdMs: holderLimitMs(timing),
+      renewMs: renewEveryMs(timing),
+    });
+  }
+
   #grant(to: NodeId, message: LeaseGrantMessage): void {
     if (to === this.#hostId) this.#own.granted(message);
     else this.#ports.transport.send(to, message);
   }
 
-  /** Whether this host has fenced VMs. Only they need the switch. */
-  #needed(state: ClusterState): boolean {
-    if (!this.#isStateNew) return this.#isNeeded;
+  /** Only a host with fenced VMs needs the switch. */
+  #readState(state: ClusterState, voters: readonly NodeId[]): void {
+    if (!this.#isStateNew) return;
     this.#isStateNew = false;
-    this.#isNeeded = false;
-    for (const { spec, power, status } of state.vmsOnHost(this.#hostId)) {
-      if (!isFenced(spec) || (power === 'stopped' && status.pid === undefined)) continue;
-      this.#isNeeded = true;
-      break;
-    }
-    return this.#isNeeded;
+    this.#isNeeded = needsLease(state, this.#hostId);
+    this.#work = this.#isNeeded ? plannedWork(state, this.#hostId, voters) : undefined;
   }
 }

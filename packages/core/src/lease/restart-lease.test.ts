@@ -19,7 +19,7 @@ function lab() {
   const proposed: Command[] = [];
   const run = (nowMs: number, isNeeded = true) => {
     const propose = (_key: string, command: Command): void => void proposed.push(command);
-    restart.run({ state: cluster.state, lease, isNeeded, nowMs, current: true, propose });
+    restart.run({ state: cluster.state, voters: [], work: undefined, lease, isNeeded, nowMs, current: true, propose });
     return restart.state;
   };
   return { cluster, lease, restart, proposed, run, hold };
@@ -79,7 +79,7 @@ t.test('the run that comes says that it is over once its own lease is armed, or 
   const restart = new RestartLease(1, 'b1');
   const lease = new HostLease('b1');
   const propose = (_key: string, one: Command): void => void proposed.push(one);
-  const look = { state: cluster.state, lease, current: true, propose };
+  const look = { state: cluster.state, voters: [], work: undefined, lease, current: true, propose };
   restart.run({ ...look, isNeeded: true, nowMs: 1_000 });
   t.same(proposed, [], 'the switch may still be armed for the longer one');
   restart.run({ ...look, current: false, isNeeded: false, nowMs: 1_000 });
@@ -106,7 +106,7 @@ t.test('it is not over while the switch is armed for what an earlier run was pro
   lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, holdMs: 5_000, renewMs: 1_500 });
   t.equal(lease.wantsArmed(index, 1_100, true), 50_000);
   const propose = (_key: string, one: Command): void => void proposed.push(one);
-  const look = { state: cluster.state, lease, current: true, propose };
+  const look = { state: cluster.state, voters: [], work: undefined, lease, current: true, propose };
   restart.run({ ...look, isNeeded: false, nowMs: 1_100 });
   lease.armed(50_000, null);
   restart.run({ ...look, isNeeded: true, nowMs: 1_200 });

@@ -1,19 +1,28 @@
 /**
- * The longer lease of a host for a planned restart of its daemon, before and after the restart. The run that is ending
- * asks for it through the log, counts it from before it asked, and has the switch armed for its end before the process
- * exits. The next run ends the restart once its renewals are steady and the switch is armed for a normal lease.
+ * The longer lease of a host for planned work. A host asks for it through the log, counts it from before it asked, and has
+ * the switch armed for its end. A run that ends does so before its process exits, and the next run ends the restart. A
+ * run that stays holds it for as long as the work lasts. Either ends it once its renewals are steady and the switch is
+ * armed for a normal lease.
  */
 
 import type { Command } from '../machine/command.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { restartLimits } from '../model/restart-lease.ts';
+import type { RestartCause } from '../model/restarting.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { HostLease } from './host-lease.ts';
+import { losesQuorum, othersAreCovered } from './planned-work.ts';
+
+/** Longest time in ms for which a daemon that stops waits in the state `waiting`. */
+export const RESTART_WAIT_MS = 3_000;
+/** Time in ms that the other hosts get to learn of their promises, before the quorum goes. */
+const LEARN_MS = 300;
 
 /**
- * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come. `held`: the switch is
- * armed for its end. `unneeded`: no VM here runs under a lease, or the cluster grants no restart leases. `failed`: the
- * switch could not be armed.
+ * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, its own or those of the
+ * hosts that need its vote. `held`: the switch is armed for its end. `unneeded`: no VM here runs under a lease, or the
+ * cluster grants no restart leases. `failed`: the switch could not be armed.
  */
 export type RestartLeaseState = 'none' | 'waiting' | 'held' | 'unneeded' | 'failed';
 
@@ -21,21 +30,40 @@ export type RestartLeaseState = 'none' | 'waiting' | 'held' | 'unneeded' | 'fail
 export interface RestartLook {
   readonly state: ClusterState;
   readonly lease: HostLease;
+  readonly voters: readonly NodeId[];
   /** Whether this host has fenced VMs. */
   readonly isNeeded: boolean;
+  /** Why it should hold the lease while it stays. */
+  readonly work: RestartCause | undefined;
   readonly nowMs: number;
   /** Whether the state was confirmed to be current. An older one may lack fenced VMs. */
   readonly current: boolean;
   readonly propose: (key: string, command: Command) => void;
 }
 
+/** One request for the lease. Each has its own id, because the host counts from the request. */
+interface Request {
+  readonly id: string;
+  readonly askedMs: number;
+  readonly cause: RestartCause | undefined;
+  /** Null until it is promised. */
+  deadlineMs: number | null;
+}
+
 /** The restarts of one run of a host's daemon. All times are in ms on the host's boot clock. */
 export class RestartLease {
   readonly #hostId: NodeId;
   readonly #bootId: string;
-  #askedMs: number | null = null;
-  #deadlineMs: number | null = null;
+  #requests = 0;
+  /** The request with which this run ends, and the latest one for work that it outlasts. */
+  #last: Request | null = null;
+  #meanwhile: Request | null = null;
   #state: RestartLeaseState = 'none';
+  /** Since when the other hosts have their promises; null while some lack them. */
+  #coveredMs: number | null = null;
+  #holdsQuorum = false;
+  #areGuestsOff = false;
+  #isReleased = false;
 
   constructor(hostId: NodeId, bootId: string) {
     this.#hostId = hostId;
@@ -43,45 +71,111 @@ export class RestartLease {
   }
 
   get state(): RestartLeaseState {
-    return this.#state;
+    return this.#holdsQuorum ? 'waiting' : this.#state;
   }
 
-  /** Starts a planned restart. The lease counts from `nowMs`, which may be in the past but not in the future. */
-  ask(nowMs: number): void {
-    if (this.#askedMs !== null) return;
-    this.#askedMs = nowMs;
+  /** Starts a planned restart, or a shutdown of the host. The lease counts from `nowMs`, which must not be in the future. */
+  ask(nowMs: number, cause?: 'shutdown'): void {
+    if (this.#last !== null) return;
+    this.#last = { id: this.#bootId, askedMs: nowMs, cause, deadlineMs: null };
     this.#state = 'waiting';
+  }
+
+  /** Call this when the host shuts down, all its guests have ended, and none can start any more. */
+  guestsOff(): void {
+    this.#areGuestsOff = this.#last?.cause === 'shutdown';
+    this.#holdsQuorum = this.#areGuestsOff;
   }
 
   /** Asks for the lease, accepts it, or ends the restart, whichever is due. */
   run(look: RestartLook): void {
-    if (this.#askedMs === null) {
-      if (look.current) this.#return(look);
-    } else if (this.#state === 'waiting' && (look.current || !look.isNeeded)) this.#go(this.#askedMs, look);
+    const last = this.#last;
+    if (last === null) {
+      if (look.current) this.#stay(look);
+      return;
+    }
+    // Without a leader nothing can be announced. But during a shutdown, another host may just have handed over.
+    const mayWait = look.isNeeded || last.cause === 'shutdown';
+    if (this.#state === 'waiting' && (look.current || !mayWait)) this.#go(last, look);
+    if (this.#areGuestsOff && look.current) this.#release(look);
+    this.#holdsQuorum = look.current && (this.#othersNeedTime(look) || (this.#areGuestsOff && !this.#isReleased));
   }
 
-  #go(askedMs: number, { state, lease, isNeeded, nowMs, propose }: RestartLook): void {
+  /** Proposes the request, or takes its promise. */
+  #pursue(request: Request, { state, lease, propose }: RestartLook): void {
     const restarting = state.host(this.#hostId)?.restarting;
-    if (this.#deadlineMs !== null) {
-      if (lease.untilMs >= this.#deadlineMs) this.#state = 'held';
-      else if (!lease.awaits(this.#deadlineMs)) this.#state = 'failed';
-    } else if (restarting?.bootId === this.#bootId) {
-      this.#deadlineMs = askedMs + restarting.holdMs;
-      lease.promised(restarting.index, this.#deadlineMs);
-    } else if (!isNeeded || lease.untilMs <= nowMs || restartLimits(state.cluster?.settings) === undefined) {
-      this.#state = 'unneeded';
+    const { id: bootId, cause } = request;
+    if (restarting?.bootId === bootId) {
+      request.deadlineMs = request.askedMs + restarting.holdMs;
+      lease.promised(restarting.index, request.deadlineMs);
     } else {
-      propose('restarting', { type: 'hostRestarting', hostId: this.#hostId, bootId: this.#bootId });
+      const command = { type: 'hostRestarting', hostId: this.#hostId, bootId } as const;
+      propose(`restarting/${bootId}`, cause === undefined ? command : { ...command, cause });
     }
   }
 
-  #return({ state, lease, isNeeded, propose }: RestartLook): void {
+  #go(request: Request, look: RestartLook): void {
+    const { state, lease, isNeeded, nowMs, current } = look;
+    const { deadlineMs, id, cause } = request;
+    if (deadlineMs !== null) {
+      if (lease.untilMs >= deadlineMs) this.#state = 'held';
+      else if (!isNeeded) this.#state = 'unneeded';
+      else if (!lease.awaits(deadlineMs)) this.#state = 'failed';
+      return;
+    }
+    const isShutdown = cause === 'shutdown' && inForce(state, 6);
+    const isGranted = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
+    const hasUse = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(look));
+    const isPromised = state.host(this.#hostId)?.restarting?.bootId === id;
+    if (isPromised || isShutdown || (isGranted && hasUse)) this.#pursue(request, look);
+    else this.#state = 'unneeded';
+  }
+
+  /** Whether the quorum goes with this host, and others still have to get their longer leases. */
+  #othersNeedTime({ state, voters, nowMs }: RestartLook): boolean {
+    const isCritical = voters.includes(this.#hostId) && losesQuorum(state, voters, this.#hostId);
+    if (!isCritical || (this.#state !== 'waiting' && this.#last?.deadlineMs == null)) return false;
+    if (!othersAreCovered(state, this.#hostId)) {
+      this.#coveredMs = null;
+      return true;
+    }
+    const hasOthers = [...state.hosts()].some(({ id, restarting }) => id !== this.#hostId && restarting !== undefined);
+    this.#coveredMs ??= nowMs;
+    return hasOthers && nowMs < this.#coveredMs + LEARN_MS;
+  }
+
+  /** Gives the lease up, so that the VMs can start elsewhere. */
+  #release({ state, propose }: RestartLook): void {
     const restarting = state.host(this.#hostId)?.restarting;
-    if (restarting === undefined) return;
+    this.#isReleased = restarting?.cause !== 'shutdown';
+    if (restarting === undefined || this.#isReleased) return;
+    propose('guestsOff', { type: 'hostRestartOver', hostId: this.#hostId, index: restarting.index, cause: 'off' });
+  }
+
+  #stay(look: RestartLook): void {
+    const { work, nowMs, lease } = look;
+    let request = this.#meanwhile;
+    if (work === undefined) {
+      this.#meanwhile = null;
+      if (lease.standDown()) this.#return(look);
+      return;
+    }
+    // Work may last longer than one promise.
+    const isHalfOver = request?.deadlineMs != null && 2 * nowMs > request.askedMs + request.deadlineMs;
+    if (request === null || request.cause !== work || isHalfOver) {
+      request = { id: `${this.#bootId}.${++this.#requests}`, askedMs: nowMs, cause: work, deadlineMs: null };
+      this.#meanwhile = request;
+    }
+    if (request.deadlineMs === null) this.#pursue(request, look);
+  }
+
+  #return({ state, lease, isNeeded, propose }: RestartLook): void {
+    const host = state.host(this.#hostId);
+    const index = host?.restarting?.index ?? host?.shutdownIndex;
+    if (index === undefined) return;
     // Until the switch is armed for a lease of this run, the earlier run's deadline may still be in force.
     if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;
     lease.forgetFormer();
-    const { index } = restarting;
     propose('restarted', { type: 'hostRestartOver', hostId: this.#hostId, index, cause: 'back' });
   }
 }

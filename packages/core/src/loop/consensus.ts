@@ -59,7 +59,11 @@ export type ConsensusMessage = Exclude<PeerMessage, MembersMessage | LeaseMessag
 /** Number of client proposal batches that a leader keeps in progress. While one commits, the next is on its way. */
 const BATCHES_UNDER_WAY = 2;
 
+/** Time in ms after which a write that is not durable yet counts as slow. */
+const SLOW_WRITE_MS = 1_500;
+
 interface PendingWrite {
+  readonly sinceMs: number;
   readonly append: MsgStorageAppend;
   readonly snapshot: ReceivedSnapshot | null;
   /** Messages to send, or to process here, once this write and all earlier ones are durable. */
@@ -154,6 +158,18 @@ export class Consensus {
     const { committed } = this.#node;
     while ((this.#proposed[0] ?? Number.POSITIVE_INFINITY) <= committed) this.#proposed.shift();
     return this.#proposed.length >= BATCHES_UNDER_WAY;
+  }
+
+  /** Whether a write has been waiting for long. */
+  get isDiskSlow(): boolean {
+    for (const { sinceMs } of this.#writes.values()) return this.#nowMs - sinceMs > SLOW_WRITE_MS;
+    return false;
+  }
+
+  /** The stored entries after the applied ones, up to `last`. */
+  unapplied(last: LogIndex): readonly Entry[] {
+    const [from, to] = [this.#applied.index + 1, Math.min(last, this.#mirror.lastIndex())];
+    return from > to ? [] : this.#mirror.entries(from, to + 1, Number.POSITIVE_INFINITY);
   }
 
   /** Sets the clock for leases; see `HostLoop.clock`. */
@@ -339,7 +355,7 @@ export class Consensus {
       ...(entries.length === 0 ? {} : { entries }),
       ...(hardState === undefined ? {} : { hardState }),
     });
-    this.#writes.set(token, { append, snapshot, after: [] });
+    this.#writes.set(token, { sinceMs: this.#nowMs, append, snapshot, after: [] });
     this.#lastAppend = token;
   }
 

@@ -1,5 +1,5 @@
 /**
- * The wish of a stopping leader to hand over leadership. One attempt is not enough: Raft forgets who is active once per
+ * The wish of a leader to hand over leadership, because it stops or its disk hangs. One attempt is not enough: Raft forgets who is active once per
  * election timeout, and the chosen host may be dead or may refuse to campaign.
  */
 import { NONE, type NodeId } from '../raft/types.ts';
@@ -8,6 +8,14 @@ import { successor } from './successor.ts';
 
 /** Time in ms for which a leader tries to hand over. A stopping daemon waits as long. */
 export const HAND_OVER_MS = 2_000;
+
+/**
+ * Whether the others commit what this leader cannot store. It cannot apply that either, so it answers no read and grants no lease.
+ * If all disks are slow, nothing is committed without it, and another leader would be no better.
+ */
+function isOutrun({ isLeader, isDiskSlow, node, applied }: Consensus): boolean {
+  return isLeader && isDiskSlow && node.committed > applied.index;
+}
 
 /** Starts one transfer after another, until leadership is gone or the time is up. */
 export class HandOver {
@@ -27,7 +35,7 @@ export class HandOver {
   /** Makes another attempt if none is in progress. Call it before Raft's own tick, which may forget who is active. */
   tick(consensus: Consensus, nowMs: number): void {
     if (!consensus.isLeader) this.#untilMs = Number.NEGATIVE_INFINITY;
-    if (nowMs >= this.#untilMs) return;
+    if (nowMs >= this.#untilMs && !isOutrun(consensus)) return;
     const { progress, leadTransferee } = consensus.node.status();
     if (leadTransferee !== NONE) return;
     const next = successor(progress, consensus.applied.confState.voters, this.#hostId);

@@ -22,6 +22,7 @@ import type { Ports } from '../ports/ports.ts';
 import type { StoredState } from '../ports/storage.ts';
 import type { RaftStatus } from '../raft/status.ts';
 import type { ConfState, NodeId, SnapshotMeta } from '../raft/types.ts';
+import { Alone } from './alone.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { requestPrefix, screenOwn } from './confinement.ts';
 import { Consensus } from './consensus.ts';
@@ -82,6 +83,7 @@ export class HostLoop {
   readonly #address = new LeaderAddress();
   readonly #introductions: Introductions;
   readonly #screening: Screening;
+  readonly #alone: Alone;
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
@@ -129,6 +131,7 @@ export class HostLoop {
     });
     const [replica, consensus, introductions] = [this.#replica, this.#consensus, this.#introductions];
     this.#screening = new Screening({ replica, consensus, introductions, journal });
+    this.#alone = new Alone(consensus, replica);
     this.#introductions.update(this.state);
   }
 
@@ -176,6 +179,11 @@ export class HostLoop {
   /** The lease of this host, for display. Undefined while no VM needs it. */
   get lease(): LeaseState | undefined {
     return this.#leases.isNeeded ? this.#leases.view : undefined;
+  }
+
+  /** Whether this host follows the input `runAlone`. Check it after a {@link flush}. */
+  get runsAlone(): boolean {
+    return this.#alone.isOrdered;
   }
 
   /** The state of the Raft node, for display. It copies the progress of all peers. */
@@ -238,7 +246,16 @@ export class HostLoop {
         this.#handOver.begin(this.#consensus, this.#nowMs);
         return;
       case 'restarting':
-        this.#leases.restarting();
+        this.#leases.restarting(input.cause);
+        return;
+      case 'guestsOff':
+        this.#leases.guestsOff();
+        return;
+      case 'runAlone':
+        this.#alone.order();
+        return;
+      case 'excluded':
+        this.#alone.exclude();
         return;
       default:
         for (const worker of this.#workers) worker.handle(input, this.#nowMs);
@@ -250,7 +267,16 @@ export class HostLoop {
     if (this.#consensus.isLeader)
       this.#control.run(this.state, this.#consensus, { nowMs: this.#nowMs, wallMs: this.#wallMs });
     const current = this.#current === 'yes';
-    const turn = { state: this.state, current, nowMs: this.#nowMs, wallMs: this.#wallMs, lease: this.#leases.view };
+    if (this.#quorum.isThere) this.#alone.led();
+    const alone = !current && this.#alone.mayAct;
+    const turn = {
+      state: this.state,
+      current,
+      alone,
+      nowMs: this.#nowMs,
+      wallMs: this.#wallMs,
+      lease: this.#leases.view,
+    };
     for (const worker of this.#workers) worker.run(turn);
     this.#leases.run({
       state: this.state,
@@ -258,6 +284,7 @@ export class HostLoop {
       leader: this.#leader,
       proveLeadership: () => this.#proveLeadership(),
       current,
+      runsAlone: this.#alone.isOrdered,
       propose: (key, command) => this.#own.offer(key, command, this.#nowMs),
     });
     this.#address.run({
@@ -281,6 +308,7 @@ export class HostLoop {
     this.#handOver.tick(this.#consensus, nowMs);
     this.#consensus.tick(nowMs);
     this.#judgeQuorum();
+    this.#alone.tick(this.#current === 'yes', nowMs);
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
     this.#commands.proposeAgain(nowMs - proposalRetryMs);
     this.#reads.askAgain(nowMs - proposalRetryMs);
@@ -313,6 +341,11 @@ export class HostLoop {
     if (message.type === 'members') {
       this.#introductions.told(this.state, from, message, this.#nowMs);
       return;
+    }
+    if (message.type === 'leaseRenew') {
+      this.#control.keepingUp.told(from, message.isDiskSlow === true);
+      // It could not use a grant, but each one would keep its VMs from starting elsewhere.
+      if (this.#control.keepingUp.isBehind(from)) return;
     }
     if (message.type === 'leaseRenew' || message.type === 'leaseGrant') {
       this.#leases.received(from, message);

@@ -61,5 +61,14 @@ export type LoopInput =
   | { readonly type: 'fenceArmed'; readonly deadlineMs: number; readonly outcome: FenceOutcome }
   /** Transfer leadership, if this host has it, before the daemon stops. */
   | { readonly type: 'handOver' }
-  /** Ask for a restart lease before a planned restart. `HostLoop.restartLease` shows the result. */
-  | { readonly type: 'restarting' };
+  /** Ask for a restart lease before a planned restart, or a shutdown of the host. `HostLoop.restartLease` shows the result. */
+  | { readonly type: 'restarting'; readonly cause?: 'shutdown' | undefined }
+  /** The host shuts down, all its guests have ended, and its driver starts no more. */
+  | { readonly type: 'guestsOff' }
+  /**
+   * An operator says that all other hosts are off. This host then runs its VMs without a lease from a leader, until it
+   * hears one. It is ignored while the host has a leader. `HostLoop.runsAlone` shows the result.
+   */
+  | { readonly type: 'runAlone' }
+  /** Another member says that this host was removed, or that the cluster was recovered without it. */
+  | { readonly type: 'excluded' };

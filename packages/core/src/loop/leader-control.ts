@@ -2,8 +2,10 @@
  * Runs the leader's controllers. They are pure functions that turn the state, and what this leader knows about its
  * peers, into commands and configuration changes. They are level-triggered, so a lost decision is simply made again.
  */
+
 import { Arrivals } from '../control/arrivals.ts';
 import { HoldExpiry } from '../control/hold-expiry.ts';
+import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
 import { Rollouts } from '../control/rollouts.ts';
@@ -44,6 +46,8 @@ export class LeaderControl {
     this.#arrivals,
   ];
   readonly #reachability = new UnreachableSince();
+  /** Which hosts keep up with the log. */
+  readonly keepingUp = new KeepingUp();
   #dirty = true;
   #ticks = 0;
   #leaderSinceMs: number | null = null;
@@ -91,6 +95,7 @@ export class LeaderControl {
     this.#confChangeIndex = 0;
     this.#conf = null;
     this.#transferTriedMs = null;
+    this.keepingUp.clear();
     for (const controller of this.#controllers) controller.clear?.();
   }
 
@@ -105,6 +110,7 @@ export class LeaderControl {
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.
     const slept = nowMs - this.#lastRunMs > CONTROL_OPTIONS.backWithinMs;
     this.#lastRunMs = nowMs;
+    if (slept) this.keepingUp.clear();
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     const view = this.#view(consensus, this.#leaderSinceMs, nowMs, wallMs);
     for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, consensus, nowMs);
@@ -119,7 +125,10 @@ export class LeaderControl {
     for (const [id, { match }] of progress) {
       if (id === this.#options.hostId) continue;
       const [lastHeardMs, heardSinceMs] = [this.#heard.at(id), this.#heard.since(id)];
-      peers.set(id, { match, lastHeardMs, heardSinceMs, unreachableSinceMs: this.#reachability.of(id) });
+      const isHeard = lastHeardMs !== null && nowMs - lastHeardMs <= CONTROL_OPTIONS.lostAfterMs;
+      const keepsUp = this.keepingUp.judge(id, match, committed, isHeard, nowMs);
+      const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
+      peers.set(id, { match, lastHeardMs, heardSinceMs, behind, unreachableSinceMs: this.#reachability.of(id) });
     }
     const { confState } = consensus.applied;
     if (this.#conf?.state !== confState) this.#conf = { state: confState, sinceMs: nowMs };

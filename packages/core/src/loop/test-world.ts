@@ -75,6 +75,7 @@ export class TestHost {
         driver: {
           perform: (token, action) => void this.actions.push({ token, action }),
           cancel: (token) => void this.cancelled.push(token),
+          thaw: () => undefined,
           watch: () => undefined,
           keepSources: () => undefined,
         },

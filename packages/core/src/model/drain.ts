@@ -29,6 +29,8 @@ export const drainOutcomeSchema = z.enum(['drained', 'stuck', 'expired']);
 export const drainSchema = z.strictObject({
   mode: drainModeSchema,
   parallel: drainParallelSchema,
+  /** An operator has said that the host is off, so its VMs do not wait for their grace. It ends when the host is back. */
+  isOff: z.literal(true).optional(),
   /** Raft index of the request. Identifies this drain among all drains of the host. */
   index: z.int().min(1),
   startedAtMs: z.number(),

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
+import { hostTroubleSchema } from './host-trouble.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
 import { restartingSchema } from './restarting.ts';
@@ -117,6 +118,8 @@ export const hostSchema = z.strictObject({
   removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */
   reachable: z.boolean(),
+  /** Set while it counts as unreachable although the leader hears it. */
+  trouble: hostTroubleSchema.optional(),
   /** Wall clock when `reachable` last changed. Equals the time of the join while the host was never lost. */
   reachableSinceMs: z.number(),
   /** Wall clock since when an operator has cordoned it. Absent when it takes VMs. */
@@ -125,6 +128,8 @@ export const hostSchema = z.strictObject({
   drain: drainSchema.optional(),
   /** Set while it holds, or may hold, the longer lease for a restart. */
   restarting: restartingSchema.optional(),
+  /** Index of the entry in which it announced its shutdown. Absent once it is back. */
+  shutdownIndex: z.int().min(1).optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
   /** Absent when there are none. */

@@ -12,11 +12,18 @@ export function restartLeaseSeconds(settings: ClusterSettings | undefined): numb
   return settings?.restartLeaseSeconds ?? RESTART_LEASE_SECONDS;
 }
 
-/** How long the host and the leader count the restart lease, in ms; undefined when it is disabled. */
+/**
+ * How long the host and the leader count the restart lease, in ms; undefined when it is disabled. Guests that shut down
+ * under it get their `stopSeconds` on top, also when it is disabled.
+ */
 export function restartLimits(
   settings: ClusterSettings | undefined,
+  stopSeconds?: number,
 ): Pick<Restarting, 'holdMs' | 'waitMs'> | undefined {
-  const seconds = restartLeaseSeconds(settings);
+  const { ttlMs, clockError } = leaseTimingOf(settings);
+  const usual = restartLeaseSeconds(settings);
+  const seconds =
+    stopSeconds === undefined ? usual : Math.max(usual, ttlMs / 1000) + Math.ceil(stopSeconds / (1 - clockError));
   if (seconds === 0) return undefined;
   const timing = { ...leaseTimingOf(settings), ttlMs: seconds * 1000 };
   return { holdMs: holderLimitMs(timing), waitMs: leaderLimitMs(timing) };

@@ -220,6 +220,10 @@ export const vmSchema = z.strictObject({
   adoptedAt: z.int().optional(),
   allocation: allocationSchema,
   assignment: assignmentSchema.nullable(),
+  /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
+  takenFrom: assignmentSchema.extend({ wish: z.string() }).optional(),
+  /** A longer grace that its process may still have; see `machine/vm/grace.ts`. */
+  formerGraceSeconds: z.int().min(1).optional(),
   /** Its volumes, in the order of the spec; absent when n3x manages none for it. */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
   /** The hosts that get its replicas, and why there are too few. Absent when it is not replicated. */

@@ -47,8 +47,12 @@ export interface DriverVm {
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
-  /** Whether its process must end when the host's dead-man's switch fires. */
+  /** Whether its guest must stop executing when the host's dead-man's switch fires. */
   readonly fenced: boolean;
+  /** With `fenced`: the switch freezes its process, and does not kill it. */
+  readonly freezes?: true;
+  /** With `freezes`: it runs on for this many ms after the switch has fired. Only {@link DriverPort.watch} gives it. */
+  readonly graceMs?: number;
   /**
    * The volumes to start it with. Before a runner sees them, the driver checks each one again and durably stamps it
    * with the epoch. Absent when there are none.
@@ -71,7 +75,8 @@ export type DriverAction =
   | { readonly type: 'start'; readonly vm: DriverVm; readonly restarts: number; readonly again?: true }
   /**
    * Ask the guest to shut down, wait up to `timeoutSeconds`, then kill it. Done once nothing of it runs. This clears
-   * the last exit. `unhealthy`: it is stopped because it is unhealthy, which becomes its last exit.
+   * the last exit, and never thaws a frozen guest. `unhealthy`: it is stopped because it is unhealthy, which becomes
+   * its last exit.
    */
   | {
       readonly type: 'stop';
@@ -152,6 +157,10 @@ export interface ObservedVm {
   readonly lastExit?: LastExit;
   /** Its last stop had to kill it. A start does not change this. */
   readonly killed?: Killed;
+  /** The dead-man's switch has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
+  readonly frozen?: true;
+  /** When its process was last thawed, as far as this run of the daemon knows. */
+  readonly thawedAtMs?: number;
   /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
 }
@@ -184,6 +193,11 @@ export interface DriverPort {
    * CANCELLED}, or its result if it finished first. Any other token has no effect.
    */
   cancel(token: number): void;
+  /**
+   * Lets a frozen process go on, unless `untilMs` on the boot clock has passed by then. This is no action: it does not
+   * wait for the VM's action, which may itself wait for the guest. An observation shows the result.
+   */
+  thaw(name: string, untilMs: number): void;
   /** Tells the driver which sources to keep. It tries once, in the background. */
   keepSources(sources: KeptSources): void;
   /** Tells the driver which VMs to probe, and how. Replaces the previous list. */

@@ -1,7 +1,7 @@
 /**
- * The dead-man's switch of one host. Once an armed deadline passes, it kills everything that runs for a fenced VM of
- * this host, even if the daemon was killed, stopped or hangs. A process belongs to a fenced VM if its `DriverVm` said
- * so when it was started.
+ * The dead-man's switch of one host. Once an armed deadline passes, no guest of a fenced VM executes on this host, even
+ * if the daemon was killed, stopped or hangs. It freezes the VMs that the driver has listed for that, and kills the rest.
+ * A process belongs to a fenced VM if its `DriverVm` said so when it was started.
  */
 export interface FencePort {
   /**

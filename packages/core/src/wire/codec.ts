@@ -51,7 +51,7 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         ...(message.leaders === undefined ? [] : [message.leaders]),
       ];
     case 'leaseRenew':
-      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence];
+      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence, ...(message.isDiskSlow ? [true] : [])];
     case 'leaseGrant':
       return [
         MESSAGE_CODES.leaseGrant,

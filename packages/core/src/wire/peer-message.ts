@@ -57,6 +57,8 @@ export interface LeaseRenewMessage {
   readonly bootId: string;
   /** Numbers the requests of this run. */
   readonly sequence: number;
+  /** A write to the host's log has been waiting for long. Sent only from command format 6 on. */
+  readonly isDiskSlow?: true;
 }
 
 /**

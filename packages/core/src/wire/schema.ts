@@ -123,8 +123,9 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
     return { type: 'members', index, members, ...leaders };
   }
   if (code === MESSAGE_CODES.leaseRenew) {
-    expectFields(fields, 2);
-    return { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() };
+    if (fields !== 3) expectFields(fields, 2);
+    const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
+    return fields === 3 && r.bool() ? { ...renew, isDiskSlow: true } : renew;
   }
   if (code === MESSAGE_CODES.leaseGrant) {
     expectFields(fields, 5);

@@ -55,6 +55,10 @@ export class FailoverRules implements WorldObserver {
     this.#errors = [Math.min(this.#errors[0], error), Math.max(this.#errors[1], error)];
   }
 
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    this.vm(host, uid, !isFrozen);
+  }
+
   vm(host: ObservedHost, uid: string, runs: boolean): void {
     const hosts = this.#running.get(uid) ?? new Set();
     if (runs) this.#running.set(uid, hosts.add(host));

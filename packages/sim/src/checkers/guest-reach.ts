@@ -96,6 +96,10 @@ export class GuestReach implements WorldObserver {
     }
   }
 
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    if (isFrozen) this.vm(host, uid, false);
+  }
+
   vm(host: ObservedHost, uid: string, runs: boolean): void {
     const machine = this.#machines.get(host);
     if (!runs && machine !== undefined) machine.guests = machine.guests.filter((guest) => guest.uid !== uid);

@@ -1,6 +1,6 @@
 /**
- * S3: a VM runs on at most one host at any moment of true time, whatever the daemons and the log say. This sees every
- * start and end of a process as it happens. If clocks may be wrong by more than leases tolerate, second copies are
+ * S3: the guest of a VM executes on at most one host at any moment of true time, whatever the daemons and the log say.
+ * This sees every start, freeze, thaw and end of a process as it happens. If clocks may be wrong by more than leases tolerate, second copies are
  * counted but are not a violation.
  */
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -37,6 +37,10 @@ export class VmOnce implements WorldObserver {
   discarded(host: ObservedHost): void {
     for (const [uid, hosts] of this.#running)
       if (hosts.delete(host.name) && hosts.size === 0) this.#running.delete(uid);
+  }
+
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    this.vm(host, uid, !isFrozen);
   }
 
   vm(host: ObservedHost, uid: string, runs: boolean): void {

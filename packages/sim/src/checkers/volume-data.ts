@@ -129,6 +129,10 @@ export class VolumeData implements WorldObserver {
     }
   }
 
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    if (isFrozen) this.vm(host, uid, false);
+  }
+
   vm(host: ObservedHost, uid: string, runs: boolean): void {
     if (!runs) this.#close({ vm: uid, host: host.name });
   }

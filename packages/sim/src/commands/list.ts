@@ -20,6 +20,7 @@ import { LINEARIZABILITY } from '../checkers/linearizability.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { SAFE_MEMBERSHIP } from '../checkers/membership.ts';
+import { NOT_ENDED } from '../checkers/needless-ends.ts';
 import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
@@ -36,6 +37,7 @@ import {
 } from '../checkers/rollouts.ts';
 import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
+import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers/single-faults.ts';
 import { SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
 import { NEVER_BUILDS } from '../checkers/standby.ts';
@@ -65,7 +67,12 @@ export const RULES: Readonly<Record<string, string>> = {
     'a leader changes the voters only when needed, and only if the reachable ones can commit the change',
   [ONE_CHANGE]: 'no configuration change begins before the last one is committed',
   [CAUGHT_UP]: 'no host gets a vote before it has caught up with the log',
-  [VM_ONCE]: 'no VM ever runs on two hosts at the same time, as long as clocks stay within their bound',
+  [VM_ONCE]: 'no guest ever executes on two hosts at the same time, as long as clocks stay within their bound',
+  [NOT_ENDED]: 'a guest is ended only if a user or its own policy wants that, or the log gave it to another host',
+  [UNDISTURBED]: 'a fault of one host stops no VM of another host',
+  [RUNS_ELSEWHERE]: 'the VMs of a host with a lasting fault are given to other hosts',
+  [PLANNED_WORK]: 'an orderly restart or shutdown freezes no guest, cuts none short, and loses no write',
+  [STAYS_UP]: 'a VM that stays with its host is restarted without a quorum',
   [RESTART_UNDISTURBED]: 'VMs keep running during an orderly restart of n3xd, until the lease for it ends',
   [PERMITTED]: 'a change succeeds only if its sender has the right at the index of its entry',
   [INVITATION_ONCE]: 'an invitation gives one client a login',

@@ -97,11 +97,13 @@ export function resolveRequest(request: RunRequest): RunOptions {
 function chosen({ seed, hosts, profile, workload }: RunRequest): Pick<RunOptions, 'hosts' | 'profile' | 'workload'> {
   const profiles = Object.keys(PROFILES).filter((name) => name !== 'calm');
   const workloads = Object.keys(WORKLOADS).filter((name) => name !== 'idle');
+  const chosen = isFile(profile)
+    ? parseProfile(readInput(profile), profile)
+    : choose('profile', profile, PROFILES, profiles, seed);
+  const isPair = chosen.oneByOne === true && seed % 4 === 1;
   return {
-    hosts: hosts === 'auto' ? hostsOf(seed) : hosts,
-    profile: isFile(profile)
-      ? parseProfile(readInput(profile), profile)
-      : choose('profile', profile, PROFILES, profiles, seed),
+    hosts: hosts === 'auto' ? (isPair ? 2 : hostsOf(seed)) : hosts,
+    profile: chosen,
     workload: choose('workload', workload, WORKLOADS, workloads, Math.floor(seed / profiles.length)),
   };
 }

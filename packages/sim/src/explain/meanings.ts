@@ -240,6 +240,38 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       "The dead-man's switch fired earlier. Look at when the daemon asked for the lease, at the last deadline that it set, and at whether something shortened it later.",
     shows: ['entries', 'applies'],
   },
+  'L2 not-ended': {
+    promise:
+      'A host without a lease freezes its VMs. It ends one only if a user or its policy wants that, or another host has got it.',
+    broken:
+      'A guest was ended for no such reason. Look at whether the VM lost its assignment, which host got it next, and under which epoch.',
+    shows: ['heartbeats', 'applies'],
+  },
+  'L2 undisturbed': {
+    promise: 'While the others are a quorum, a fault of one host costs no other host its lease.',
+    broken:
+      'A healthy host lost its lease or a VM. Look at who led during the fault, and at whether that host could store entries and grant leases.',
+    shows: ['heartbeats', 'entries'],
+  },
+  'L2 runs-elsewhere': {
+    promise: 'A host that is lost, or cannot keep up with the log, gets no lease. So its VMs fail over.',
+    broken:
+      'A VM stayed down on such a host. Look at whether the leader went on granting leases, or gave it the VM again.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 planned-work': {
+    promise:
+      'A host announces a restart or a shutdown. It gets a longer lease, and so do the hosts that lose the quorum with it. A VM with replicas waits for it.',
+    broken:
+      'Planned work froze or killed a guest, or cost its last writes. Look at which hosts had their promises when the quorum went.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 stays-up': {
+    promise: 'A host without a quorum restarts the VMs that stay with it.',
+    broken:
+      'Such a VM stayed down. Look at how long the host had no quorum, and at the entries that it has not applied.',
+    shows: ['applies'],
+  },
   'V8 adopted-left-alone': {
     promise:
       'A VM that existed before n3x is adopted without a restart, and handed back the same way. n3x does not stop, build or remove it.',

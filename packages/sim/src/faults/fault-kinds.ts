@@ -35,6 +35,8 @@ export const LASTING_FAULTS = [
   'isolate',
   'deaf',
   'mute',
+  /** Large messages to the host are lost. */
+  'small-packets',
   /** The process freezes and continues later. */
   'stall',
   /** In order: writes take a hundred times as long, never finish, find the disk full, or fail. */
@@ -72,9 +74,9 @@ export type Fault =
   | { readonly type: (typeof SUDDEN_FAULTS)[number]; readonly host: FaultTarget }
   /**
    * `crash`: the daemon is killed. `stop`: it stops in an orderly way, as for an upgrade. `power`: the machine loses
-   * power, including its VMs and all unsynced data. It returns after `downMs`.
+   * power, including its VMs and all unsynced data. `shutdown`: it goes down in order, and `all` do so at once. It returns after `downMs`.
    */
-  | { readonly type: 'crash' | 'stop' | 'power'; readonly host: FaultTarget; readonly downMs?: number }
+  | { readonly type: 'crash' | 'stop' | 'power' | 'shutdown'; readonly host: FaultTarget; readonly downMs?: number }
   /** A new machine joins. */
   | { readonly type: 'join' }
   /** Changes the rate of the monotonic clock, in parts per million. */

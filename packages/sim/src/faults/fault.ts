@@ -31,6 +31,7 @@ export const FAULT_FORMS: Readonly<Record<Fault['type'], string>> = {
   isolate: 'isolate n1 for 5s',
   deaf: 'deaf n1 for 5s',
   mute: 'mute n1 for 5s',
+  'small-packets': 'small-packets n1 for 20s',
   stall: 'stall n1 for 2s',
   'slow-disk': 'slow-disk n1 for 5s',
   'stuck-disk': 'stuck-disk n1 for 5s',
@@ -49,6 +50,7 @@ export const FAULT_FORMS: Readonly<Record<Fault['type'], string>> = {
   crash: 'crash n1 [for 3s]',
   stop: 'stop n1 [for 3s]',
   power: 'power n1 [for 3s]',
+  shutdown: 'shutdown n1 [for 20s]',
   join: 'join',
   drift: 'drift n1 50000ppm',
   jump: 'jump n1 -30s',
@@ -95,6 +97,7 @@ function what(fault: Fault): string {
     case 'crash':
     case 'stop':
     case 'power':
+    case 'shutdown':
       return `${fault.type} ${fault.host}${lasting(fault.downMs)}`;
     case 'drift':
       return `drift ${fault.host} ${fault.ppm}ppm`;
@@ -204,6 +207,7 @@ function parseFault(type: Fault['type'], all: readonly string[]): Fault | undefi
     case 'crash':
     case 'stop':
     case 'power':
+    case 'shutdown':
       if (alone === undefined) return undefined;
       return forMs === undefined ? { type, host: alone } : { type, host: alone, downMs: forMs };
     case 'drift': {

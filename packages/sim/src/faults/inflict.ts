@@ -88,8 +88,8 @@ export class Nemesis {
         this.#help.join();
         return;
       default: {
-        const host = this.#find(fault.host);
-        if (host !== undefined) this.#onHost(host, fault);
+        const isAll = fault.type === 'shutdown' && fault.host === 'all';
+        for (const host of isAll ? this.#world.hosts : [this.#find(fault.host) ?? []].flat()) this.#onHost(host, fault);
       }
     }
   }
@@ -169,8 +169,12 @@ export class Nemesis {
         host.keepDown(fault.type === 'crash' ? 'process' : 'power');
         if (fault.downMs !== undefined) this.#later(fault.downMs, () => host.start());
         return;
+      case 'small-packets':
+        this.#lasts(this.#obstacles, this.#world.network.narrow(id), fault.forMs);
+        return;
       case 'stop':
-        this.#stop(host, fault.downMs);
+      case 'shutdown':
+        this.#stop(host, fault.type, fault.downMs);
         return;
       case 'restart':
         host.start();
@@ -226,9 +230,9 @@ export class Nemesis {
   }
 
   /** Like `crash`, but orderly, which takes a while. The restart follows unless everything was reverted meanwhile. */
-  #stop(host: SimulatedHost, downMs: number | undefined): void {
+  #stop(host: SimulatedHost, what: 'stop' | 'shutdown', downMs: number | undefined): void {
     const era = this.#era;
-    host.orderly.begin(() => {
+    host.orderly[what === 'stop' ? 'begin' : 'shutDown'](() => {
       if (era !== this.#era) host.start();
       else if (downMs !== undefined) this.#later(downMs, () => host.start());
     });

@@ -2,9 +2,11 @@
  * Draws schedules from a profile. Every fault lasts for a while, so that the cluster has time to react. A crashed or
  * stalled host always returns, so the faults never exceed what Raft can handle.
  */
+
 import type { Random } from '@n3x/core/base/random';
 import type { FaultRates, Profile } from '../profiles/profile.ts';
 import { type Fault, type FaultLink, MISBEHAVIOURS, type TimedFault } from './fault-kinds.ts';
+import { oneByOne } from './one-by-one.ts';
 
 /** Minimum and maximum duration of a fault in ms. */
 const LASTS_MS = [300, 8_000] as const;
@@ -58,6 +60,12 @@ function way(draw: Draw, both: boolean): FaultLink {
 const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
   crash: (draw) => ({ type: 'crash', host: someone(draw), downMs: lasting(draw) }),
   stop: (draw) => ({ type: 'stop', host: someone(draw), downMs: lasting(draw) }),
+  shutdown: (draw) => ({
+    type: 'shutdown',
+    host: draw.random.below(4) === 0 ? 'all' : someone(draw),
+    downMs: lasting(draw),
+  }),
+  smallPackets: (draw) => ({ type: 'small-packets', host: someone(draw), forMs: lasting(draw) }),
   power: (draw) => ({ type: 'power', host: someone(draw), downMs: lasting(draw) }),
   stall: (draw) => ({ type: 'stall', host: someone(draw), forMs: lasting(draw) }),
   slowDisk: (draw) => ({ type: 'slow-disk', host: someone(draw), forMs: lasting(draw) }),
@@ -123,6 +131,7 @@ export function drawSchedule(
   names: readonly string[],
   durationMs: number,
 ): TimedFault[] {
+  if (profile.oneByOne === true) return oneByOne(random.fork('one by one'), names, durationMs);
   const faults = profile.upgradesFrom === undefined ? [] : upgradeAll(random.fork('upgrades'), names, durationMs);
   for (const kind of Object.keys(KINDS) as (keyof FaultRates)[]) {
     const rate = profile.faults[kind];

@@ -52,7 +52,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
         replace: 'if (endsMs === null || (this.#nowMs < endsMs && state.host(id)?.reachable !== false)) continue;',
       },
       {
-        find: 'if (this.#nowMs < endsMs + graceSeconds * 1000) continue;',
+        find: 'if (this.#nowMs < Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + graceSeconds * 1000) continue;',
         replace: '',
       },
     ],

@@ -18,6 +18,7 @@ import { MOVE_MUTATIONS } from './moves.ts';
 import type { Mutation } from './mutation.ts';
 import { NETWORK_MUTATIONS } from './networks.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
+import { OUTAGE_MUTATIONS } from './outages.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTOCOL_MUTATIONS } from './protocol.ts';
 import { READ_MUTATIONS } from './reads.ts';
@@ -56,6 +57,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LOCK_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...RESTART_LEASE_MUTATIONS,
+  ...OUTAGE_MUTATIONS,
   ...NETWORK_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,
   ...PROJECT_MUTATIONS,

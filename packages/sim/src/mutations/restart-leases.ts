@@ -58,7 +58,7 @@ export const RESTART_LEASE_MUTATIONS: readonly Mutation[] = [
     ...{ ...COMMON, budget: 40 },
     rewrites: [
       {
-        find: 'lease.promised(restarting.index, this.#deadlineMs);',
+        find: 'lease.promised(restarting.index, request.deadlineMs);',
         replace: "this.#state = 'held';",
       },
     ],

@@ -81,6 +81,8 @@ export const profileFileSchema = z.strictObject({
       ...{ fullDisk: perMinute, brokenDisk: perMinute, rot: perMinute, wipe: perMinute, drift: perMinute },
       ...{ jump: perMinute, upgrade: perMinute, downgrade: perMinute, driver: perMinute, misbehave: perMinute },
       fullDriver: perMinute,
+      shutdown: perMinute,
+      smallPackets: perMinute,
     })
     .partial()
     .optional(),

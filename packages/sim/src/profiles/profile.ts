@@ -3,8 +3,8 @@ import type { LoopOptions } from '@n3x/core/loop/options';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { AimedRates } from '../faults/aims.ts';
 import type { DiskLatency } from '../world/disk.ts';
+import type { DriverProfile } from '../world/driver-parts.ts';
 import { LINK_PROFILES, type LinkProfile } from '../world/link-profile.ts';
-import type { DriverProfile } from '../world/simulated-driver.ts';
 
 /** Mean number of each fault per virtual minute in the whole cluster. Missing faults never happen. */
 export interface FaultRates {
@@ -12,6 +12,10 @@ export interface FaultRates {
   readonly power?: number;
   /** An orderly stop of a daemon. */
   readonly stop?: number;
+  /** An orderly shutdown of one host, or of all. */
+  readonly shutdown?: number;
+  /** Large messages to one host are lost. */
+  readonly smallPackets?: number;
   readonly stall?: number;
   readonly partition?: number;
   readonly cut?: number;
@@ -47,6 +51,8 @@ export interface Profile {
   readonly faults: FaultRates;
   /** Duration in ms of faults that end on their own. */
   readonly lastsMs?: readonly [number, number];
+  /** In place of `faults`: one fault at a time, each after the cluster has recovered. */
+  readonly oneByOne?: true;
   /** Faults at critical moments. */
   readonly aims?: AimedRates;
   /**
@@ -246,6 +252,29 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     ...{ name: 'restarting', summary: 'orderly restarts of daemons, shorter and longer than their lease' },
     ...{ driftPpm: 200, lastsMs: [4_000, 40_000] },
     faults: { stop: 5, crash: 1, isolate: 1, partition: 0.5, stall: 0.5, drift: 2, driver: 1 },
+  },
+  'one-by-one': {
+    ...{ name: 'one-by-one', summary: 'one long fault or shutdown at a time, also in clusters of two', oneByOne: true },
+    ...{ links: LINK_PROFILES.default, disk: SSD, driver: { ...STEADY, exitPermille: 300 }, driftPpm: 200, faults: {} },
+  },
+  shutdowns: {
+    ...LEASED,
+    ...{
+      name: 'shutdowns',
+      summary: 'orderly shutdowns and restarts, amid hanging disks and links that lose large packets',
+    },
+    ...{ driftPpm: LEASE_DRIFT_PPM, lastsMs: [2_000, 25_000] },
+    faults: {
+      shutdown: 4,
+      stop: 3,
+      stuckDisk: 2,
+      smallPackets: 2,
+      isolate: 2,
+      stall: 1,
+      crash: 1,
+      drift: 2,
+      driver: 1,
+    },
   },
   full: {
     ...{ name: 'full', summary: 'hosts whose disk for VMs is temporarily full', lastsMs: [15_000, 40_000] },

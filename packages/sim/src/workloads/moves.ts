@@ -2,9 +2,11 @@
  * Users who move VMs. They drain and evacuate hosts, cancel drains, move single VMs, and rebalance the hosts. Their
  * requests use the state of one host, which may be outdated.
  */
+
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmSpecSchema } from '@n3x/core/model/vm';
 import { planRebalance } from '@n3x/core/scheduler/rebalance';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -13,17 +15,29 @@ import { Asker, type Pick } from './asker.ts';
 
 /** Maximum deadline of a drain, in ms. */
 const DEADLINE_MS = 20_000;
+/** Graces of VMs, in seconds. */
+const GRACES = [0, 3, 8, 20];
 
 /** The users who move VMs. */
-export function movers(world: World, random: Random, trace: Trace): Asker<Command> {
+export function movers(world: World, random: Random, trace: Trace, withGraces = false): Asker<Command> {
   return new Asker(world, random, trace, {
     ...{ name: 'mover', pauseMs: 900 },
     choose: (state, through, pick) => {
-      const command = choose(state, through, pick, random);
+      const isAboutGrace = withGraces && random.below(4) > 0;
+      const command = isAboutGrace ? changeGrace(state, random) : choose(state, through, pick, random);
       return command === undefined ? [] : [command];
     },
     text: (command) => `asks for ${text(command)}`,
   });
+}
+
+/** Creates one of a few VMs with a grace, or makes its grace longer or shorter. */
+function changeGrace(state: ClusterState, random: Random): Command {
+  const name = `patient-${random.below(6)}`;
+  const hostLossGraceSeconds = GRACES[random.below(GRACES.length)];
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, hostLossGraceSeconds });
+  if (state.vm(name) !== undefined) return { type: 'vmUpdate', name, spec, rebuild: false };
+  return { type: 'vmCreate', name, uid: name, spec, power: 'running' };
 }
 
 function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random: Random): Command | undefined {

@@ -75,6 +75,8 @@ export interface Workload {
   readonly locks?: true;
   /** Adds users who drain hosts and move VMs. */
   readonly moves?: true;
+  /** With `moves`: these users also keep VMs with a grace, and change it. */
+  readonly graces?: true;
   /** Adds users who roll out new NixOS systems. */
   readonly rollouts?: true;
   /** These users keep sets of VMs, drain hosts too, and roll out only new kernels. */

@@ -8,7 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import { memberName, templateRevision, type VmSet } from '@n3x/core/model/vm-set';
 import type { Trace } from '../trace/trace.ts';
-import { BAD_MODULE } from '../world/simulated-driver.ts';
+import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 

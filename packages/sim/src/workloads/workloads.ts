@@ -196,6 +196,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
       return { ...operation, command: create };
     },
   },
+  grace: {
+    ...{ name: 'grace', summary: 'VMs that run on after the lease of their host, while users change for how long' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, moves: true, graces: true, next: vmRead },
+  },
   conditional: {
     ...{ name: 'conditional', summary: 'reads, and writes that depend on the last read' },
     ...{ clients: 6, pauseMs: 100, membership: false },

@@ -27,6 +27,13 @@ export interface MicroVm {
   ready: boolean;
   /** Whether its process was started under a lease. */
   fenced: boolean;
+  /** Whether the dead-man's switch freezes that process, and does not kill it. */
+  freezes: boolean;
+  /** Time in ms that it runs on after the switch has fired. */
+  graceMs: number;
+  frozen: boolean;
+  /** When that process was last thawed, on the host's clock. */
+  thawedAtMs: number | undefined;
   lastExit: LastExit | undefined;
   /** Whether the dead-man's switch ended its last process. */
   leaseLost: boolean;
@@ -39,6 +46,7 @@ export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm 
     ...{ name, uid, managed: true, epoch: 0, builtGeneration: 0, runner: '', restarts: 0, startedGeneration: 0 },
     ...{ starts: 0, again: [], evaluated: undefined, unhealthy: false, bootedRunner: '', process: undefined },
     ...{ illSinceMs: undefined, ready: false, fenced: false, lastExit: undefined, leaseLost: false },
+    ...{ freezes: false, graceMs: 0, frozen: false, thawedAtMs: undefined },
   };
 }
 
@@ -56,6 +64,8 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),
+    ...(vm.frozen ? { frozen: true } : {}),
+    ...(vm.thawedAtMs === undefined ? {} : { thawedAtMs: vm.thawedAtMs }),
     ...(vm.leaseLost && process === undefined ? { leaseLost: true } : {}),
   };
 }

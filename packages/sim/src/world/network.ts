@@ -75,6 +75,8 @@ export interface NetworkStats {
 const LAST_PAUSE_MS = 2_000;
 const DEAD_MIN_MS = 5_000;
 const DEAD_MAX_MS = 7_000;
+/** Longest message that passes a narrow link. Heartbeats and leases do, and most entries do not. */
+const SMALL_BYTES = 200;
 
 /** The network of a simulated world. */
 export class SimNetwork {
@@ -85,6 +87,7 @@ export class SimNetwork {
   readonly #onEvent: ((event: NetworkEvent) => void) | undefined;
   readonly #hosts = new Map<NodeId, Incarnation>();
   readonly #links = new Map<number, Link>();
+  readonly #narrow = new Set<NodeId>();
   #profile: LinkProfile;
   readonly #counts = { sent: 0, delivered: 0, lost: 0, doubled: 0, shed: 0, refused: 0 };
 
@@ -158,6 +161,12 @@ export class SimNetwork {
       const at = slowdowns.indexOf(by);
       if (at >= 0) slowdowns.splice(at, 1);
     };
+  }
+
+  /** Loses all large messages to a host, as a switch port with too small an MTU does. Returns a function that reverts this. */
+  narrow(id: NodeId): () => void {
+    this.#narrow.add(id);
+    return () => this.#narrow.delete(id);
   }
 
   /** Adds an obstacle. Returns a function that removes it. */
@@ -264,7 +273,8 @@ export class SimNetwork {
     this.#count('sent', link, message);
     link.busyUntilMs = Math.max(nowMs, link.busyUntilMs) + length / bytesPerMs;
     const receiver = this.#hosts.get(link.to);
-    if (receiver === undefined || drawChance(profile.lossPermille, link.random)) {
+    const isTooLarge = length > SMALL_BYTES && this.#narrow.has(link.to);
+    if (receiver === undefined || isTooLarge || drawChance(profile.lossPermille, link.random)) {
       this.#count('lost', link, message);
       return;
     }

@@ -18,6 +18,7 @@ export function observedPorts(ports: Ports, host: ObservedHost, observer: WorldO
         ports.driver.perform(token, action);
       },
       cancel: (token) => ports.driver.cancel(token),
+      thaw: (name, untilMs) => ports.driver.thaw(name, untilMs),
       watch: (vms) => ports.driver.watch(vms),
       keepSources: (sources) => ports.driver.keepSources(sources),
     },

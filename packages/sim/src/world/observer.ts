@@ -49,6 +49,8 @@ export type VmCourse =
       readonly type: 'ended';
       readonly uid: string;
       readonly cause: 'itself' | 'order';
+      /** Set when the guest had no time to shut down: the dead-man's switch killed it, or its host went down while it was frozen. */
+      readonly cutShort?: 'switch' | 'shutdown';
       /** Null when it is unknown. */
       readonly code: number | null;
     };
@@ -68,6 +70,8 @@ export interface WorldObserver {
   settled?(host: ObservedHost, status: LoopStatus): void;
   /** The process of a VM begins or ends on this machine, with or without a daemon. */
   vm?(host: ObservedHost, uid: string, runs: boolean): void;
+  /** The dead-man's switch freezes the process of a VM, or the daemon thaws it. */
+  frozen?(host: ObservedHost, uid: string, isFrozen: boolean): void;
   /** The daemon passes an action to its driver. */
   acting?(host: ObservedHost, action: DriverAction): void;
   /** Comes before `vm`, with the reason. */
@@ -121,6 +125,7 @@ export class Observers implements Required<WorldObserver> {
   readonly #sending: readonly Telling<'sending'>[];
   readonly #settled: readonly Telling<'settled'>[];
   readonly #vm: readonly Telling<'vm'>[];
+  readonly #frozen: readonly Telling<'frozen'>[];
   readonly #acting: readonly Telling<'acting'>[];
   readonly #course: readonly Telling<'course'>[];
   readonly #volume: readonly Telling<'volume'>[];
@@ -138,6 +143,7 @@ export class Observers implements Required<WorldObserver> {
     this.#sending = told(list, 'sending');
     this.#settled = told(list, 'settled');
     this.#vm = told(list, 'vm');
+    this.#frozen = told(list, 'frozen');
     this.#acting = told(list, 'acting');
     this.#course = told(list, 'course');
     this.#volume = told(list, 'volume');
@@ -174,6 +180,10 @@ export class Observers implements Required<WorldObserver> {
 
   vm(host: ObservedHost, uid: string, runs: boolean): void {
     for (const observer of this.#vm) observer.vm(host, uid, runs);
+  }
+
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    for (const observer of this.#frozen) observer.frozen(host, uid, isFrozen);
   }
 
   acting(host: ObservedHost, action: DriverAction): void {

@@ -1,7 +1,8 @@
 /**
- * Stops a daemon in an orderly way, as for an upgrade. The daemon first requests a longer lease, waiting for a limited
+ * Stops a daemon in an orderly way, as for an upgrade or a shutdown of its host. The daemon first requests a longer lease, waiting for a limited
  * time, and hands over leadership. Then this checks that the machine keeps the promised lease.
  */
+import { RESTART_WAIT_MS } from '@n3x/core/lease/restart-lease';
 import type { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -11,8 +12,9 @@ import { Violation } from './observer.ts';
 /** Name of the rule: VMs under the longer lease of a restart keep running until it ends. */
 export const RESTART_UNDISTURBED = 'S3 restart-undisturbed';
 
-/** In ms: maximum time that a stopping daemon waits for its requests, and time between two checks. */
-const STOP_MS = 3_000;
+/** Longest time in ms that a guest needs when its host shuts down. That is longer than a lease. */
+export const GUEST_SHUTDOWN_MS = 15_000;
+/** Time in ms between two checks. */
 const LOOK_MS = 20;
 
 /** The parts of a machine that this needs. */
@@ -23,7 +25,8 @@ export interface StoppableHost {
   readonly loop: HostLoop | undefined;
   readonly isUp: boolean;
   input(input: LoopInput): void;
-  keepDown(kind: 'process'): void;
+  readonly driver: { shutDown(mostMs: number, off: () => void): void };
+  keepDown(kind: 'process' | 'power'): void;
 }
 
 /** Stops the daemon of one machine in an orderly way, any number of times. */
@@ -55,29 +58,57 @@ export class OrderlyStop {
   /** Stops the daemon and then calls `stopped`. Does nothing more if the daemon ends earlier for another reason. */
   begin(stopped: () => void): void {
     const host = this.#host;
-    const { loop } = host;
-    if (loop === undefined || loop === this.#stopping || !host.isUp) return;
-    this.#stopping = loop;
+    const loop = this.#claim();
+    if (loop === undefined) return;
     const askedMs = host.clock.nowMs;
     host.input({ type: 'restarting' });
-    const look = (): void => {
-      if (host.loop !== loop) return;
-      const waits = loop.restartLease === 'none' || loop.restartLease === 'waiting';
-      if (waits && host.clock.nowMs < askedMs + STOP_MS) {
-        this.#after(LOOK_MS, look);
-        return;
+    this.#leave(loop, () => {
+      const holdMs = loop.state.host(host.id)?.restarting?.holdMs;
+      if (loop.restartLease === 'held' && holdMs !== undefined) {
+        this.#promisedMs = askedMs + holdMs;
+        this.#held++;
       }
-      host.input({ type: 'handOver' });
-      this.#after(LOOK_MS, () => {
-        if (host.loop !== loop) return;
-        const holdMs = loop.state.host(host.id)?.restarting?.holdMs;
-        if (loop.restartLease === 'held' && holdMs !== undefined) {
-          this.#promisedMs = askedMs + holdMs;
-          this.#held++;
-        }
-        host.keepDown('process');
-        stopped();
-      });
+      host.keepDown('process');
+      stopped();
+    });
+  }
+
+  /** Shuts the whole machine down, with its guests, and then calls `off`. That happens even if the daemon ends first. */
+  shutDown(off: () => void): void {
+    const host = this.#host;
+    const loop = this.#claim();
+    if (loop === undefined) return;
+    host.input({ type: 'restarting', cause: 'shutdown' });
+    const end = (): void => {
+      host.keepDown('power');
+      off();
+    };
+    host.driver.shutDown(GUEST_SHUTDOWN_MS, () => {
+      if (host.loop === loop) host.input({ type: 'guestsOff' });
+      this.#leave(loop, end, end);
+    });
+  }
+
+  /** The daemon that runs, unless it is stopping already. */
+  #claim(): HostLoop | undefined {
+    const { loop, isUp } = this.#host;
+    if (loop === undefined || loop === this.#stopping || !isUp) return undefined;
+    this.#stopping = loop;
+    return loop;
+  }
+
+  /** Waits for the leases, and hands over leadership. Calls `lost` in place of `left` if the daemon has ended meanwhile. */
+  #leave(loop: HostLoop, left: () => void, lost: () => void = () => undefined): void {
+    const host = this.#host;
+    const endMs = host.clock.nowMs + RESTART_WAIT_MS;
+    const look = (): void => {
+      const waits = loop.restartLease === 'none' || loop.restartLease === 'waiting';
+      if (host.loop !== loop) lost();
+      else if (waits && host.clock.nowMs < endMs) this.#after(LOOK_MS, look);
+      else {
+        host.input({ type: 'handOver' });
+        this.#after(LOOK_MS, () => (host.loop === loop ? left() : lost()));
+      }
     };
     look();
   }
@@ -93,7 +124,7 @@ export class OrderlyStop {
     // Allow for the delay between request and arming, and for a clock rate that changes between two checks.
     if (isUp || this.#promisedMs === null || clock.nowMs >= this.#promisedMs - LOOK_MS) return;
     const earlyMs = Math.round(this.#promisedMs - clock.nowMs);
-    const message = `${name} ended its VMs ${earlyMs} ms before the end of its lease for the restart`;
+    const message = `${name} fenced its VMs ${earlyMs} ms before the end of its lease for the restart`;
     this.#onViolation(new Violation(RESTART_UNDISTURBED, message));
   }
 }

@@ -3,6 +3,7 @@
  * belong to the host and not to the daemon: they keep running when it ends, and the next daemon finds them. A power cut
  * ends them.
  */
+
 import type { Random } from '@n3x/core/base/random';
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import {
@@ -14,75 +15,32 @@ import {
   type DriverVm,
   type LastExit,
   NO_LEASE,
-  type ObservedVm,
 } from '@n3x/core/ports/driver';
 import { failure, refusal } from './driver-failures.ts';
+import {
+  BARE_MACHINE,
+  badnessOf,
+  type DriverListener,
+  type DriverMachine,
+  type DriverProfile,
+  type DriverTime,
+  type DriverTrouble,
+} from './driver-parts.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
-import type { VmCourse } from './observer.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
-
-/** The virtual time that a driver needs. */
-export interface DriverTime {
-  readonly nowMs: number;
-  after(delayMs: number, run: () => void): unknown;
-}
-
-/** How reliably the host builds and runs VMs. Chances are in permille, times in ms. */
-export interface DriverProfile {
-  readonly buildMs: readonly [number, number];
-  readonly bootMs: readonly [number, number];
-  readonly stopMs: readonly [number, number];
-  /** Actions that fail and may be retried. */
-  readonly failPermille: number;
-  /** Actions that hang until they time out. */
-  readonly hangPermille: number;
-  readonly hangMs: number;
-  /** Starts whose process later ends on its own. A quarter of them is killed, and half of the others end with code 0. */
-  readonly exitPermille: number;
-  /** Starts whose guest later becomes unhealthy for a while. */
-  readonly illPermille: number;
-  /** Times of single VMs by name, in place of the general ones. */
-  readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
-}
-
-/** A temporary problem of a driver. */
-export type DriverTrouble = 'slow-driver' | 'failing-driver' | 'hanging-driver' | 'full-driver';
 
 /** Slowdown factor of a slow driver. */
 const SLOW_FACTOR = 10;
 
-/** Callbacks to the loop. */
-export interface DriverListener {
-  observed(vms: readonly ObservedVm[]): void;
-  done(token: number, outcome: DriverOutcome): void;
-}
-
-/**
- * Name of the module that makes a source bad. With the text `build` it cannot be built, and with `boot` its guest never
- * becomes ready.
- */
-export const BAD_MODULE = 'bad';
-
-function badnessOf({ source }: DriverVm['spec']): string {
-  const module = source.kind === 'inline' ? source.modules[0] : undefined;
-  return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
-}
 /** Label for a VM that needs this many vcpu more than requested. */
 const GROWS_LABEL = 'sim/grows';
-
-/** The disks of the host, for a runner and its guest. */
-export interface DriverDisks {
-  open(volumes: readonly AttachedVolume[], epoch: number): void;
-  write(volumes: readonly AttachedVolume[]): void;
-}
-
-const NO_DISKS: DriverDisks = { open: () => undefined, write: () => undefined };
 
 /** Time in ms between two writes of a guest with volumes. */
 const WRITE_MS: readonly [number, number] = [300, 3_000];
 
 /** Time in ms between two regular checks of the host. */
 const LOOK_MS = 5_000;
+const SHUTDOWN_LOOK_MS = 250;
 
 /** The VMs of one host, and their driver. */
 export class SimulatedDriver {
@@ -93,10 +51,7 @@ export class SimulatedDriver {
   /** Decides whether an ending process is killed. */
   readonly #kills: Random;
   readonly #bootMs: () => number;
-  readonly #onProcess: (uid: string, runs: boolean) => void;
-  readonly #onCourse: (course: VmCourse) => void;
-  readonly #mayStart: () => boolean;
-  readonly #disks: DriverDisks;
+  readonly #machine: DriverMachine;
   readonly #vms = new Map<string, MicroVm>();
   /** Tokens of the builds that the current daemon has begun. */
   readonly #builds = new Set<number>();
@@ -110,29 +65,15 @@ export class SimulatedDriver {
   #power = 0;
   #nextPid = 100;
   #fencedEnds = 0;
+  #isShuttingDown = false;
+  #watched: readonly { readonly vm: DriverVm }[] = [];
   /** The member whose daemon runs here. */
   tenant: Tenant = NOBODY;
   /** Whether guests get ready on the machine's NixOS system. */
   bootsGuests = true;
 
-  /**
-   * `onProcess` is called when the process of a VM begins or ends for any reason, and `onCourse` before it, with the
-   * reason. `mayStart` tells whether the dead-man's switch is armed, so that VMs under it may start.
-   */
-  constructor(
-    time: DriverTime,
-    random: Random,
-    bootMs: () => number,
-    profile: DriverProfile,
-    onProcess: (uid: string, runs: boolean) => void = () => undefined,
-    onCourse: (course: VmCourse) => void = () => undefined,
-    mayStart: () => boolean = () => true,
-    disks: DriverDisks = NO_DISKS,
-  ) {
-    this.#onCourse = onCourse;
-    this.#mayStart = mayStart;
-    this.#disks = disks;
-    this.#onProcess = onProcess;
+  constructor(time: DriverTime, random: Random, bootMs: () => number, profile: DriverProfile, machine = BARE_MACHINE) {
+    this.#machine = machine;
     this.#time = time;
     this.#random = random;
     this.#care = random.fork('care');
@@ -160,7 +101,7 @@ export class SimulatedDriver {
     };
   }
 
-  /** Number of VMs that the dead-man's switch has ended here. */
+  /** Number of VMs that the dead-man's switch has frozen or ended here. */
   get fencedEnds(): number {
     return this.#fencedEnds;
   }
@@ -173,7 +114,9 @@ export class SimulatedDriver {
   /** When the running VM's guest last became unhealthy, on the host's clock. Undefined when the VM is not running. */
   unwellSinceMs(name: string, readyTimeoutMs: number): number | undefined {
     const vm = this.#vms.get(name);
-    return vm?.process === undefined ? undefined : (vm.illSinceMs ?? vm.process.startedAtMs + readyTimeoutMs);
+    return vm?.process === undefined
+      ? undefined
+      : (vm.illSinceMs ?? (vm.thawedAtMs ?? vm.process.startedAtMs) + readyTimeoutMs);
   }
 
   /** The machine has disappeared, with everything on it. */
@@ -197,16 +140,55 @@ export class SimulatedDriver {
     return vm !== undefined && !isOf(this.tenant, vm.mark);
   }
 
-  /** The dead-man's switch fires: all VMs under it end immediately. */
-  fence(): void {
-    for (const vm of this.#vms.values()) {
-      if (!vm.fenced || vm.process === undefined) continue;
-      this.#onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
-      this.#end(vm);
-      vm.leaseLost = true;
+  /** The dead-man's switch fires, `lateMs` after its deadline. Returns whether a VM still runs within its grace. */
+  fence(lateMs: number): boolean {
+    const running = [...this.#vms.values()].filter((vm) => vm.fenced && vm.process !== undefined && !vm.frozen);
+    const due = running.filter((vm) => !vm.freezes || vm.graceMs <= lateMs);
+    for (const vm of due) {
       this.#fencedEnds++;
+      if (vm.freezes) this.#freeze(vm, true);
+      else this.#order(vm, 'switch');
     }
+    if (due.length > 0) this.#tell();
+    return due.length < running.length;
+  }
+
+  #freeze(vm: MicroVm, isFrozen: boolean): void {
+    vm.frozen = isFrozen;
+    if (!isFrozen) vm.thawedAtMs = this.#bootMs();
+    this.#machine.onFrozen(vm.uid, isFrozen);
+  }
+
+  #thaw(name: string, untilMs: number): void {
+    const vm = this.#vms.get(name);
+    if (vm?.frozen !== true || this.#bootMs() >= untilMs || !this.#machine.mayStart()) return;
+    this.#freeze(vm, false);
     this.#tell();
+  }
+
+  /** The machine goes down in order: nothing starts any more, and each guest needs up to `mostMs`. Calls `off` at the end. */
+  shutDown(mostMs: number, off: () => void): void {
+    this.#isShuttingDown = true;
+    const power = this.#power;
+    const left = [...this.#vms.values()].map((vm) => ({ vm, atMs: this.#time.nowMs + this.#between([1, mostMs]) }));
+    const look = (): void => {
+      if (power !== this.#power) return;
+      for (const { vm, atMs } of left) {
+        if (vm.frozen || this.#time.nowMs >= atMs) this.#order(vm, vm.frozen ? 'shutdown' : undefined);
+      }
+      this.#tell();
+      if (left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_LOOK_MS, look);
+      else off();
+    };
+    look();
+  }
+
+  /** Ends a process, if there is one, which did not end on its own. */
+  #order(vm: MicroVm, cutShort?: 'switch' | 'shutdown'): void {
+    if (vm.process === undefined) return;
+    this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...(cutShort && { cutShort }) });
+    this.#end(vm);
+    vm.leaseLost = cutShort === 'switch';
   }
 
   /** Uids of n3x's VMs with a running process. */
@@ -226,7 +208,7 @@ export class SimulatedDriver {
       process,
       ready: runs,
     });
-    if (runs) this.#onProcess(uid, true);
+    if (runs) this.#machine.onProcess(uid, true);
     this.#tell();
   }
 
@@ -277,7 +259,11 @@ export class SimulatedDriver {
       cancel: (token) => {
         if (incarnation === this.#incarnation) this.#cancel(incarnation, token);
       },
-      watch: () => undefined,
+      thaw: (name, untilMs) => this.#time.after(this.#slowed(this.#care.below(100)), () => this.#thaw(name, untilMs)),
+      watch: (vms) => {
+        for (const { vm } of vms) Object.assign(this.#vms.get(vm.name) ?? {}, { graceMs: vm.graceMs ?? 0 });
+        this.#watched = vms;
+      },
       keepSources: () => undefined,
     };
   }
@@ -289,26 +275,24 @@ export class SimulatedDriver {
     this.#listener = undefined;
     if (kind === 'process') return;
     this.#power++;
-    for (const vm of this.#vms.values()) {
-      if (vm.process === undefined) continue;
-      // A VM that a power loss of the host ended did not end on its own.
-      this.#onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
-      this.#end(vm);
-    }
+    this.#isShuttingDown = false;
+    for (const vm of this.#vms.values()) this.#order(vm);
   }
 
   /** The VM ends on its own, or because it is unhealthy. */
   #exit(vm: MicroVm, exit: LastExit): void {
-    this.#onCourse({ type: 'ended', uid: vm.uid, cause: 'itself', code: exit.code });
+    this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'itself', code: exit.code });
     vm.lastExit = exit;
     this.#end(vm);
   }
 
   #end(vm: MicroVm): void {
-    if (vm.process !== undefined) this.#onProcess(vm.uid, false);
+    if (vm.process !== undefined) this.#machine.onProcess(vm.uid, false);
     vm.process = undefined;
     vm.ready = false;
     vm.unhealthy = false;
+    vm.frozen = false;
+    vm.thawedAtMs = undefined;
   }
 
   #look(incarnation: number): void {
@@ -325,6 +309,10 @@ export class SimulatedDriver {
     return from + this.#random.below(Math.max(1, to - from));
   }
 
+  #slowed(ms: number): number {
+    return ms * (this.#troubles.includes('slow-driver') ? SLOW_FACTOR : 1);
+  }
+
   #chance(permille: number): boolean {
     return this.#random.below(1_000) < permille;
   }
@@ -335,9 +323,9 @@ export class SimulatedDriver {
     const power = this.#power;
     const starts = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
     if (action.type === 'build') this.#builds.add(token);
-    const usualMs = this.#duration(action) * (this.#troubles.includes('slow-driver') ? SLOW_FACTOR : 1);
+    const usualMs = this.#slowed(this.#duration(action));
     this.#time.after(hangs ? this.#profile.hangMs : usualMs, () => {
-      if (power !== this.#power) return;
+      if (power !== this.#power || (this.#isShuttingDown && action.type === 'start')) return;
       if (action.type === 'build' && incarnation === this.#incarnation && !this.#builds.delete(token)) return;
       // An action of an earlier daemon that a later one has completed is not repeated.
       const isOver = action.type === 'start' && this.#vms.get(action.vm.name)?.starts !== starts;
@@ -390,7 +378,7 @@ export class SimulatedDriver {
           this.#exit(vm, { code: null, signal: null, atMs: this.#bootMs(), unhealthy: true });
           return { ok: true };
         }
-        this.#onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
+        this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
         vm.again = [];
         this.#end(vm);
         return { ok: true };
@@ -431,7 +419,7 @@ export class SimulatedDriver {
   #goOnWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
     this.#time.after(this.#between(WRITE_MS), () => {
       if (vm.process !== process) return;
-      this.#disks.write(volumes);
+      if (!vm.frozen) this.#machine.disks.write(volumes);
       this.#goOnWriting(vm, process, volumes);
     });
   }
@@ -441,19 +429,21 @@ export class SimulatedDriver {
     const vm = this.#own(name, uid);
     if (vm === undefined) return refusal('NotBuilt', `${name} has no runner`);
     if (vm.process !== undefined) return { ok: true };
-    if (fenced && !this.#mayStart()) return refusal(NO_LEASE, `the lease expired before ${name} was started`);
+    if (fenced && !this.#machine.mayStart()) return refusal(NO_LEASE, `the lease expired before ${name} was started`);
     vm.fenced = fenced;
+    vm.freezes = wanted.freezes === true;
+    vm.graceMs = this.#watched.find((one) => one.vm.uid === uid)?.vm.graceMs ?? 0;
     vm.leaseLost = false;
     vm.illSinceMs = undefined;
     const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };
     vm.process = process;
     vm.starts++;
-    this.#onCourse({ type: 'started', vm: wanted, restarts });
+    this.#machine.onCourse({ type: 'started', vm: wanted, restarts });
     if (volumes !== undefined) {
-      this.#disks.open(volumes, epoch);
+      this.#machine.disks.open(volumes, epoch);
       this.#goOnWriting(vm, process, volumes);
     }
-    this.#onProcess(uid, true);
+    this.#machine.onProcess(uid, true);
     vm.restarts = restarts;
     vm.startedGeneration = wanted.generation;
     vm.again = again === true ? [...vm.again, process.startedAtMs].slice(-AGAIN_KEPT) : [];
@@ -491,6 +481,7 @@ export class SimulatedDriver {
     const { process } = vm;
     this.#time.after(delayMs, () => {
       if (vm.process !== process || process === undefined) return;
+      if (vm.frozen) return this.#later(vm, LOOK_MS, happen);
       happen();
       this.#tell();
     });

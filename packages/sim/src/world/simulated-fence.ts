@@ -13,6 +13,7 @@ export interface FenceTime {
 
 /** Time between two checks, in ms of the host's clock, whose rate may change in between. */
 const LOOK_MS = 200;
+const GRACE_LOOK_MS = 50;
 /** Time in ms that arming takes. */
 const ARM_MS: readonly [number, number] = [2, 40];
 
@@ -21,7 +22,7 @@ export class SimulatedFence {
   readonly #time: FenceTime;
   readonly #clock: HostClock;
   readonly #random: Random;
-  readonly #goesOff: () => void;
+  readonly #goesOff: (lateMs: number) => unknown;
   /** How many of a thousand attempts to arm it fail. */
   #failPermille: number;
   #deadlineMs = Number.NEGATIVE_INFINITY;
@@ -29,8 +30,14 @@ export class SimulatedFence {
   /** Increases with each deadline, which cancels earlier checks. */
   #armed = 0;
 
-  /** `goesOff` ends all VMs under the switch. */
-  constructor(time: FenceTime, clock: HostClock, random: Random, failPermille: number, goesOff: () => void) {
+  /** `goesOff` fences the VMs whose grace is over so long after the deadline. It returns true to be called again. */
+  constructor(
+    time: FenceTime,
+    clock: HostClock,
+    random: Random,
+    failPermille: number,
+    goesOff: (lateMs: number) => unknown,
+  ) {
     this.#time = time;
     this.#clock = clock;
     this.#random = random;
@@ -88,7 +95,9 @@ export class SimulatedFence {
   #look(armed: number): void {
     if (armed !== this.#armed) return;
     const leftMs = this.#deadlineMs - this.#clock.nowMs;
-    if (leftMs <= 0) this.#goesOff();
-    else this.#time.after(this.#clock.trueMs(Math.min(leftMs, LOOK_MS)), () => this.#look(armed));
+    if (leftMs <= 0 && this.#goesOff(-leftMs) !== true) return;
+    this.#time.after(this.#clock.trueMs(leftMs > 0 ? Math.min(leftMs, LOOK_MS) : GRACE_LOOK_MS), () =>
+      this.#look(armed),
+    );
   }
 }

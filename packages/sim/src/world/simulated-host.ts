@@ -2,6 +2,7 @@
  * One machine with its daemon. It has a disk, clocks and VMs. While the daemon runs, it also has the same loop as in
  * production, flushed after every input. Disk, clocks and VMs outlive the daemon.
  */
+
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
@@ -9,7 +10,6 @@ import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { HostFacts } from '@n3x/core/model/host';
-import type { Ports } from '@n3x/core/ports/ports';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { HostClock } from './clock.ts';
@@ -17,11 +17,11 @@ import { type CrashKind, SimulatedDisk } from './disk.ts';
 import { type AskedCommand, type CommandDone, HostClients, type ReadDone, type Requester } from './host-clients.ts';
 import { factsOf } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
+import { attachPorts } from './host-ports.ts';
 import { Inbox } from './inbox.ts';
-import { observedPorts } from './observed-ports.ts';
 import { type ObservedHost, Violation } from './observer.ts';
 import { OrderlyStop } from './orderly-stop.ts';
-import { type DriverListener, SimulatedDriver } from './simulated-driver.ts';
+import { SimulatedDriver } from './simulated-driver.ts';
 import { SimulatedFence } from './simulated-fence.ts';
 import { SimulatedNetworks } from './simulated-networks.ts';
 import { SimulatedSnapshots } from './simulated-snapshots.ts';
@@ -98,10 +98,13 @@ export class SimulatedHost implements ObservedHost {
     );
     this.driver = new SimulatedDriver(
       ...([timeline, random.fork('driver'), () => this.clock.nowMs, parts.driver] as const),
-      (uid, runs) => parts.observer.vm?.(this, uid, runs),
-      (course) => parts.observer.course?.(this, course),
-      () => this.fence.holds,
-      this.volumes,
+      {
+        onProcess: (uid, runs) => parts.observer.vm?.(this, uid, runs),
+        onCourse: (course) => parts.observer.course?.(this, course),
+        onFrozen: (uid, isFrozen) => parts.observer.frozen?.(this, uid, isFrozen),
+        mayStart: () => this.fence.holds,
+        disks: this.volumes,
+      },
     );
     if (parts.snapshots !== undefined) {
       this.volumes.isFull = () => this.driver.isFull;
@@ -123,9 +126,9 @@ export class SimulatedHost implements ObservedHost {
       this.driver.inherit(parts.former.driver);
       this.volumes.inherit(parts.former.volumes);
     }
-    this.fence = new SimulatedFence(timeline, this.clock, random.fork('fence'), parts.driver.failPermille, () => {
+    this.fence = new SimulatedFence(timeline, this.clock, random.fork('fence'), parts.driver.failPermille, (lateMs) => {
       this.orderly.fenced();
-      this.driver.fence();
+      return this.driver.fence(lateMs);
     });
     this.networks = new SimulatedNetworks(
       ...([timeline, random.fork('networks'), () => this.clock.nowMs] as const),
@@ -266,7 +269,16 @@ export class SimulatedHost implements ObservedHost {
     const deliver = (input: LoopInput): void => {
       if (alive()) this.input(input);
     };
-    const ports = this.#ports(boot, deliver);
+    const fatal = (event: string): void => {
+      this.#fatal ??= event;
+    };
+    const ports = attachPorts(this, this.#parts, {
+      boot,
+      deliver,
+      fatal,
+      client: this.#clients,
+      snapshots: this.#snapshots,
+    });
     const fencedUntilMs = this.fence.deadlineMs;
     const options: LoopOptions = {
       ...DEFAULT_LOOP_OPTIONS,
@@ -446,52 +458,5 @@ export class SimulatedHost implements ObservedHost {
     if (this.#fatal === undefined) return;
     this.crash('process');
     this.#startLater();
-  }
-
-  #ports(boot: number, deliver: (input: LoopInput) => void): Ports {
-    const { network, observer, random, tampering } = this.#parts;
-    const storage = this.disk.attach((stored) => {
-      for (const { token, outcome } of stored) deliver({ type: 'stored', token, outcome });
-    });
-    const transport = network.attach(this.#id, {
-      onMessage: (from, message) => deliver({ type: 'received', from, message }),
-      onPeer: (id, connected) => deliver({ type: 'peer', id, connected }),
-    });
-    const listener: DriverListener = {
-      observed: (vms) => deliver({ type: 'observed', vms }),
-      done: (token, outcome) => deliver({ type: 'driverDone', token, outcome }),
-    };
-    const driver = this.#parts.sources?.attach(this.driver, listener) ?? this.driver.attach(listener);
-    const volumes = this.volumes.attach({
-      observed: (volumes, copies) => deliver({ type: 'volumesObserved', volumes, copies }),
-      done: (token, outcome) => deliver({ type: 'volumeDone', token, outcome }),
-    });
-    const snapshots = this.#snapshots?.attach({
-      observed: (snapshots) => deliver({ type: 'snapshotsObserved', snapshots }),
-      done: (token, outcome) => deliver({ type: 'snapshotDone', token, outcome }),
-    });
-    const system = this.system.attach({
-      observed: (system) => deliver({ type: 'systemObserved', system }),
-      done: (token, outcome) => deliver({ type: 'systemDone', token, outcome }),
-    });
-    const world: Ports = {
-      storage,
-      transport,
-      driver,
-      fence: this.fence.attach((deadlineMs, outcome) => deliver({ type: 'fenceArmed', deadlineMs, outcome })),
-      volumes,
-      ...(snapshots === undefined ? {} : { snapshots }),
-      networks: this.networks.attach((networks) => deliver({ type: 'networksObserved', networks, facts: {} })),
-      system,
-      client: this.#clients,
-      journal: {
-        log: () => undefined,
-        fatal: (event) => {
-          this.#fatal ??= event;
-        },
-      },
-      random: random.fork(`boot/${boot}`),
-    };
-    return observedPorts(tampering.ports?.(this, world, deliver) ?? world, this, observer);
   }
 }

@@ -11,9 +11,9 @@ import type { ObservedSnapshot, PartRef, SnapshotAction, SnapshotPort } from '@n
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
+import type { DriverTime } from './driver-parts.ts';
 import type { SnapshotEvent } from './observer.ts';
 import { NO_ROOM, NOT_MOUNTED, received, type Source, type StoredSnapshot } from './pool-disk.ts';
-import type { DriverTime } from './simulated-driver.ts';
 import type { SimulatedVolumes } from './simulated-volumes.ts';
 
 /** Callbacks to the loop. */

@@ -8,7 +8,8 @@ import type { HostFacts } from '@n3x/core/model/host';
 import type { SourceRefs } from '@n3x/core/model/sources';
 import { needsOfSpec, pinFor } from '@n3x/core/model/vm-pins';
 import type { DriverPort, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
-import type { DriverListener, DriverTime, SimulatedDriver } from './simulated-driver.ts';
+import type { DriverListener, DriverTime } from './driver-parts.ts';
+import type { SimulatedDriver } from './simulated-driver.ts';
 
 /** Time in ms for looking up sources. Long enough for two hosts to do it at the same time. */
 const LOOK_MS = 400;

@@ -115,6 +115,7 @@ export class SimulatedStores {
   #driver(host: ObservedHost, { driver }: Ports): Ports['driver'] {
     const cancels = new Map<number, boolean>();
     return {
+      thaw: (name, untilMs) => driver.thaw(name, untilMs),
       watch: (vms) => driver.watch(vms),
       keepSources: (sources) => driver.keepSources(sources),
       cancel: (token) => (cancels.has(token) ? cancels.set(token, true) : driver.cancel(token)),

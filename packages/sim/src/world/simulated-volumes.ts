@@ -12,9 +12,9 @@ import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
+import type { DriverTime } from './driver-parts.ts';
 import type { VolumeEvent } from './observer.ts';
 import { type Copy, Directory, type Image, NO_ROOM, NOT_MOUNTED, received, type Source, TORN } from './pool-disk.ts';
-import type { DriverTime } from './simulated-driver.ts';
 import { NOBODY, type Tenant } from './tenant.ts';
 
 /** Callbacks to the loop. */

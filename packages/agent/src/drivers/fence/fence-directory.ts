@@ -4,12 +4,26 @@
  * systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists and writes them again, and the dead-man's switch
  * has a second place for each list.
  */
+
 import { createHash } from 'node:crypto';
-import { appendFile, chmod, mkdir, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises';
+import {
+  appendFile,
+  chmod,
+  mkdir,
+  readdir,
+  readFile,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bootId, bootMs } from '../../base/boot-clock.ts';
+import { childEnvironment, exec } from '../../base/exec.ts';
 import { exists, isMissing } from '../../base/files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
+import { hundredths } from './switch.ts';
 
 /** Directory of units that disappear at the next boot; systemd.unit(5). */
 export const RUNTIME_UNITS = '/run/systemd/system';
@@ -22,9 +36,16 @@ export const FENCE_VARIABLE = 'N3X_FENCE';
 
 /** Instructions to the dead-man's switch about a VM's process, in the VM's state directory. */
 const SWITCH_FILE = 'switch';
-const LISTS = ['units', 'processes', 'spared'] as const;
+const LISTS = ['units', 'processes', 'spared', 'freezes'] as const;
+/** Where the switch notes the processes that it has frozen: in its directory, and as a link next to the VM. */
+const FROZEN = 'frozen';
+const FROZEN_LINK = 'switch-froze';
+
+/** Time limit in ms for a thaw. */
+const THAW_MS = 10_000;
 
 const WATCHDOG = inlineScript(new URL('watchdog.sh', import.meta.url));
+const THAW = inlineScript(new URL('thaw.sh', import.meta.url));
 const GATE = inlineScript(new URL('gate.sh', import.meta.url));
 
 /** A process, with enough detail to tell it from a later one with the same pid. */
@@ -32,6 +53,13 @@ export interface ListedProcess {
   readonly pid: number;
   /** Field 22 of `/proc/<pid>/stat`. */
   readonly startTicks: string;
+}
+
+/** The run of a VM. `id` is in the environment of its processes, or empty. */
+export interface FreezableRun extends ListedProcess {
+  readonly id: string;
+  /** Time in ms that it runs on after the deadline. */
+  readonly graceMs: number;
 }
 
 /** Other places that a dead-man's switch reads. */
@@ -162,7 +190,7 @@ export class FenceDirectory {
   }
 
   async #makeEmpty(): Promise<void> {
-    for (const list of LISTS) await mkdir(join(this.path, list), { recursive: true });
+    for (const list of [...LISTS, FROZEN]) await mkdir(join(this.path, list), { recursive: true });
     // The gate of a unit runs as the unit's user.
     await chmod(this.path, 0o755);
     await this.#replace('boot', await bootId());
@@ -275,6 +303,7 @@ export class FenceDirectory {
   }
 
   async unlistUnit(unit: string): Promise<void> {
+    await this.keepFreezing(unit.replace(/^microvm@|\.service$/g, ''), undefined);
     await this.#unlist('units', unit);
   }
 
@@ -285,6 +314,7 @@ export class FenceDirectory {
   }
 
   async unlistProcess(name: string): Promise<void> {
+    await this.keepFreezing(name, undefined);
     await this.#unlist('processes', name);
     await rm(this.#noteOf(name), { force: true });
   }
@@ -295,11 +325,58 @@ export class FenceDirectory {
   async spare(name: string, processes: readonly ListedProcess[]): Promise<void> {
     for (const { pid, startTicks } of processes) await this.#list('spared', String(pid), startTicks);
     await this.#note(name, 'spare', processes);
+    await this.keepFreezing(name, undefined);
     await this.#unlist('processes', name);
   }
 
   async unspare(pid: number): Promise<void> {
     await this.#unlist('spared', String(pid));
+  }
+
+  /** Makes the switch freeze this run of a fenced VM. Without a run, it kills the VM's processes again. */
+  async keepFreezing(name: string, run: FreezableRun | undefined): Promise<void> {
+    const before = this.#listed.get(join('freezes', name));
+    const text =
+      run === undefined
+        ? undefined
+        : `${run.pid} ${run.startTicks} ${run.id === '' ? '-' : run.id} ${hundredths(run.graceMs)}`;
+    if (text === before) return;
+    await (text === undefined ? this.#unlist('freezes', name) : this.#list('freezes', name, text));
+    if (text === undefined) await this.remove(join(FROZEN, name));
+  }
+
+  /** Makes the switch kill everything, when it next fires. Returns whether it must fire again for that. */
+  async endFreezing(): Promise<boolean> {
+    const names = [...this.#listed.keys()].filter((path) => dirname(path) === 'freezes').map((path) => basename(path));
+    if (names.length > 0) await this.remove('fired');
+    for (const name of names) await this.keepFreezing(name, undefined);
+    return names.length > 0;
+  }
+
+  /** Whether the switch has frozen any VM that was not thawed since. */
+  async hasFrozenAny(): Promise<boolean> {
+    return (await readdir(join(this.path, FROZEN)).catch(noneIfMissing)).length > 0;
+  }
+
+  /** Whether it was the switch that stopped this process of a VM, and not a user. */
+  async hasFrozen(name: string, pid: number): Promise<boolean> {
+    if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
+    return (await readlink(join(this.#places.state, name, FROZEN_LINK)).catch(noneIfMissing)) === String(pid);
+  }
+
+  /**
+   * Continues the group of a VM's process, and its `others`. False when `untilMs` on the boot clock or the deadline of the
+   * switch came first.
+   */
+  async thaw(name: string, pid: number, others: readonly number[], untilMs: number): Promise<boolean> {
+    const pids = [...others.filter((other) => other !== pid), -pid].map(String);
+    // The notes go in the same process. Removed later, they might be those of the next freeze.
+    const notes = [join(this.path, FROZEN, name), join(this.#places.state, name, FROZEN_LINK)];
+    const { code } = await exec(this.gated([...THAW, String(hundredths(untilMs)), ...notes, ...pids]), {
+      timeoutMs: THAW_MS,
+      env: childEnvironment(this.environment),
+    });
+    return code === 0;
   }
 
   /** Whether a unit, or a process of `name`, was registered since this directory was opened. */

@@ -64,8 +64,10 @@ export class FormerSwitches {
     // Without a deadline, it was never armed or has lost its files. Then no VM may run under it.
     const deadline = Number((await directory.read('deadline')) ?? 0);
     const deadlineMs = deadline * 10;
+    // No cluster will thaw these VMs.
+    let mustFire = await directory.endFreezing();
     while (!signal.aborted) {
-      if (await hasFired(directory, deadline)) {
+      if (!mustFire && (await hasFired(directory, deadline))) {
         await this.#current?.inheritEnded(directory);
         await directory.delete();
         this.#journal.log(deadline === 0 ? 'debug' : 'info', 'fence.formerEnded', { id: directory.id, deadlineMs });
@@ -74,6 +76,7 @@ export class FormerSwitches {
       try {
         // Its watchdog may have died. The deadline stays the same.
         await this.#make(directory).arm(deadlineMs);
+        mustFire = false;
         await this.#wait(directory, deadline);
       } catch (error) {
         this.#tellTrouble(directory, error);

@@ -17,8 +17,8 @@ export interface HostFenceOptions {
   readonly mechanism: DeadMansSwitch;
   /** Called once per order, in the same order. */
   readonly onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
-  /** The dead-man's switch fired, because `deadlineMs` on the boot clock had passed. */
-  readonly onFired: (deadlineMs: number, hasKilled: boolean) => void;
+  /** The dead-man's switch fired, because `deadlineMs` on the boot clock had passed. `hasHit`: it froze or killed a VM. */
+  readonly onFired: (deadlineMs: number, hasHit: boolean) => void;
   /** Called when it is unknown whether the switch fired. */
   readonly onTrouble: (error: unknown) => void;
 }
@@ -67,9 +67,9 @@ export class HostFence implements FencePort {
     const { directory } = this.#options;
     const fired = await directory.read('fired');
     if (fired === undefined) return;
-    const hasKilled = await directory.putEndedAside();
+    const hasHit = (await directory.putEndedAside()) || (await directory.hasFrozenAny());
     await directory.remove('fired');
-    this.#options.onFired(Number(fired) * 10, hasKilled);
+    this.#options.onFired(Number(fired) * 10, hasHit);
   }
 
   #lookAfter(deadlineMs: number): void {

@@ -1,10 +1,11 @@
 #!/bin/sh
-# The part of the dead-man's switch that does not depend on n3xd. Counts to a deadline and then kills what belongs to
-# the fenced VMs of one n3xd, whatever n3xd does meanwhile.
+# The part of the dead-man's switch that does not depend on n3xd. Counts to a deadline and then freezes or kills what
+# belongs to the fenced VMs of one n3xd, whatever n3xd does meanwhile.
 #
 #   watchdog.sh DIRECTORY DEADLINE MARK STATE UNITS [NUMBER]
 #
-# It stops and kills every process with MARK (NAME=VALUE) in its environment, every process and unit that is listed, and
+# It freezes the VMs in `freezes/`. Apart from those,
+# it stops and kills every process with MARK (NAME=VALUE) in its environment, every process and unit that is listed, and
 # every unit whose drop-in names DIRECTORY. Each list has a second place, and what is in either counts: DIRECTORY may be
 # removed at any time, as systemd does with a RuntimeDirectory= when n3xd stops. NUMBER is that of a service.
 #
@@ -14,12 +15,19 @@
 #   firing.NAME   made before the last look at `deadline`: whoever wrote a later one and then does not see this file
 #                 knows that it was heeded
 #   units/ processes/ spared/   what is to be killed, and what was handed back
+#   freezes/VM    `PID START RUN GRACE`: the process of a VM that is to be frozen, the id that its other processes have in
+#                 their environment, or `-`, and for how long after the deadline it runs on
+#   frozen/VM     that PID, written before it is frozen. STATE/VM/switch-froze is a link with the same text
 #   ended         what was killed: a line `PID START` for each process, written before it is killed. So n3xd knows for
 #                 certain which VMs have not ended by themselves
 # STATE/VM/switch says the same of processes, with lines `kill|spare PID START BOOT [VALUE]`. A line with
 # another VALUE than MARK has is for another switch. UNITS holds the drop-ins.
 directory=$1 deadline=$2 mark=$3 state=$4 units=$5 number=${6-}
 name=${number:-$$}
+# How long after the deadline it has to fire next.
+grace=0
+newline='
+'
 # The programs that this was started with may be collected as garbage meanwhile.
 PATH=$PATH:/run/current-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
@@ -37,7 +45,7 @@ heed() {
   wanted=
   { read -r wanted <"$directory/deadline"; } 2>/dev/null
   case $wanted in '' | *[!0-9]*) return ;; esac
-  [ "$wanted" -gt "$deadline" ] && deadline=$wanted
+  [ "$wanted" -gt "$deadline" ] && deadline=$wanted grace=0
 }
 
 replaced() {
@@ -76,7 +84,7 @@ note() {
   [ "${wanted:-${21}}" = "${21}" ] && { echo "$1 ${21}" >>"$directory/ended"; } 2>/dev/null
 }
 
-# Prints the ids of processes that have a text in a file of theirs: having FILE TEXT [OPTION OF grep]
+# Prints the ids of processes that have a line of TEXT in a file of theirs: having FILE TEXT [OPTION OF grep]
 having() {
   if command -v grep >/dev/null; then
     grep -lzF "${3--e}" "$2" /proc/[0-9]*/"$1" 2>/dev/null | while IFS=/ read -r _ _ pid _; do echo "$pid"; done
@@ -84,7 +92,9 @@ having() {
   fi
   for entry in /proc/[0-9]*; do
     { while read -r line || [ -n "$line" ]; do
-      case $line in *"$2"*) echo "${entry#/proc/}" && break ;; esac
+      for text in $2; do
+        case $line in *"$text"*) echo "${entry#/proc/}" && break 2 ;; esac
+      done
     done <"$entry/$1"; } 2>/dev/null
   done
 }
@@ -127,6 +137,64 @@ processes() {
   noted kill
 }
 
+# Whether a process that was sent SIGSTOP cannot execute any more. The signal stops all threads once one of them has taken it.
+has_stopped() {
+  threads=0
+  for thread in /proc/"$1"/task/*; do
+    stat= threads=$((threads + 1))
+    { read -r stat <"$thread/stat"; } 2>/dev/null
+    case ${stat##*) } in [Tt]*) return 0 ;; esac
+  done
+  [ $threads -le 1 ]
+}
+
+# Freezes the group of a process: freeze_group PID START. Fails where that would not be safe, so that it is killed.
+freeze_group() {
+  stat= wanted=$2
+  { read -r stat <"/proc/$1/stat"; } 2>/dev/null
+  # shellcheck disable=SC2086
+  set -- "$1" ${stat##*) }
+  # A terminal that hangs up would continue it.
+  [ "${21-}" = "$wanted" ] && [ "$2" != Z ] && [ "$4" = "$1" ] && [ "$6" = 0 ] || return 1
+  [ "$late" -le "$grace" ] || return 0
+  { echo "$1" >"$directory/frozen/$vm"; } 2>/dev/null
+  kill -STOP "-$1" 2>/dev/null || return 1
+  has_stopped "$1" && return
+  # The kernel gives the signal to the first thread. While that waits for a disk, the guest's threads go on.
+  quiet=0
+  [ "$2" != D ] || [ $rounds -lt 3 ]
+}
+
+# Freezes the listed VMs whose grace is over. Sets `kept` to the processes of all listed VMs, `kept_vms` to their names, and
+# `next` to the shortest grace that is not over. No program starts before the first process of each is frozen.
+freeze() {
+  kept=' ' kept_vms=' ' next= due= waiting=
+  for file in "$directory"/freezes/*; do
+    vm=${file##*/}
+    case $vm in *.tmp) continue ;; esac
+    { read -r pid ticks run late <"$file"; } 2>/dev/null || continue
+    case $late in '' | *[!0-9]*) late=0 ;; esac
+    freeze_group "$pid" "$ticks" || continue
+    kept="$kept$pid " kept_vms="$kept_vms$vm "
+    [ "$late" -le "$grace" ] || [ "${next:-$late}" -lt "$late" ] || next=$late
+    [ "$run" != - ] || continue
+    if [ "$late" -le "$grace" ]; then due="${due:+$due$newline}=$run"; else waiting="${waiting:+$waiting$newline}=$run"; fi
+  done
+  for pid in $([ -z "$due" ] || having environ "$due"); do
+    kill -STOP "$pid" 2>/dev/null
+    kept="$kept$pid "
+  done
+  for pid in $([ -z "$waiting" ] || having environ "$waiting"); do kept="$kept$pid "; done
+}
+
+# Whether a process, or a group, belongs to a VM that must not be killed.
+is_kept() {
+  [ "$kept" != ' ' ] || return 1
+  case $kept in *" ${1#-} "*) return 0 ;; esac
+  case $kept in *" $(field "${1#-}" 3) "*) return 0 ;; esac
+  return 1
+}
+
 # Prints the names of the units of fenced VMs: as listed, as the drop-ins on disk say, and from the second look on also as
 # systemd has read them, which takes longer.
 unit_names() {
@@ -155,8 +223,11 @@ unit_names() {
 # A unit with a stop in its queue is not restarted, so the stop comes before the kill; the kill also ends the scripts that
 # the stop would wait for. What systemd does not do is done without it. Prints whether something may run still.
 stop_units() {
-  # shellcheck disable=SC2046
-  set -- $(unit_names)
+  set --
+  for unit in $(unit_names); do
+    vm=${unit#microvm@}
+    case $kept_vms in *" ${vm%.service} "*) ;; *) set -- "$@" "$unit" ;; esac
+  done
   [ $# -eq 0 ] && return
   for unit; do
     pid=
@@ -178,12 +249,18 @@ stop_units() {
 # Processes multiply and may be missed by a look while they are in the middle of an exec, and a unit may be between two
 # states. So it is looked again until three looks in a row show nothing but what was killed already: SIGKILL cannot be
 # refused, only take effect late.
-kill_all() {
+fence_all() {
   killed=' ' quiet=0 rounds=0
   while [ $quiet -lt 3 ] && [ $rounds -lt 600 ]; do
     quiet=$((quiet + 1)) rounds=$((rounds + 1))
+    freeze
+    # Aside, because this disk may hang.
+    if [ $rounds = 1 ] && [ "$kept_vms" != ' ' ]; then
+      for vm in $kept_vms; do read -r pid <"$directory/frozen/$vm" && ln -sfT "$pid" "$state/$vm/switch-froze"; done &
+    fi
     [ -z "$(stop_units)" ] || quiet=0
     for pid in $(processes); do
+      is_kept "$pid" && continue
       case $killed in
         *" $pid "*) ;;
         *) note "${pid#-}"
@@ -218,7 +295,7 @@ while :; do
   heed
   replaced && exit 0
   look
-  left=$((deadline - now))
+  left=$((deadline + grace - now))
   if [ $left -gt 0 ]; then
     # Sleeping is counted by a clock that stands still while the machine sleeps: in slices, so that little is lost.
     [ $left -gt 25 ] && left=25
@@ -228,12 +305,15 @@ while :; do
   announce
   heed
   look
-  if [ "$deadline" -gt "$now" ]; then
+  if [ $((deadline + grace)) -gt "$now" ]; then
     rm -f "$directory/firing.$name"
     continue
   fi
-  kill_all
+  # A watchdog that starts late, or a host that has slept, is past more than one grace.
+  grace=$((now - deadline))
+  fence_all
   { echo "$deadline" >"$directory/fired"; } 2>/dev/null
   rm -f "$directory/firing.$name"
-  exit 0
+  [ -n "$next" ] || exit 0
+  grace=$next
 done

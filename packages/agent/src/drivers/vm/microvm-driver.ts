@@ -1,6 +1,6 @@
 /** The microVM driver of a host. It performs the loop's actions, one per VM at a time, and reports what it finds. */
+
 import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Power } from '@n3x/core/model/vm';
@@ -41,6 +41,8 @@ import type { VolumeDriver } from '../storage/volume-driver.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { Adoption, type FoundVm, whyNot } from './adoption.ts';
 import { VmBuilder } from './build/vm-builder.ts';
+import { FrozenVms } from './frozen-vms.ts';
+import { shutDownGuests } from './host-going-down.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Observer } from './observer.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
@@ -49,11 +51,6 @@ import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import type { Supervisor, SupervisorKind } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
-
-/** Shutdown time in seconds for a guest with an unknown spec when its host goes down. */
-const STOP_SECONDS = 60;
-/** Time limit in ms for its unit: a little longer than microvm.nix gives its units. */
-const UNIT_STOP_MS = 180_000;
 
 /** How the driver builds. Can change at runtime. */
 export interface BuildSettings {
@@ -114,6 +111,7 @@ export class MicrovmDriver implements DriverPort {
   #settings: BuildSettings;
   readonly #observer: Observer;
   readonly sources: SourceKeeper;
+  readonly #frozen = new FrozenVms(() => this.#options.fence);
   readonly #queue = new KeyedQueue();
   readonly #room = new BuildRoom(() => this.observeAgain());
   /** The VM of each action, by the signal that its builds pass on. */
@@ -172,6 +170,7 @@ export class MicrovmDriver implements DriverPort {
     this.#observer = new Observer({
       layout,
       supervisorOf: (marker) => this.#supervisorOf(marker),
+      frozen: this.#frozen,
       exec,
       onObserved: (vms) => options.onObserved(vms.map((vm) => this.#room.explained(vm))),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
@@ -202,6 +201,7 @@ export class MicrovmDriver implements DriverPort {
       layout: this.#layout,
       volumes: this.#options.volumes,
       secrets: options.secrets,
+      frozen: this.#frozen,
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
       builder: new VmBuilder({
         layout: this.#layout,
@@ -344,8 +344,12 @@ export class MicrovmDriver implements DriverPort {
   /** Starts to watch. The first report follows. */
   start(): void {
     void this.#closeFiles();
-    void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
+    this.#recoverGuests();
     this.#observer.start();
+  }
+
+  #recoverGuests(): void {
+    void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
   }
 
   /** Closes the files of VMs from a time when every user of the host could read them. */
@@ -364,6 +368,7 @@ export class MicrovmDriver implements DriverPort {
     if (this.#abort.signal.aborted && (action.type === 'build' || action.type === 'start')) return;
     const name = 'vm' in action ? action.vm.name : action.name;
     const cancelled = new AbortController();
+    const { firings } = this.#options.fence;
     if (action.type === 'build') this.#builds.set(token, cancelled);
     void this.#queue.run(name, async () => {
       let outcome: DriverOutcome = { ok: true };
@@ -371,7 +376,8 @@ export class MicrovmDriver implements DriverPort {
         const signal = AbortSignal.any([this.#abort.signal, cancelled.signal]);
         this.#vmOf.set(signal, name);
         const act = async (): Promise<void> => {
-          if (action.type !== 'build' || action.sourcesOnly !== true) await this.#actions.perform(action, signal);
+          if (action.type !== 'build' || action.sourcesOnly !== true)
+            await this.#actions.perform(action, signal, firings);
           else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal) };
         };
         const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
@@ -398,6 +404,19 @@ export class MicrovmDriver implements DriverPort {
 
   cancel(token: number): void {
     this.#builds.get(token)?.abort();
+  }
+
+  thaw(name: string, untilMs: number): void {
+    const { journal } = this.#options;
+    const thaw = async (): Promise<void> => {
+      const { run } = await this.#marker(name);
+      if (run === null || !(await this.#frozen.thaw(name, run, untilMs))) return;
+      journal.log('info', 'microvm.thawed', { vm: name, frozenMs: Math.round(this.#frozen.lostMs(name)) });
+      // A snapshot may have paused the guest just before the freeze, and given up waiting for it.
+      this.#recoverGuests();
+      await this.#observer.observe();
+    };
+    thaw().catch((error) => journal.log('warn', 'microvm.notThawed', { vm: name, message: describeError(error) }));
   }
 
   keepSources(sources: KeptSources): void {
@@ -449,24 +468,19 @@ export class MicrovmDriver implements DriverPort {
 
   /**
    * Shuts the VMs down because the host goes down: ends builds, starts nothing more, and resolves once no VM runs.
-   * systemd stops its units itself, at the same time.
+   * False when a VM does not end.
    */
-  async shutDownGuests(): Promise<void> {
+  async shutDownGuests(): Promise<boolean> {
     this.#abort.abort();
-    const end = async (name: string): Promise<void> => {
-      const timeoutSeconds = this.#watched.find((vm) => vm.name === name)?.spec.stopTimeoutSeconds ?? STOP_SECONDS;
-      const marker = await this.#marker(name);
-      const supervisor = this.#supervisorOf(marker);
-      if (supervisor === this.#direct) await supervisor.stop(name, timeoutSeconds * 1000);
-      const deadline = performance.now() + UNIT_STOP_MS;
-      while ((await supervisor.inspect(name, marker)) !== undefined && performance.now() < deadline) await sleep(500);
-    };
-    const running = (await this.findVms()).filter(({ kind, pid }) => kind === 'managed' && pid !== null);
-    this.#options.journal.log('info', 'microvm.hostGoesDown', { vms: running.map(({ name }) => name) });
-    for (const ended of await Promise.allSettled(running.map(({ name }) => end(name)))) {
-      if (ended.status === 'fulfilled') continue;
-      this.#options.journal.log('warn', 'microvm.notShutDown', { message: describeError(ended.reason) });
-    }
+    // A start that is under way may bring a process later.
+    const isIdle = this.#queue.keys().size === 0;
+    const areOff = await shutDownGuests({
+      ...{ frozen: this.#frozen, journal: this.#options.journal, watched: this.#watched },
+      findVms: () => this.findVms(),
+      marker: (name) => this.#marker(name),
+      supervisorOf: (marker) => this.#supervisorOf(marker),
+    });
+    return areOff && isIdle;
   }
 
   /** Stops watching and ends running builds. VMs keep running. Resolves once no work is left but guests that shut down. */

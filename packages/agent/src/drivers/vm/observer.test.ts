@@ -6,6 +6,7 @@ import { exec } from '../../base/exec.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { Layout } from '../microvm/layout.ts';
+import { FrozenVms } from './frozen-vms.ts';
 import { Observer } from './observer.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import { eventually } from './test-host.ts';
@@ -30,7 +31,7 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
   });
   let seen: ObservedVm | undefined;
   const observer = new Observer({
-    ...{ layout, supervisorOf: () => supervisor, exec },
+    ...{ layout, supervisorOf: () => supervisor, exec, frozen: new FrozenVms(() => fence) },
     onObserved: ([vm]) => {
       seen = vm;
     },

@@ -13,6 +13,7 @@ import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards } from '../microvm/runner.ts';
 import { readTaps } from '../microvm/taps-file.ts';
 import type { VmProcess } from '../usage/counters.ts';
+import type { FrozenVms } from './frozen-vms.ts';
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import type { ProbeContext } from './probes/probe.ts';
@@ -35,6 +36,7 @@ const COMMAND_OUTPUT_BYTES = 4096;
 export interface ObserverOptions {
   readonly layout: Layout;
   readonly supervisorOf: (marker: Marker) => Supervisor;
+  readonly frozen: FrozenVms;
   /** Runs a program with the rights of the VMs' runners. */
   readonly exec: Exec;
   readonly onObserved: (vms: readonly ObservedVm[]) => void;
@@ -125,7 +127,8 @@ export class Observer {
       found.push(vm);
     }
     for (const [name, probed] of this.#probes) {
-      if (running.has(name)) continue;
+      // A frozen guest answers no probe, and that must not count against it.
+      if (running.has(name) && !this.#options.frozen.has(name)) continue;
       probed.loop.stop();
       this.#probes.delete(name);
     }
@@ -138,20 +141,22 @@ export class Observer {
   }
 
   async #lookAt(name: string): Promise<ObservedVm | undefined> {
-    const { layout, supervisorOf } = this.#options;
+    const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     let process: RunningProcess | undefined;
     if (claim.kind === 'managed') {
       const supervisor = supervisorOf(claim.marker);
       process = await supervisor.inspect(name, claim.marker);
       if (this.#looks % TEND_EVERY === 0) {
-        if (process !== undefined) void this.#stalled.ask(process.pid);
+        if (process !== undefined && !frozen.has(name)) void this.#stalled.ask(process.pid);
         await supervisor.tend(name);
       }
       // The check itself may have found that a run has ended.
       claim = await layout.claim(name);
       if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
     }
+    const isFrozen = await frozen.look(name, process?.pid);
+    const thawedAtMs = frozen.thawedAtMs(name);
     if (claim.kind === 'free') return undefined;
     const [linked, bootedRunner] = [await layout.readLink(name, 'current'), await layout.readLink(name, 'booted')];
     // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
@@ -186,6 +191,8 @@ export class Observer {
       ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, taps) }),
       ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
       ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
+      ...(isFrozen ? { frozen: true } : {}),
+      ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
       ...(killed === undefined ? {} : { killed }),
       ...(lastExit === undefined ? {} : { lastExit: { ...exitOf(lastExit), atMs: layout.sinceBoot(lastExit.atMs) } }),
     };
@@ -198,6 +205,8 @@ export class Observer {
     try {
       await this.#options.supervisorOf(marker).keepFenced(name, marker, {
         fenced: vm.fenced,
+        freezes: vm.freezes === true,
+        graceMs: vm.graceMs ?? 0,
         notified: vm.spec.readiness.type === 'notify',
       });
     } catch (error) {
@@ -227,14 +236,14 @@ export class Observer {
     const probed = this.#probes.get(name);
     const known = probed?.runId === run.id ? probed.loop.condition : noted(run);
     const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid) return known;
+    if (vm === undefined || vm.uid !== marker.uid || this.#options.frozen.has(name)) return known;
     if (probed?.runId === run.id && asks(probed.vm) === asks(vm)) return known;
     probed?.loop.stop();
     const loop = new ProbeLoop({
       vm,
       context: this.#context(name, pid),
       from: known,
-      startedAtMs: startOf(run, this.#options.layout),
+      startedAtMs: this.#options.frozen.thawedAtMs(name) ?? startOf(run, this.#options.layout),
       onChange: (condition) => void this.#changed(name, run.id, condition),
       onError: this.#options.onError,
     });
@@ -288,11 +297,15 @@ export class Observer {
     return await this.#options.supervisorOf(claim.marker).consoleText(name, claim.marker);
   }
 
-  /** Notices quickly when a process has ended, even one that is not a child of this daemon. */
+  /** Notices quickly when a process has ended, even one that is not a child of this daemon, or was frozen. */
   async #quickLook(): Promise<void> {
     try {
-      for (const pid of this.#running.values()) {
-        if ((await readProcess(pid)) === undefined) return this.refresh();
+      const { frozen } = this.#options;
+      for (const [name, pid] of this.#running) {
+        const state = (await readProcess(pid))?.state;
+        if (state === undefined) return this.refresh();
+        const was = frozen.has(name);
+        if (was !== (state === 'T') && was !== (await frozen.look(name, pid))) return this.refresh();
       }
     } catch (error) {
       this.#options.onError(error);

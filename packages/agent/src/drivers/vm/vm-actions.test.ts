@@ -6,6 +6,7 @@ import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { nixSystem } from '../host/facts.ts';
 import { Layout } from '../microvm/layout.ts';
+import { FrozenVms } from './frozen-vms.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import { inlineVm } from './test-host.ts';
 import { VmActions } from './vm-actions.ts';
@@ -27,6 +28,7 @@ t.test(
     const actions = new VmActions({
       ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },
       ...{ system: nixSystem(), nixpkgs: '', microvm: '' },
+      frozen: new FrozenVms(() => fence),
       volumes: { attach: async () => undefined },
       checkStateDirectory: async () => undefined,
       builder: { make: () => Promise.reject(new Error('nothing is built')) },

@@ -1,4 +1,5 @@
 /** The driver's actions on one VM: build, start, stop, remove. Each may be repeated. */
+
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { NixSystem } from '@n3x/core/model/names';
@@ -17,6 +18,7 @@ import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secre
 import { writeTaps } from '../microvm/taps-file.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import { asBuilt, type VmBuilder } from './build/vm-builder.ts';
+import type { FrozenVms } from './frozen-vms.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
@@ -40,6 +42,7 @@ export interface ActionContext {
   readonly supervisorOf: (marker: Marker) => Supervisor;
   /** The VM as the cluster wants it now. */
   readonly wanted: (uid: string) => DriverVm | undefined;
+  readonly frozen: Pick<FrozenVms, 'has' | 'lostMs'>;
   readonly system: NixSystem;
   /** Flake references for the guest flakes that n3x writes. */
   readonly nixpkgs: string;
@@ -57,13 +60,13 @@ export class VmActions {
     this.#context = context;
   }
 
-  /** Performs an action. The signal aborts a build. */
-  async perform(action: DriverAction, signal: AbortSignal): Promise<void> {
+  /** Performs an action. The signal aborts a build. `firings`: those of the dead-man's switch when the loop asked. */
+  async perform(action: DriverAction, signal: AbortSignal, firings = this.#context.fence.firings): Promise<void> {
     switch (action.type) {
       case 'build':
         return await this.#build(action.vm, signal);
       case 'start':
-        return await this.#start(action.vm, action.restarts, action.again === true);
+        return await this.#start(action.vm, action.restarts, action.again === true, firings);
       case 'stop':
         return await this.#stop(action);
       case 'remove':
@@ -152,7 +155,7 @@ export class VmActions {
       .digest('hex');
   }
 
-  async #start(vm: DriverVm, restarts: number, again: boolean): Promise<void> {
+  async #start(vm: DriverVm, restarts: number, again: boolean, firings: number): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const marker = await layout.managed(vm.name, vm.uid);
     if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
@@ -180,14 +183,15 @@ export class VmActions {
     await forgetLostLease(layout, vm.name);
     const { generation, fenced } = vm;
     const notified = vm.spec.readiness.type === 'notify';
-    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified });
+    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified }, firings);
   }
 
   /** Starts the process. Where that comes to nothing, it changes nothing of what is known of the ends before. */
-  async #begin({ name, uid }: DriverVm, runner: string, cause: StartCause): Promise<void> {
+  async #begin({ name, uid }: DriverVm, runner: string, cause: StartCause, firings: number): Promise<void> {
     const { layout, supervisor, fence } = this.#context;
     const before = await layout.managed(name, uid);
-    const { firings } = fence;
+    // The gate would accept a later lease, but the VM may have gone to another host between the two.
+    if (cause.fenced && fence.firings !== firings) throw new DriverFailure(NO_LEASE, noLeaseText(name), true);
     try {
       await supervisor.start(name, runner, cause);
     } catch (error) {
@@ -221,7 +225,14 @@ export class VmActions {
         ? { ...marker, lastExit: { code: null, signal: null, atMs: layout.markerMs(), unhealthy } }
         : { ...marker, again: [] },
     );
-    const limitMs = () => (this.#context.wanted(uid)?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000;
+    const { frozen, wanted } = this.#context;
+    const lostMs = frozen.lostMs(name);
+    // Time in a freeze does not count, unless the VM was given away meanwhile and will never be thawed.
+    const limitMs = (): number => {
+      const vm = wanted(uid);
+      if (frozen.has(name) && vm?.epoch !== claim.marker.epoch) return 0;
+      return (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 + Math.max(0, frozen.lostMs(name) - lostMs);
+    };
     await supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs);
     await detachSecrets(this.#context, name);
   }

@@ -107,6 +107,7 @@ export class LoopMeter {
           driver.perform(token, action);
         },
         cancel: (token) => driver.cancel(token),
+        thaw: (name, untilMs) => driver.thaw(name, untilMs),
         watch: (vms) => driver.watch(vms),
         keepSources: (sources) => driver.keepSources(sources),
       },
@@ -185,7 +186,7 @@ export class LoopMeter {
   }
 
   #observed(vms: readonly ObservedVm[]): void {
-    const fenced = new Set(vms.filter((vm) => vm.leaseLost === true).map(({ name }) => name));
+    const fenced = new Set(vms.filter((vm) => vm.leaseLost === true || vm.frozen === true).map(({ name }) => name));
     for (const name of fenced) if (!this.#fenced.has(name)) this.counts.fencedStops++;
     this.#fenced = fenced;
     keepOnly(this.restarts, () => vms.map(({ managed }) => managed?.uid ?? ''));

@@ -68,6 +68,7 @@ export class Tracing {
           driver.perform(token, action);
         },
         cancel: (token) => driver.cancel(token),
+        thaw: (name, untilMs) => driver.thaw(name, untilMs),
         watch: (vms) => driver.watch(vms),
         keepSources: (sources) => driver.keepSources(sources),
       },

@@ -16,6 +16,8 @@ export class NetworkWorker extends Worker<'networks'> {
   protected override readonly schedule: Schedule = {
     pollTicks: Number.POSITIVE_INFINITY,
     restTicks: 2,
+    // After a reboot, the VMs that stay with the host need their networks.
+    runsAlone: true,
     revision: (state) => state.index,
   };
 

@@ -111,7 +111,8 @@ export class Backoff implements BackoffView {
       if (vm.process === undefined) continue;
       const { pid } = vm.process;
       const known = before.get(vm.name);
-      if (vm.unhealthy === true) unwell.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
+      if (vm.unhealthy === true && vm.frozen !== true)
+        unwell.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
       const byType = this.#attempts.get(vm.name);
       const start = byType?.get('start');
       if (start !== undefined) byType?.set('start', { ...start, seenUpMs: nowMs });

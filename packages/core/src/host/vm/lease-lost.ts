@@ -1,9 +1,12 @@
 /**
- * VMs of a host without a lease. If the dead-man's switch ended a VM, no restart policy counts that, and the VM starts
- * again when its host has a lease.
+ * VMs of a host without a lease. A VM that the dead-man's switch has frozen goes on when its host has a lease again, unless
+ * the log has given it away. If the switch ended a VM, no restart policy counts that, and the VM starts again.
  */
 
 import type { LeaseState } from '../../lease/host-lease.ts';
+import { misfits } from '../../machine/placement/fit.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { FROZEN, formerEpoch } from '../../model/frozen.ts';
 import { LEASE_LOST } from '../../model/health.ts';
 import { isFenced, type Vm } from '../../model/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
@@ -34,4 +37,30 @@ export function unleased(
   if (leaseLost === true && (waits || isUntold)) return LOST;
   if (!waits) return undefined;
   return { phase: 'starting', reason: 'WaitsForLease', message: 'its host asks the leader for a lease' };
+}
+
+/** The status of a frozen VM. */
+export const SEEN_FROZEN: Seen = {
+  phase: 'unhealthy',
+  reason: FROZEN,
+  message: "its host lost its lease, and the dead-man's switch froze the VM: it goes on once its host has a lease",
+};
+
+/**
+ * Whether the process may be thawed. A lease counts only with a state that has everything that was given away before it. So
+ * no other host can have had a VM that is still assigned here under the epoch of its process.
+ */
+export function mayThaw(vm: Vm, { frozen, managed }: ObservedVm, { nowMs, untilMs }: LeaseState): boolean {
+  return frozen === true && managed?.uid === vm.uid && managed.epoch === vm.assignment?.epoch && nowMs < untilMs;
+}
+
+/** Rules that a host which has just returned meets soon. */
+const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting']);
+
+/** Whether a frozen process is kept although its VM has no host: no other host has taken it, and it may come back here. */
+export function awaitsReturn(state: ClusterState, hostId: number, { name, frozen, managed }: ObservedVm): boolean {
+  const [vm, host] = [state.vm(name), state.host(hostId)];
+  if (frozen !== true || vm === undefined || vm.uid !== managed?.uid || host === undefined) return false;
+  if (formerEpoch(vm, hostId) !== managed.epoch) return false;
+  return misfits(vm, host, state.indexes).every(({ rule }) => PASSING.has(rule));
 }

@@ -4,7 +4,7 @@ import type { Move } from '../../model/move.ts';
 import { buildGeneration, type Vm } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import { driverVm, unmanagedText } from './want.ts';
+import { driverVm, stopOf, unmanagedText } from './want.ts';
 
 /** `vmMoveBuilt`. */
 export type VmMoveBuilt = Extract<Command, { type: 'vmMoveBuilt' }>;
@@ -40,7 +40,7 @@ export function stepToPrepared(
     return { built: cannotPrepare(hostId, vm, move, unmanagedText(name, observed)) };
   }
   if (observed?.process !== undefined) {
-    return { action: { type: 'stop', name, uid, timeoutSeconds: vm.spec.stopTimeoutSeconds } };
+    return { action: stopOf(name, uid, vm.spec.stopTimeoutSeconds, observed) };
   }
   const managed = observed?.managed;
   const isBuilt = managed?.epoch === move.index && managed.builtGeneration >= buildGeneration(vm);

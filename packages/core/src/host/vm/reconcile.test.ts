@@ -221,7 +221,7 @@ t.test('reports are made once', (t) => {
   host.run();
   host.settle();
   const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [] };
-  t.same(host.look(), { ...told, actions: [], unwanted: [] });
+  t.same(host.look(), { ...told, actions: [], thaw: [], unwanted: [] });
   t.end();
 });
 

@@ -32,6 +32,7 @@ import { type VolumeView, volumeHold } from '../volumes/gate.ts';
 import type { BackoffView } from './backoff.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
+import { awaitsReturn, mayThaw, SEEN_FROZEN } from './lease-lost.ts';
 import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { secretHold } from './secret-gate.ts';
@@ -64,6 +65,8 @@ export interface Reconciliation {
   /** VMs without a host whose files are here, on their former host. */
   readonly back: readonly VmDataFound[];
   readonly actions: readonly DriverAction[];
+  /** Frozen VMs that may go on, by name. They may have an action in progress. */
+  readonly thaw: readonly string[];
   /** Statuses that differ from the state. */
   readonly reports: readonly VmReport[];
   /** Deleted VMs of which nothing is left here. */
@@ -157,6 +160,7 @@ function seenWhile(vm: Vm, action: DriverAction, found: ObservedVm | undefined, 
 export function reconcile(input: ReconcileInput): Reconciliation {
   const { state, hostId, inFlight, backoff, nowMs } = input;
   const actions: DriverAction[] = [];
+  const thaw: string[] = [];
   const reports: VmReport[] = [];
   const removed: VmRemoved[] = [];
   const built: VmMoveBuilt[] = [];
@@ -192,7 +196,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
    * that the cluster knows.
    */
   const keepLeftOver = (found: ObservedVm, managed: { readonly uid: string }): void => {
-    if (found.process === undefined || state.vm(found.name)?.uid !== managed.uid) return;
+    // No lease will ever thaw one that is frozen.
+    if (found.process === undefined || (state.vm(found.name)?.uid !== managed.uid && found.frozen !== true)) return;
     const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
     if (step?.action?.type === 'stop') actions.push(step.action);
   };
@@ -201,7 +206,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const clear = (found: ObservedVm): void => {
     if (found.managed === undefined || inFlight.has(found.name) || backoff.stale(found.name)) return;
     // A state older than the assignment cannot tell that it is void. The log is still being replayed.
-    if (found.managed.epoch > state.index) return;
+    if (found.managed.epoch > state.index || awaitsReturn(state, hostId, found)) return;
     if (isFromLostFuture(state, found.managed.epoch)) {
       keepLeftOver(found, found.managed);
       return;
@@ -221,7 +226,11 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const found = observed.get(vm.name);
     const foreign = found?.managed !== undefined && found.managed.uid !== vm.uid;
     const underWay = inFlight.get(vm.name);
-    if (underWay !== undefined) {
+    if (found !== undefined && mayThaw(vm, found, input.lease)) thaw.push(vm.name);
+    // Whatever else is due waits, because a frozen guest cannot shut down. Without a working switch it never could.
+    const waitsFrozen = found?.frozen === true && !foreign && found.managed?.epoch === epoch;
+    if (waitsFrozen && input.lease.problem === null) report(vm, epoch, SEEN_FROZEN);
+    else if (underWay !== undefined) {
       // An action on an earlier VM with this name says nothing about this one.
       if (uidOf(underWay) === vm.uid) report(vm, epoch, seenWhile(vm, underWay, found, backoff));
     } else if (backoff.stale(vm.name)) {
@@ -276,5 +285,15 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     if (vm === undefined || vm.uid !== found.managed?.uid || host === undefined || !inForce(state, 3)) continue;
     if (isBackHome(state, vm, host)) back.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
   }
-  return { actions, reports, removed, built, back, ports, sources, unwanted: unwantedBuilds(state, hostId, inFlight) };
+  return {
+    actions,
+    thaw,
+    reports,
+    removed,
+    built,
+    back,
+    ports,
+    sources,
+    unwanted: unwantedBuilds(state, hostId, inFlight),
+  };
 }

@@ -3,6 +3,7 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
+import { freezes } from '../../model/frozen.ts';
 import type { Halt } from '../../model/health.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { ownPins } from '../../model/vm-pins.ts';
@@ -12,7 +13,7 @@ import type { VolumeHold } from '../volumes/gate.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
 import { type Gate, gateOfBuild, gateOfGuest, gateOfStart, runsBuild, seenUpdating } from './gate.ts';
-import { unleased } from './lease-lost.ts';
+import { SEEN_FROZEN, unleased } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
 
 /** The next step for one VM. */
@@ -60,6 +61,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
   }));
   return {
     ...{ name, uid, epoch, generation, spec, allocation, fenced: isFenced(spec), rebuilds: revision?.rebuilds ?? 0 },
+    ...(freezes(vm) ? { freezes: true } : {}),
     ...(volumes.length === 0 ? {} : { volumes }),
     ...(restore === undefined
       ? {}
@@ -106,6 +108,11 @@ function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: n
   return due ? { action, seen: status } : { seen: status };
 }
 
+/** The order to stop a VM. A guest that is still frozen by then cannot answer, so it is killed at once. */
+export function stopOf(name: string, uid: string, timeoutSeconds: number, observed: ObservedVm): DriverAction {
+  return { type: 'stop', name, uid, timeoutSeconds: observed.frozen === true ? 0 : timeoutSeconds };
+}
+
 /** Stops the VM if necessary, then removes it. Undefined once nothing of it is left. */
 export function stepToGone(
   observed: ObservedVm | undefined,
@@ -116,7 +123,7 @@ export function stepToGone(
   const uid = observed?.managed?.uid;
   if (observed === undefined || uid === undefined) return undefined;
   const { name } = observed;
-  const stop: DriverAction = { type: 'stop', name, uid, timeoutSeconds };
+  const stop = stopOf(name, uid, timeoutSeconds, observed);
   // Even without a process there may be a unit that restarts it. So only a successful stop allows the removal.
   const attempt = backoff.attempt(name, 'stop', uid);
   const stopped = observed.process === undefined && attempt !== undefined && attempt.failure === undefined;
@@ -127,9 +134,7 @@ export function stepToGone(
 function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
   // The last exit must not affect the next start. A stop clears it, even if nothing is running.
   if (observed?.process === undefined && observed?.lastExit === undefined) return { seen: seen('stopped') };
-  const { stopTimeoutSeconds } = vm.spec;
-  const stop: DriverAction = { type: 'stop', name: vm.name, uid: vm.uid, timeoutSeconds: stopTimeoutSeconds };
-  return step(stop, vm.name, backoff, nowMs);
+  return step(stopOf(vm.name, vm.uid, vm.spec.stopTimeoutSeconds, observed), vm.name, backoff, nowMs);
 }
 
 /** The status of a VM that n3x has given up starting. */
@@ -166,15 +171,20 @@ function stepToStarted(vm: Vm, epoch: number, observed: ObservedVm, from: StepCo
   return stepAfterEnd(vm, start, observed, exit, from);
 }
 
+/** How long, in ms, the guest has had to get ready. After a freeze it gets its whole time again. */
+function bootingMs({ process, thawedAtMs }: ObservedVm, bootMs: number): number {
+  return process === undefined ? 0 : bootMs - Math.max(process.startedAtMs, thawedAtMs ?? Number.NEGATIVE_INFINITY);
+}
+
 function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
+  if (observed.frozen === true) return SEEN_FROZEN;
   const said = observed.said ?? '';
   if (observed.ready) {
     if (observed.unhealthy !== true) return seen('running');
     return seen('unhealthy', 'ProbeFails', said === '' ? 'its health probe fails' : said);
   }
-  const { process } = observed;
   const { readyTimeoutSeconds } = vm.spec;
-  if (process !== undefined && bootMs - process.startedAtMs >= readyTimeoutSeconds * 1000) {
+  if (bootingMs(observed, bootMs) >= readyTimeoutSeconds * 1000) {
     const message = `not ready ${readyTimeoutSeconds} s after its start`;
     return seen('unhealthy', 'NotReadyInTime', said === '' ? message : `${message}: ${said}`);
   }
@@ -182,9 +192,10 @@ function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen {
 }
 
 /** How long, in ms, a guest has been unhealthy, as far as this run of the daemon knows. */
-function unwellMs(vm: Vm, { name, ready, process }: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
-  if (process === undefined) return 0;
-  if (!ready) return bootMs - process.startedAtMs - vm.spec.readyTimeoutSeconds * 1000;
+function unwellMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
+  const { name, ready, process, frozen } = observed;
+  if (process === undefined || frozen === true) return 0;
+  if (!ready) return bootingMs(observed, bootMs) - vm.spec.readyTimeoutSeconds * 1000;
   return nowMs - (backoff.unwellSinceMs(name) ?? nowMs);
 }
 

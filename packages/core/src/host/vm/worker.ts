@@ -2,6 +2,7 @@
 
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import { graceMsOnHost } from '../../machine/vm/grace.ts';
 import type { HostFacts } from '../../model/host.ts';
 import type { ClusterSources } from '../../model/sources.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
@@ -10,12 +11,13 @@ import { withoutOthers } from '../marks.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
 import { NetworkWorker } from '../networks/worker.ts';
 import { VolumeWorker } from '../volumes/worker.ts';
-import { type FindWorker, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
+import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
 import { Backoff } from './backoff.ts';
 import { reconcile } from './reconcile.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
 import { driverVm } from './want.ts';
+import { needsNoQuorum } from './without-quorum.ts';
 
 /** Time in ms after which the driver hears again which sources to keep, and repeats a copy that failed. */
 const KEEP_MS = 60_000;
@@ -38,6 +40,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
   #info: HostSelf | null = null;
+  /** The deadline with which the driver was last asked to thaw each VM that is still frozen. */
+  #thawing = new Map<string, number>();
+  protected override readonly schedule: Schedule = { runsAlone: true };
   #watched = '';
   #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
 
@@ -94,12 +99,12 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       });
   }
 
-  protected reconcile({ state, nowMs, wallMs, lease }: WholeTurn): void {
-    this.#reportHost(state);
+  protected reconcile({ state, current, nowMs, wallMs, lease }: WholeTurn): void {
+    if (current) this.#reportHost(state);
     this.#watch(state);
-    this.#keepSources(state, nowMs);
+    if (current) this.#keepSources(state, nowMs);
     if (this.#observed === null) return;
-    const { actions, reports, removed, built, back, ports, sources, unwanted } = reconcile({
+    const { actions, thaw, reports, removed, built, back, ports, sources, unwanted } = reconcile({
       state,
       hostId: this.host.id,
       observed: withoutOthers(state, this.host.id, this.#observed),
@@ -114,6 +119,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       wallMs,
       lease,
     });
+    this.#thaw(thaw, lease.untilMs);
+    if (!current) {
+      for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
+      return;
+    }
     for (const name of unwanted) this.#cancel(name);
     for (const action of actions) this.#perform(action);
     for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {
@@ -123,6 +133,14 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const command of [...removed, ...back, ...ports, ...sources, ...built]) {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
+  }
+
+  /** Asks once for each lease, so a failed attempt is repeated with the next renewal. */
+  #thaw(names: readonly string[], untilMs: number): void {
+    if (names.length + this.#thawing.size === 0) return;
+    const before = this.#thawing;
+    this.#thawing = new Map(names.map((name) => [name, untilMs]));
+    for (const name of names) if (before.get(name) !== untilMs) this.host.ports.driver.thaw(name, untilMs);
   }
 
   /** Cancels the build of a VM, once. */
@@ -175,10 +193,14 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   #watch(state: ClusterState): void {
-    const vms = [...state.vmsOnHost(this.host.id)].flatMap((vm) =>
-      vm.assignment === null ? [] : [{ vm: driverVm(vm, vm.assignment.epoch), power: vm.power }],
-    );
-    const watched = vms.map(({ vm, power }) => `${vm.uid}.${vm.epoch}.${vm.generation}.${power}`).join(' ');
+    const vms = [...state.vmsOnHost(this.host.id)].flatMap((vm) => {
+      if (vm.assignment === null) return [];
+      const [described, graceMs] = [driverVm(vm, vm.assignment.epoch), graceMsOnHost(state, vm)];
+      return [{ vm: graceMs === 0 ? described : { ...described, graceMs }, power: vm.power }];
+    });
+    const watched = vms
+      .map(({ vm, power }) => `${vm.uid}.${vm.epoch}.${vm.generation}.${vm.graceMs}.${power}`)
+      .join(' ');
     if (watched === this.#watched) return;
     this.#watched = watched;
     this.host.ports.driver.watch(vms);

@@ -6,7 +6,7 @@ import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome } from '../../ports/volumes.ts';
 import { type ActionFailure, Attempts } from '../attempts.ts';
 import { ownVolumes } from '../marks.ts';
-import { type Turn, Worker } from '../worker.ts';
+import { type Schedule, type Turn, Worker } from '../worker.ts';
 import type { CopyTrouble } from './copies.ts';
 import type { VolumeView } from './gate.ts';
 import { reconcileVolumes } from './reconcile.ts';
@@ -39,6 +39,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   #observed: ReadonlyMap<string, ObservedVolume> | null = null;
   #copies: ReadonlyMap<string, ObservedCopy> = new Map();
   #others: number | null = null;
+  /** Without a quorum it only finds the volumes, for the VMs that start again. */
+  protected override readonly schedule: Schedule = { runsAlone: true };
 
   get observed(): ReadonlyMap<string, ObservedVolume> | null {
     return this.#observed;
@@ -84,13 +86,14 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     return state.cluster !== undefined && this.#found !== null;
   }
 
-  protected reconcile({ state, nowMs }: Turn): void {
+  protected reconcile({ state, current, nowMs }: Turn): void {
     if (this.#found === null) return;
     const running = this.lanes(({ volume }) => volume.uid);
     this.#observed = ownVolumes(state, this.host.id, this.#found.volumes);
     this.#copies = ownVolumes(state, this.host.id, this.#found.copies);
     const found = this.#found.volumes.length + this.#found.copies.length;
     this.#others = found - this.#observed.size - this.#copies.size;
+    if (!current) return;
     const { actions, proposals } = reconcileVolumes({
       state,
       hostId: this.host.id,

@@ -1,8 +1,11 @@
 /** Commands about hosts and their join tokens. */
+
 import { z } from 'zod';
 import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../model/drain.ts';
 import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host.ts';
+import { hostTroubleSchema } from '../../model/host-trouble.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
+import { restartCauseSchema } from '../../model/restarting.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
@@ -48,18 +51,29 @@ export const HOST_COMMANDS = [
     facts: hostFactsSchema,
   }),
   /** The leader found that a host became reachable or unreachable. */
-  z.strictObject({ type: z.literal('hostReachable'), hostId, reachable: z.boolean() }),
-  /** The host's n3xd is about to stop for a planned restart, and first asks for a restart lease. */
-  z.strictObject({ type: z.literal('hostRestarting'), hostId, bootId: z.string().min(1).max(64) }),
+  z.strictObject({
+    type: z.literal('hostReachable'),
+    hostId,
+    reachable: z.boolean(),
+    trouble: hostTroubleSchema.optional(),
+  }),
+  /** The host asks for a restart lease: its n3xd is about to stop for a planned restart, unless there is another `cause`. */
+  z.strictObject({
+    type: z.literal('hostRestarting'),
+    hostId,
+    bootId: z.string().min(1).max(64),
+    cause: restartCauseSchema.optional(),
+  }),
   /**
    * The restart lease that was promised at `index` is over. `back`: the host has armed its dead-man's switch for a
    * normal lease, or has nothing fenced. `overdue`: a leader has seen it expire, which is final whoever leads.
+   * `off`: the host goes down, and all its guests have ended.
    */
   z.strictObject({
     type: z.literal('hostRestartOver'),
     hostId,
     index: z.int().min(1),
-    cause: z.enum(['back', 'overdue']),
+    cause: z.enum(['back', 'overdue', 'off']),
   }),
   /** Changes the settings of a host. A null label removes one that was set through the API. */
   z.strictObject({
@@ -77,6 +91,7 @@ export const HOST_COMMANDS = [
     mode: drainModeSchema,
     parallel: drainParallelSchema,
     deadlineMs: z.number().optional(),
+    isOff: z.literal(true).optional(),
   }),
   /** Ends a drain, and lets the host take VMs again. */
   z.strictObject({ type: z.literal('hostUndrain'), name: nameSchema }),

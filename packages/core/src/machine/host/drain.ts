@@ -19,7 +19,7 @@ function vms(count: number): string {
 
 /** `hostDrain`. */
 export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'>): Verdict {
-  const { mode, parallel, deadlineMs } = command;
+  const { mode, parallel, deadlineMs, isOff } = command;
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, HINT);
   const values = { hostId: host.id };
@@ -28,9 +28,20 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
       name: host.name,
     });
   }
+  if (isOff === true && (host.reachable || host.trouble !== undefined)) {
+    return no(ERROR_CODES.refused, `host ${host.name} is heard from, so it is not off: leave out --host-is-off`, {
+      name: host.name,
+    });
+  }
   const before = isDraining(host.drain) ? host.drain : undefined;
   const isKept = keepCordon(tx, host.id);
-  if (!isKept && before?.mode === mode && before.parallel === parallel && before.deadlineMs === deadlineMs) {
+  if (
+    !isKept &&
+    before?.mode === mode &&
+    before.parallel === parallel &&
+    before.deadlineMs === deadlineMs &&
+    before.isOff === isOff
+  ) {
     return unchanged({ ...values, index: before.index });
   }
   const onHost = [...tx.state.vmsOnHost(host.id)].length;
@@ -38,6 +49,7 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
     ...{ mode, parallel, index: before?.index ?? tx.index },
     ...{ startedAtMs: before?.startedAtMs ?? tx.atMs, total: before?.total ?? onHost },
     ...(deadlineMs === undefined ? {} : { deadlineMs }),
+    ...(isOff === undefined ? {} : { isOff }),
   };
   tx.put({ ...host, drain, cordonedSinceMs: host.cordonedSinceMs ?? tx.atMs, generation: host.generation + 1 });
   const what =

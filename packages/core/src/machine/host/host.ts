@@ -4,6 +4,7 @@ import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster, Token } from '../../model/cluster.ts';
 import { type Host, hostLabels } from '../../model/host.ts';
+import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
@@ -205,9 +206,18 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
 export function applyHostReachable(tx: Transaction, command: HostCommand<'hostReachable'>): Verdict {
   const host = tx.state.host(command.hostId);
   if (host === undefined) return unknownId(command.hostId);
-  if (host.reachable === command.reachable) return unchanged();
-  tx.put({ ...host, reachable: command.reachable, reachableSinceMs: tx.atMs });
-  if (command.reachable) tx.event(aboutHost(host), 'HostBack', 'heard from again');
+  const { reachable } = command;
+  const trouble = reachable ? undefined : command.trouble;
+  const { trouble: before, ...rest } = host;
+  if (host.reachable === reachable && before === trouble) return unchanged();
+  if (rest.drain?.isOff === true) {
+    const { isOff: _, ...drain } = rest.drain;
+    rest.drain = drain;
+  }
+  const reachableSinceMs = host.reachable === reachable ? host.reachableSinceMs : tx.atMs;
+  tx.put({ ...rest, reachable, reachableSinceMs, ...(trouble === undefined ? {} : { trouble }) });
+  if (reachable) tx.event(aboutHost(host), 'HostBack', before === undefined ? 'heard from again' : 'keeps up again');
+  else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
   else tx.event(aboutHost(host), 'HostLost', 'not heard from by the leader', 'warning');
   return done();
 }

@@ -1,21 +1,42 @@
 /** Planned restarts of a host's n3xd, from the promise of a restart lease until it is over. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { restartLimits } from '../../model/restart-lease.ts';
+import type { RestartCause } from '../../model/restarting.ts';
+import { isFenced } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
+/** The reason and the text of the event about a promise, which the time of the lease follows. */
+const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, string]>> = {
+  restart: ['Restarting', 'n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within'],
+  shutdown: ['ShuttingDown', 'the host shuts down: its VMs go elsewhere once their guests are off, or after'],
+  switch: ['LeaseExtended', 'it activates another system: its VMs run on, even if it is cut off for up to'],
+  quorum: ['LeaseExtended', 'hosts go down that the quorum needs: its VMs run on without a quorum for up to'],
+};
+
+/** The longest time that a fenced guest of the host may take to shut down. */
+function stopSecondsOn(tx: Transaction, hostId: number): number {
+  let seconds = 0;
+  for (const { spec } of tx.state.vmsOnHost(hostId))
+    if (isFenced(spec)) seconds = Math.max(seconds, spec.stopTimeoutSeconds);
+  return seconds;
+}
+
 /** `hostRestarting`. */
 export function applyHostRestarting(
   tx: Transaction,
-  { hostId, bootId }: HostCommand<'hostRestarting'>,
+  { hostId, bootId, cause }: HostCommand<'hostRestarting'>,
   { cluster }: Entry,
 ): Verdict {
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');
-  const limits = restartLimits(cluster.settings);
+  // A host that is left without a quorum may be the next to shut down, and could not ask again.
+  const stops = cause === 'shutdown' || cause === 'quorum';
+  const limits = restartLimits(cluster.settings, stops ? stopSecondsOn(tx, hostId) : undefined);
   if (limits === undefined) {
     return no(ERROR_CODES.refused, `host ${host.name} is given no lease to restart: restart-lease is 0`, {
       name: host.name,
@@ -25,10 +46,19 @@ export function applyHostRestarting(
   const waitMs = Math.max(limits.waitMs, host.restarting?.waitMs ?? 0);
   tx.put({
     ...host,
-    restarting: { index: tx.index, bootId, sinceMs: tx.atMs, holdMs: limits.holdMs, waitMs },
+    restarting: {
+      index: tx.index,
+      bootId,
+      sinceMs: tx.atMs,
+      holdMs: limits.holdMs,
+      waitMs,
+      ...(cause === undefined ? {} : { cause }),
+    },
+    ...(cause === 'shutdown' ? { shutdownIndex: tx.index } : {}),
   });
-  const message = `n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within ${secondsText(waitMs)}`;
-  tx.event(aboutHost(host), 'Restarting', message);
+  const [reason, text] = PROMISES[cause ?? 'restart'];
+  const isRenewed = cause !== undefined && host.restarting?.cause === cause;
+  if (!isRenewed) tx.event(aboutHost(host), reason, `${text} ${secondsText(waitMs)}`);
   return done();
 }
 
@@ -38,10 +68,18 @@ export function applyHostRestartOver(
   { hostId, index, cause }: HostCommand<'hostRestartOver'>,
 ): Verdict {
   const host = tx.state.host(hostId);
-  if (host?.restarting?.index !== index) return unchanged();
+  if (host === undefined || (host.restarting?.index ?? host.shutdownIndex) !== index) return unchanged();
   const { restarting, ...rest } = host;
+  if (cause === 'back') {
+    const { shutdownIndex, ...up } = rest;
+    tx.put(up);
+    const wasAway = shutdownIndex !== undefined || restarting?.cause === undefined;
+    if (wasAway) tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
+    return done();
+  }
+  if (restarting === undefined) return unchanged();
   tx.put(rest);
-  if (cause === 'back') tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
+  if (cause === 'off') tx.event(aboutHost(host), 'GuestsOff', 'all its guests have ended');
   else {
     const message = `n3xd was to be back within ${secondsText(restarting.waitMs)}, and its longer lease has run out`;
     tx.event(aboutHost(host), 'RestartOverdue', message, 'warning');

@@ -3,12 +3,14 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Cluster, strategyOf } from '../../model/cluster.ts';
 import type { PlacementDecision } from '../../model/decision.ts';
+import { formerEpoch } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
+import { withoutFormerGrace } from '../vm/grace.ts';
 import { settleVolumes } from '../volume/volumes.ts';
 import { type Misfit, misfits } from './fit.ts';
 import { describeMisfit } from './fit-text.ts';
@@ -25,16 +27,19 @@ export function assign(tx: Transaction, cluster: Cluster, vm: Vm, host: Host, ho
   if (refusal !== undefined) return refusal;
   if (strategyOf(cluster, findProject(tx.state, projectOf(vm.name)), vm.spec.placement) === 'round-robin')
     tx.put({ ...cluster, lastTurnHostId: host.id });
+  // Under its former epoch, a process that is frozen on this host goes on.
+  const epoch = formerEpoch(vm, host.id) ?? tx.index;
+  const { takenFrom: _, ...free } = epoch === tx.index ? withoutFormerGrace(vm) : vm;
   tx.putVmStatus(
     {
-      ...settleVolumes(tx, vm, host),
-      assignment: { hostId: host.id, epoch: tx.index },
+      ...settleVolumes(tx, free, host),
+      assignment: { hostId: host.id, epoch },
       decision: decision(tx, by, { hostId: host.id }),
     },
     { ...vm.status, phase: 'building', reason: 'Assigned', message: `assigned to ${host.name}${how}` },
   );
   tx.event({ kind: 'vm', name: vm.name }, 'Assigned', `assigned to ${host.name}${how}`);
-  return done({ hostId: host.id, epoch: tx.index });
+  return done({ hostId: host.id, epoch });
 }
 
 /** Records the decision of this entry: the chosen host, or the message for a VM that must wait. */

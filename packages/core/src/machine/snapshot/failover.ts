@@ -81,8 +81,12 @@ export function chooseFailover(
   }
   const loss = lossMs(vm, replica.snapshot, wallMs);
   const from = state.host(dataHostId(vm) ?? 0);
-  if (!acceptLoss && loss > 0 && (from?.reachable === true || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
-    const age = `its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
+  // A host that was shut down in order has all the data, and nothing has failed.
+  const isPlanned = from?.shutdownIndex !== undefined;
+  const isThere = from?.reachable === true || isPlanned;
+  if (!acceptLoss && loss > 0 && (isThere || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
+    const waits = isPlanned ? `it waits for ${from.name}, which was shut down in order: ` : '';
+    const age = `${waits}its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
     return refuse(`${age}. To continue without the later writes: \`n3xctl vm failover ${vm.name} --accept-loss\``);
   }
   const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);

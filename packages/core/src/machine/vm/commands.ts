@@ -87,6 +87,8 @@ export const VM_COMMANDS = [
     hostId,
     epoch,
     term: z.int().min(1),
+    /** The grace that the leader has waited for. Absent: whatever it is. */
+    graceSeconds: z.int().min(0).optional(),
   }),
   /** A host reports the state of its VMs. */
   z.strictObject({ type: z.literal('vmReport'), hostId, reports: z.array(vmReportSchema).min(1).max(256) }),

@@ -1,6 +1,16 @@
 /** The status of a VM as users see it: the last report, corrected by the state of its host. */
+
 import type { Host } from '../../model/host.ts';
+import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
+import type { RestartCause } from '../../model/restarting.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm.ts';
+
+const AWAY: Readonly<Record<RestartCause | 'restart', string>> = {
+  restart: 'is restarting n3xd',
+  shutdown: 'is shutting down',
+  switch: 'is activating another system',
+  quorum: 'holds a longer lease, and is unreachable',
+};
 
 /**
  * The status to show. A VM on an unreachable host is `lost`, because its last report may be outdated. The stored record
@@ -12,13 +22,17 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
   const { restarting } = host ?? {};
   if (restarting !== undefined && host?.membership !== 'lost') {
     const until = `, and is restarted elsewhere ${Math.ceil(restarting.waitMs / 1000)} s after the restart began`;
-    const message = `${who} is restarting n3xd: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
+    const message = `${who} ${AWAY[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
     return { ...vm.status, phase: 'lost', reason: 'HostRestarting', message, sinceMs: restarting.sinceMs };
   }
   const how =
     host?.membership === 'lost'
       ? `was lost when the cluster was recovered: join it again, or remove it with \`n3xctl host remove ${host.name}\``
-      : 'is unreachable';
+      : host?.trouble !== undefined
+        ? TROUBLE_TEXT[host.trouble]
+        : host?.shutdownIndex !== undefined
+          ? 'was shut down'
+          : 'is unreachable';
   return {
     ...vm.status,
     phase: 'lost',

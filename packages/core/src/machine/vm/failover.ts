@@ -1,14 +1,17 @@
 /** Failover: moves VMs off a lost host once the leader has seen its lease expire. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { takenFrom } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { unsettleVolumes } from '../volume/volumes.ts';
 import type { VmCommand } from './commands.ts';
+import { graceSecondsOf } from './grace.ts';
 import { removeVm } from './vm.ts';
 
 /** Takes a VM off a host where it no longer runs. */
@@ -23,8 +26,9 @@ function takeOff(tx: Transaction, vm: Vm, from: string): void {
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const waits = vm.power === 'running';
   const message = `its lease on ${from} has run out${waits ? ': it waits for another host' : ''}`;
+  const former = inForce(tx.state, 6) ? takenFrom(vm) : undefined;
   tx.putVmStatus(
-    { ...unsettleVolumes(rest), assignment: null },
+    { ...unsettleVolumes(rest), assignment: null, ...(former === undefined ? {} : { takenFrom: former }) },
     { ...status, phase: waits ? 'pending' : 'stopped', reason: 'HostLost', message },
   );
   tx.event(about, 'FailedOver', message, 'warning');
@@ -49,6 +53,9 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   if (host?.restarting !== undefined) {
     const message = `VM ${name} may run on while ${host.name} restarts its n3xd: it fails over once that is overdue`;
     return no(ERROR_CODES.conflict, message, { name });
+  }
+  if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(tx.state, vm, host ?? {})) {
+    return no(ERROR_CODES.conflict, `VM ${name} has a longer grace now, and may run on meanwhile`, { name });
   }
   takeOff(tx, vm, hostName(host, hostId));
   return done();

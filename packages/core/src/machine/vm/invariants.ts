@@ -1,4 +1,5 @@
 /** Invariants of VMs and of the indexes over them, recounted from the objects. */
+import { assignedAt } from '../../model/frozen.ts';
 import { type Host, hostCapacity, hostZone } from '../../model/host.ts';
 import { moveOf, moveTargetId } from '../../model/move.ts';
 import type { ObjectChange } from '../../model/object.ts';
@@ -54,7 +55,7 @@ function checkAssignments(state: ClusterState, found: string[]): void {
     }
     const { decision } = vm;
     // The decision may be absent, if an older build made it. But it must never be about another assignment.
-    if (decision !== undefined && (decision.index !== assignment.epoch || decision.hostId !== assignment.hostId)) {
+    if (decision !== undefined && (decision.index < assignment.epoch || decision.hostId !== assignment.hostId)) {
       found.push(
         `${vm.name} has the decision for host ${decision.hostId} at ${decision.index}, not for its assignment`,
       );
@@ -186,7 +187,7 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     checkVmVolumes(object, index, found);
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
-    const isAssigned = object.assignment?.epoch === index;
+    const isAssigned = assignedAt(object) === index;
     const host = state.host((isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0) ?? 0);
     if (host !== undefined) checkArrival(state, object, host, isAssigned, found);
   }

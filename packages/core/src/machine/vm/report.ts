@@ -16,6 +16,7 @@ import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VmCommand, VmReport } from './commands.ts';
+import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
 import { applyGate } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
@@ -85,7 +86,9 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   let next = vm;
   if (!same(vm.status, status)) {
     const stateVersion = status.built?.stateVersion;
-    const grown = heldToQuota(tx, vm, { ...vm, status, ...(stateVersion === undefined ? {} : { stateVersion }) });
+    const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
+    const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(vm) : vm;
+    const grown = heldToQuota(tx, vm, { ...base, status, ...(stateVersion === undefined ? {} : { stateVersion }) });
     const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
     const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
     // The previous build still fits and keeps running.

@@ -1,8 +1,10 @@
 /** The builds of a VM: which changes need a new one, and what is kept of past ones. */
+
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { formerGrace } from './grace.ts';
 
 /**
  * Whether a change of the spec needs a new build. For a user's own flake, its evaluation decides which resources it
@@ -85,7 +87,8 @@ export interface NextBuild {
 }
 
 /** The VM with its new spec. The allocation is left unchanged. */
-export function withSpec(tx: Transaction, vm: Vm, { spec, rebuild, restores, failure }: NextBuild): Vm {
+export function withSpec(tx: Transaction, before: Vm, { spec, rebuild, restores, failure }: NextBuild): Vm {
+  const vm = { ...before, ...formerGrace(tx.state, before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
   const rebuilds =

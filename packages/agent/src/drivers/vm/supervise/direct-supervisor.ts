@@ -43,7 +43,7 @@ import { helperCommand } from './helper-script.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
-import type { RunningProcess, Supervisor, UnitRules } from './supervisor.ts';
+import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 import { startVirtiofs, stopVirtiofs } from './virtiofs.ts';
 
 /** Time limit in ms for a helper script such as tap-up. */
@@ -165,7 +165,13 @@ export class DirectSupervisor implements Supervisor {
       if (!(await this.#waitGone(name, run.id, () => 0))) {
         await noteKilled(this.#layout, name, { pid: found.pid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
       }
-      await this.#stopHard(name, run.id, found.pid, timeoutMs > 0 ? ['SIGTERM', 'SIGKILL'] : ['SIGKILL'], asked);
+      await this.#stopHard(
+        name,
+        run.id,
+        found.pid,
+        timeoutMs > 0 && limitMs() > 0 ? ['SIGTERM', 'SIGKILL'] : ['SIGKILL'],
+        asked,
+      );
     }
     await this.#settle(name, run.id, undefined);
   }
@@ -260,8 +266,9 @@ export class DirectSupervisor implements Supervisor {
     if (marked.length > 0) await fence.spare(name, marked);
   }
 
-  async keepFenced(name: string, { run }: Marker, { fenced }: UnitRules): Promise<void> {
-    const { fence } = this.#options;
+  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<void> {
+    const [{ fence }, { fenced }] = [this.#options, rules];
+    await fence.keepFreezing(name, freezable(run, rules));
     if (run?.pid == null || run.startTicks === null) return;
     const process = { pid: run.pid, startTicks: run.startTicks };
     if (fenced && fence.knows('spared', String(run.pid))) await fence.unspare(run.pid);

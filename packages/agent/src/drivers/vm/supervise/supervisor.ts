@@ -2,13 +2,18 @@
  * Starts and stops runners, either from n3xd itself (`direct`) or through the units of microvm.nix's host module
  * (`systemd`).
  */
+
 import type { Readable, Writable } from 'node:stream';
 import type { TailOptions } from '../../../base/log-file.ts';
+import type { FreezableRun } from '../../fence/fence-directory.ts';
 import type { Marker, Run, StartCause } from '../../microvm/marker.ts';
 import type { Answer } from '../probes/probe.ts';
 
 /** What of a VM's spec and lease decides how its process is watched. */
-export type UnitRules = Pick<StartCause, 'fenced' | 'notified'>;
+export type UnitRules = Pick<StartCause, 'fenced' | 'notified'> & {
+  readonly freezes?: boolean;
+  readonly graceMs?: number;
+};
 
 /** The two kinds of supervisors. */
 export type SupervisorKind = 'direct' | 'systemd';
@@ -58,4 +63,10 @@ export interface Supervisor {
   openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }>;
   /** Limits the size of the console's log. */
   tend(name: string): Promise<void>;
+}
+
+/** The run as the dead-man's switch lists it for freezing; undefined when it must kill the VM. */
+export function freezable(run: Run | null, { fenced, freezes, graceMs = 0 }: UnitRules): FreezableRun | undefined {
+  if (!fenced || freezes !== true || run?.pid == null || run.startTicks === null) return undefined;
+  return { pid: run.pid, startTicks: run.startTicks, id: run.unmarked === true ? '' : run.id, graceMs };
 }

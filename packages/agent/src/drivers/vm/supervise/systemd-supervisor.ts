@@ -30,7 +30,7 @@ import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, noteEnd } from './run-end.ts';
 import { requestShutdown, whyHard } from './shutdown-request.ts';
-import type { RunningProcess, Supervisor, SupervisorKind, UnitRules } from './supervisor.ts';
+import { freezable, type RunningProcess, type Supervisor, type SupervisorKind, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
 import { exitOf, isOver, type UnitState } from './unit-state.ts';
 
@@ -314,6 +314,8 @@ export class SystemdSupervisor implements Supervisor {
     if (fenced) await this.#listMain(name, run);
     if (!fenced && this.#fence.knows('units', unit)) await this.#fence.unlistUnit(unit);
     const why = await this.#changeUnit(name, rules);
+    // Only the drop-in keeps systemd from continuing a frozen process.
+    await this.#fence.keepFreezing(name, why === undefined ? freezable(run, rules) : undefined);
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
   }
 

@@ -42,7 +42,8 @@ export interface UnitStart {
 function textOf({ gate, command, shutdown, notifies }: UnitStart): string {
   return [
     TEXT,
-    ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\n`]),
+    // systemd follows any other signal with SIGCONT, which would thaw a frozen guest: systemd.kill(5).
+    ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\nKillSignal=SIGKILL\n`]),
     ...(command === undefined ? [] : [`ExecStart=\nExecStart=${commandLine(command)}\n`]),
     ...(shutdown === undefined ? [] : [`ExecStop=\nExecStop=${commandLine([...UNIT_STOP, shutdown])}\n`]),
     // The VM's spec limits the startup time, not systemd.

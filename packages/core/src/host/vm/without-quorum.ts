@@ -1,0 +1,15 @@
+/** What a host still does for its VMs while it has no quorum. `loop/alone.ts` says when, and why that is safe. */
+import type { ClusterState } from '../../machine/state/state.ts';
+import { vmVolumes } from '../../model/vm.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+
+/**
+ * Whether the action only starts a VM again that has run here. It either stays with this host, or the host still has a lease
+ * for it. A VM on a mirror waits, because the log decides which side may write.
+ */
+export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
+  if (action.type !== 'start') return false;
+  const vm = state.vm(action.vm.name);
+  if (vm === undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined)) return false;
+  return observed.some(({ name, managed }) => name === vm.name && (managed?.startedGeneration ?? 0) > 0);
+}

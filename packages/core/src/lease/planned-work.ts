@@ -1,0 +1,59 @@
+/** Planned work during which a host may be unable to renew its lease. It takes a longer one before. */
+import { inForce } from '../machine/in-force.ts';
+import { hostOf } from '../machine/rollout/guard.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Host } from '../model/host.ts';
+import { restartLeaseSeconds } from '../model/restart-lease.ts';
+import type { RestartCause } from '../model/restarting.ts';
+import { isFenced } from '../model/vm.ts';
+import type { NodeId } from '../raft/types.ts';
+
+/** Whether the host has announced that its n3xd goes. */
+function isGoing({ restarting, shutdownIndex, reachable }: Host): boolean {
+  if (restarting === undefined) return reachable && shutdownIndex !== undefined;
+  return restarting.cause === undefined || restarting.cause === 'shutdown';
+}
+
+/** Whether the cluster loses its quorum with the voters that have announced their going, and with `also`. */
+export function losesQuorum(state: ClusterState, voters: readonly NodeId[], also?: NodeId): boolean {
+  if (!inForce(state, 6)) return false;
+  let [going, staying] = [0, 0];
+  for (const id of voters) {
+    const host = state.host(id);
+    if (id === also || (host !== undefined && isGoing(host))) going += 1;
+    else if (host?.reachable === true) staying += 1;
+  }
+  return going > 0 && staying * 2 <= voters.length;
+}
+
+/** Whether the host has a fenced VM that runs or should run. */
+export function needsLease(state: ClusterState, hostId: NodeId): boolean {
+  for (const { spec, power, status } of state.vmsOnHost(hostId)) {
+    if (isFenced(spec) && (power === 'running' || status.pid !== undefined)) return true;
+  }
+  return false;
+}
+
+/** Whether every other host that would miss the quorum has a longer lease, or has shut its guests down. */
+export function othersAreCovered(state: ClusterState, hostId: NodeId): boolean {
+  for (const { id, reachable, restarting, shutdownIndex } of state.hosts()) {
+    if (id === hostId || !reachable || restarting !== undefined || shutdownIndex !== undefined) continue;
+    if (needsLease(state, id)) return false;
+  }
+  return true;
+}
+
+/** Why a host that stays should hold a longer lease now; undefined when it need not. */
+export function plannedWork(state: ClusterState, hostId: NodeId, voters: readonly NodeId[]): RestartCause | undefined {
+  if (!inForce(state, 6)) return undefined;
+  const self = state.host(hostId);
+  // Its own announcement is from before its restart, and is about to end.
+  if (self !== undefined && isGoing(self)) return undefined;
+  if (losesQuorum(state, voters)) return 'quorum';
+  if (restartLeaseSeconds(state.cluster?.settings) === 0) return undefined;
+  for (const rollout of state.table('rollout').all()) {
+    const one = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
+    if (one?.way === 'live' && (one.step === 'switching' || one.step === 'keeping')) return 'switch';
+  }
+  return undefined;
+}

@@ -1,0 +1,96 @@
+/**
+ * Decides whether a host without a quorum may act on its own state. It may then start the VMs that stay with it, because no
+ * other host gets such a VM before this one has confirmed its end. So the state must have every order that this host has
+ * ever followed. A host follows only entries that it has stored, but a crash may set its applied state back.
+ */
+import type { Command } from '../machine/command.ts';
+import type { Entry, LogIndex } from '../raft/types.ts';
+import type { Consensus } from './consensus.ts';
+import type { Replica } from './replica.ts';
+
+/**
+ * Time in ms without a current state before a host acts alone. A new daemon waits longer: its host may have been removed
+ * while it was off, and the other members need time to say so.
+ */
+export const ALONE_MS = { afterStart: 20_000, later: 3_000 } as const;
+
+/** Commands that never tell a host to stop a VM. Hosts and leaders propose them all the time, also as the quorum goes. */
+const HARMLESS: ReadonlySet<Command['type']> = new Set([
+  ...(['hostReport', 'hostReachable', 'hostRestarting', 'hostRestartOver', 'vmReport', 'vmFailover'] as const),
+  ...([
+    'snapshotDue',
+    'snapshotExpire',
+    'snapshotSpread',
+    'snapshotTaken',
+    'snapshotFetched',
+    'snapshotSeen',
+    'lockRenew',
+  ] as const),
+]);
+
+/** One run of a host's daemon. Times are monotonic. */
+export class Alone {
+  readonly #consensus: Consensus;
+  readonly #replica: Replica;
+  /** An earlier run may have applied the log up to here. 0 once this run is known to have missed no order. */
+  #formerIndex: LogIndex;
+  #judgedIndex: LogIndex | undefined;
+  #fromMs: number | null = null;
+  #isExcluded = false;
+  #mayAct = false;
+  #isOrdered = false;
+
+  constructor(consensus: Consensus, replica: Replica) {
+    this.#consensus = consensus;
+    this.#replica = replica;
+    this.#formerIndex = consensus.node.lastIndex;
+  }
+
+  /** Whether the host may act alone, as of the last tick. */
+  get mayAct(): boolean {
+    return (this.#mayAct || this.#isOrdered) && !this.#isExcluded;
+  }
+
+  /** Whether an operator answers for the other hosts being off, so that this host may give itself a lease. */
+  get isOrdered(): boolean {
+    return this.#isOrdered && !this.#isExcluded;
+  }
+
+  /** Takes that order. It holds until the host has a leader. */
+  order(): void {
+    this.#isOrdered = true;
+  }
+
+  /** Call this while the host has a leader, which may give its VMs to others again. */
+  led(): void {
+    this.#isOrdered = false;
+  }
+
+  /** Call this when the host is no longer a member. Its VMs may run elsewhere by now. */
+  exclude(): void {
+    this.#isExcluded = true;
+  }
+
+  /** Call this on every tick. */
+  tick(isCurrent: boolean, nowMs: number): void {
+    if (isCurrent) this.#fromMs = nowMs + ALONE_MS.later;
+    this.#fromMs ??= nowMs + ALONE_MS.afterStart;
+    this.#mayAct = nowMs >= this.#fromMs && this.#hasAllOrders();
+  }
+
+  #hasAllOrders(): boolean {
+    const { index } = this.#consensus.applied;
+    if (this.#formerIndex > index && this.#judgedIndex !== index) {
+      this.#judgedIndex = index;
+      if (this.#consensus.unapplied(this.#formerIndex).every((entry) => this.#isHarmless(entry))) this.#formerIndex = 0;
+    }
+    return this.#formerIndex <= index;
+  }
+
+  #isHarmless(entry: Entry): boolean {
+    if (entry.type === 'confChange') return false;
+    if (entry.data.length === 0) return true;
+    const command = this.#replica.readable(entry.data)?.command;
+    return command !== undefined && HARMLESS.has(command.type);
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * L2: what one fault may cost a healthy cluster. A fault of one host stops only that host's VMs, and these run elsewhere if they
+ * may. Planned work costs nothing. Faults that overlap, or meet a cluster that is busy with its members, are not judged.
+ */
+
+import type { Proposal } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { restartOf } from '@n3x/core/model/care';
+import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import type { Fault } from '../faults/fault.ts';
+import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
+import type { RunOptions } from '../run-types.ts';
+import { SNAPSHOT_USER } from '../workloads/snapshot-users.ts';
+import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { World } from '../world/world.ts';
+
+/** Names of the rules. */
+export const UNDISTURBED = 'L2 undisturbed';
+export const RUNS_ELSEWHERE = 'L2 runs-elsewhere';
+export const PLANNED_WORK = 'L2 planned-work';
+export const STAYS_UP = 'L2 stays-up';
+
+/** Number of looks in a row, a second apart, at which a VM may be found down. */
+const DOWN_LOOKS = 15;
+/** Longest restart of n3xd, in ms, that the simulated clusters' lease for it outlasts. */
+const RESTART_MS = 7_000;
+
+/** Whether nothing but the faults of the schedule troubles the cluster. */
+export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
+  const { membership, casualties, reinstalls, rollouts, brokenAgents, voters } = workload;
+  const isBusy = membership || [casualties, reinstalls, rollouts, brokenAgents, voters].some(Boolean);
+  return !isBusy && (profile.oneByOne === true || profile.name === 'calm');
+}
+
+/** One fault that met a healthy cluster. */
+interface Episode {
+  readonly fault: Fault;
+  /** The hosts that it hits. */
+  readonly hit: readonly SimulatedHost[];
+  /** Whether the cluster keeps its quorum. */
+  readonly isBorne: boolean;
+  readonly isPlanned: boolean;
+  readonly endMs: number;
+}
+
+/** Watches the cost of single faults. */
+export class SingleFaults implements WorldObserver {
+  readonly #world: () => World;
+  readonly #state: () => ClusterState | undefined;
+  #episode: Episode | undefined;
+  #healthyMs = 0;
+  /** Number of looks in a row that found a VM down, by its uid. */
+  #down = new Map<string, number>();
+  #judged = 0;
+
+  constructor(world: () => World, state: () => ClusterState | undefined) {
+    this.#world = world;
+    this.#state = state;
+  }
+
+  /** Number of faults that met a healthy cluster. */
+  get judged(): number {
+    return this.#judged;
+  }
+
+  /** Call this just before a fault happens. */
+  fault(fault: Fault): void {
+    const { timeline, hosts, leader } = this.#world();
+    const isAlone = timeline.nowMs >= this.#healthyMs && leader !== undefined;
+    const endMs = timeline.nowMs + lastsMs(fault);
+    this.#healthyMs = Math.max(this.#healthyMs, endMs + RECOVERY_MS);
+    this.#episode = undefined;
+    const voters = leader?.loop?.status.confState.voters ?? [];
+    const isSwitch = fault.type === 'partition' && fault.groups.length === hosts.length && voters.length > 1;
+    if (!isAlone || !('host' in fault || isSwitch)) return;
+    const name = 'host' in fault ? (fault.host === 'leader' ? leader.name : fault.host) : 'all';
+    const hit = hosts.filter((host) => name === 'all' || host.name === name);
+    const isBorne = voters.filter((id) => !hit.some((host) => host.id === id)).length * 2 > voters.length;
+    const isPlanned = fault.type === 'shutdown' || (fault.type === 'stop' && lastsMs(fault) <= RESTART_MS);
+    this.#episode = { fault, hit, isBorne, isPlanned, endMs };
+    this.#judged++;
+  }
+
+  /** Call this when all faults end early. */
+  relent(): void {
+    this.#episode = undefined;
+  }
+
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    const episode = this.#episode;
+    if (episode === undefined || !isFrozen) return;
+    const what = `VM ${uid} is frozen on ${host.name}`;
+    if (episode.isPlanned) throw new Violation(PLANNED_WORK, `${what} during an orderly ${episode.fault.type}`);
+    if (episode.isBorne && !episode.hit.some(({ id }) => id === host.id)) {
+      throw new Violation(UNDISTURBED, `${what}, although only ${episode.hit[0]?.name} has a fault`);
+    }
+  }
+
+  course(host: ObservedHost, course: VmCourse): void {
+    if (course.type !== 'ended' || course.cutShort === undefined || this.#episode?.isPlanned !== true) return;
+    throw new Violation(PLANNED_WORK, `VM ${course.uid} on ${host.name} is killed in the middle of its shutdown`);
+  }
+
+  /** Call this with each agreed proposal that has changed something. */
+  applied({ command, requestId }: Proposal): void {
+    const episode = this.#episode;
+    if (episode === undefined) return;
+    if (command.type === 'vmUseReplica' && !requestId.includes(SNAPSHOT_USER) && episode.isPlanned) {
+      throw new Violation(PLANNED_WORK, `VM ${command.name} loses its last writes to an orderly shutdown`);
+    }
+    if (command.type !== 'vmFailover') return;
+    const isHit = episode.fault.type !== 'partition' && episode.hit.some(({ id }) => id === command.hostId);
+    if (!isHit && (episode.isBorne || episode.isPlanned || episode.fault.type === 'partition')) {
+      throw new Violation(UNDISTURBED, `VM ${command.name} is taken from host ${command.hostId}, which has no fault`);
+    }
+  }
+
+  /** Call this once a second. Throws the violation that it finds. */
+  look(): void {
+    const [episode, state, before] = [this.#episode, this.#state(), this.#down];
+    this.#down = new Map();
+    if (episode === undefined || state === undefined || this.#world().timeline.nowMs >= episode.endMs) return;
+    for (const host of episode.hit) {
+      for (const vm of state.vmsOnHost(host.id)) {
+        const rule = isDown(vm, host) ? ruleFor(vm, host, episode) : undefined;
+        if (rule === undefined) continue;
+        const looks = (before.get(vm.uid) ?? 0) + 1;
+        this.#down.set(vm.uid, looks);
+        if (looks > DOWN_LOOKS) throw new Violation(rule, `VM ${vm.name} has been down on ${host.name} for ${looks} s`);
+      }
+    }
+  }
+}
+
+function isDown(vm: Vm, { driver }: SimulatedHost): boolean {
+  const found = driver.vms.get(vm.name);
+  return vm.power === 'running' && !vm.deleting && !isHalted(vm) && (found?.process === undefined || found.frozen);
+}
+
+/** The rule by which a VM must not stay down on a host with a fault; undefined when it may. */
+function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Episode): string | undefined {
+  const found = host.driver.vms.get(vm.name);
+  if (isFenced(vm.spec)) {
+    // A guest that has ended by itself waits for its restart, and a host that shuts down for its last guest.
+    const mayWait = found?.lastExit !== undefined || (isPlanned && host.isUp);
+    const isLost = fault.type !== 'stuck-disk' || found?.frozen === true || found === undefined;
+    return isBorne && isLost && !mayWait && (vm.spec.hostLossGraceSeconds ?? 0) === 0 ? RUNS_ELSEWHERE : undefined;
+  }
+  const isCutOff = fault.type === 'isolate' || fault.type === 'partition';
+  const known = host.loop?.state.vm(vm.name);
+  const isSettled = known?.modifiedIndex === vm.modifiedIndex && vm.moving === undefined && vmVolumes(vm).length === 0;
+  // Later restarts wait longer.
+  const isDue = found?.lastExit !== undefined && found.again.length < 2 && vm.spec.restart === undefined;
+  return isCutOff && isSettled && isDue && restartOf(vm.spec).policy === 'always' ? STAYS_UP : undefined;
+}

@@ -1,0 +1,43 @@
+/** Faults that never overlap. Each meets a healthy cluster, so everything that it costs is its own. */
+import type { Random } from '@n3x/core/base/random';
+import { GUEST_SHUTDOWN_MS } from '../world/orderly-stop.ts';
+import type { Fault, TimedFault } from './fault-kinds.ts';
+
+/** Time in ms after the end of a fault in which a cluster gets well again. */
+export const RECOVERY_MS = 20_000;
+/** Time in ms before the first fault, in which VMs start. */
+const FIRST_MS = 8_000;
+/** Least and most time in ms of a fault, and of a restart of n3xd, which the lease for it outlasts. */
+const LASTS_MS = [8_000, 40_000] as const;
+const RESTART_MS = [1_000, 7_000] as const;
+
+const LASTING = ['stuck-disk', 'small-packets', 'isolate', 'deaf', 'mute', 'stall'] as const;
+
+/** Time in ms until a fault is over; infinite if it never ends by itself. */
+export function lastsMs(fault: Fault): number {
+  if ('forMs' in fault) return fault.forMs ?? Number.POSITIVE_INFINITY;
+  const downMs = ('downMs' in fault ? fault.downMs : undefined) ?? Number.POSITIVE_INFINITY;
+  return downMs + (fault.type === 'shutdown' ? GUEST_SHUTDOWN_MS : 0);
+}
+
+/** Faults for `durationMs` among `names`, ordered by time. */
+export function oneByOne(random: Random, names: readonly string[], durationMs: number): TimedFault[] {
+  const between = ([least, most]: readonly [number, number]): number => least + random.below(most - least);
+  const faults: TimedFault[] = [];
+  for (let atMs = FIRST_MS + random.below(2_000); atMs < durationMs; ) {
+    const host = random.below(2) === 0 ? 'leader' : (names[random.below(names.length)] ?? 'leader');
+    const forMs = between(LASTS_MS);
+    const kinds: readonly Fault[] = [
+      ...LASTING.map((type) => ({ type, host, forMs })),
+      ...(['crash', 'power', 'shutdown'] as const).map((type) => ({ type, host, downMs: forMs })),
+      { type: 'shutdown', host: 'all', downMs: forMs },
+      { type: 'stop', host, downMs: between(RESTART_MS) },
+      // The switch between all hosts is away.
+      { type: 'partition', groups: names.map((name) => [name]), forMs },
+    ];
+    const fault = kinds[random.below(kinds.length)] ?? { type: 'heal' };
+    faults.push({ atMs, fault });
+    atMs += lastsMs(fault) + RECOVERY_MS + 1_000;
+  }
+  return faults;
+}

@@ -1,0 +1,27 @@
+/** The settings of a simulated cluster. They differ from the defaults so that short runs meet their limits. */
+import type { ClusterSettings } from '@n3x/core/model/cluster';
+import type { RunOptions } from './run-types.ts';
+import type { HostLoopOptions } from './world/host-parts.ts';
+
+/** Log compaction settings. The seed chooses one. */
+export const COMPACTIONS: readonly HostLoopOptions[] = [
+  { compactAfterEntries: 10_000, keepEntries: 5_000, lagEntries: 20_000 },
+  { compactAfterEntries: 400, keepEntries: 150, lagEntries: 600 },
+  { compactAfterEntries: 200, keepEntries: 100, lagEntries: 200 },
+];
+
+/** Time after which another host replaces a silent voter. */
+const REPLACE_AFTER_SECONDS = 15;
+/** Lease for a restart of n3xd. Some restarts take longer. */
+const RESTART_LEASE_SECONDS = 10;
+
+/** All hosts vote, or all but one to keep the number odd. */
+function votersOf(hosts: number): ClusterSettings['voters'] {
+  return hosts >= 7 ? 7 : hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
+}
+
+/** The settings with which the cluster of a run is founded. */
+export function settingsOf({ workload, hosts }: RunOptions) {
+  const voters = workload.voters ?? votersOf(hosts);
+  return { voters, replaceAfterSeconds: REPLACE_AFTER_SECONDS, restartLeaseSeconds: RESTART_LEASE_SECONDS };
+}

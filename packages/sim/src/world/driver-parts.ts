@@ -1,0 +1,74 @@
+/** What a simulated driver is made of, and what it tells. */
+import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { VmCourse } from './observer.ts';
+
+/** The virtual time that a driver needs. */
+export interface DriverTime {
+  readonly nowMs: number;
+  after(delayMs: number, run: () => void): unknown;
+}
+
+/** How reliably the host builds and runs VMs. Chances are in permille, times in ms. */
+export interface DriverProfile {
+  readonly buildMs: readonly [number, number];
+  readonly bootMs: readonly [number, number];
+  readonly stopMs: readonly [number, number];
+  /** Actions that fail and may be retried. */
+  readonly failPermille: number;
+  /** Actions that hang until they time out. */
+  readonly hangPermille: number;
+  readonly hangMs: number;
+  /** Starts whose process later ends on its own. A quarter of them is killed, and half of the others end with code 0. */
+  readonly exitPermille: number;
+  /** Starts whose guest later becomes unhealthy for a while. */
+  readonly illPermille: number;
+  /** Times of single VMs by name, in place of the general ones. */
+  readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
+}
+
+/** A temporary problem of a driver. */
+export type DriverTrouble = 'slow-driver' | 'failing-driver' | 'hanging-driver' | 'full-driver';
+
+/** Callbacks to the loop. */
+export interface DriverListener {
+  observed(vms: readonly ObservedVm[]): void;
+  done(token: number, outcome: DriverOutcome): void;
+}
+
+/** The disks of the host, for a runner and its guest. */
+export interface DriverDisks {
+  open(volumes: readonly AttachedVolume[], epoch: number): void;
+  write(volumes: readonly AttachedVolume[]): void;
+}
+
+/** The machine of a driver. */
+export interface DriverMachine {
+  /** The process of a VM begins or ends, for any reason. */
+  onProcess(uid: string, runs: boolean): void;
+  /** Comes before `onProcess`, with the reason. */
+  onCourse(course: VmCourse): void;
+  onFrozen(uid: string, isFrozen: boolean): void;
+  /** Whether the dead-man's switch is armed, so that VMs under it may start. */
+  mayStart(): boolean;
+  readonly disks: DriverDisks;
+}
+
+/** A machine that nobody watches. */
+export const BARE_MACHINE: DriverMachine = {
+  ...{ onProcess: () => undefined, onCourse: () => undefined, onFrozen: () => undefined },
+  mayStart: () => true,
+  disks: { open: () => undefined, write: () => undefined },
+};
+
+/**
+ * Name of the module that makes a source bad. With the text `build` it cannot be built, and with `boot` its guest never
+ * becomes ready.
+ */
+export const BAD_MODULE = 'bad';
+
+/** The text of that module; empty for a good source. */
+export function badnessOf({ source }: DriverVm['spec']): string {
+  const module = source.kind === 'inline' ? source.modules[0] : undefined;
+  return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
+}
