@@ -22,11 +22,12 @@ const LOOK_MS = 5;
 
 const N3XCTL = new URL('../../packages/cli/bin/n3xctl.mjs', import.meta.url).pathname;
 
-async function createVms(socket: string): Promise<void> {
+/** Creates the stopped VMs `vm-0` and so on. */
+export async function createVms(socket: string, count: number): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     const connection = await Http1Connection.open(socket);
-    while (next < VMS) {
+    while (next < count) {
       const number = next++;
       const body = {
         name: `vm-${number}`,
@@ -77,7 +78,7 @@ function cost(command: string, args: readonly string[]): Promise<Cost> {
 }
 
 /** The whole answer to a GET request. */
-function get(socketPath: string, path: string): Promise<Buffer> {
+export function get(socketPath: string, path: string): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const sent = request({ socketPath, path }, (response) => {
       const parts: Buffer[] = [];
@@ -93,7 +94,7 @@ function get(socketPath: string, path: string): Promise<Buffer> {
 /** `vm list` of 10,000 VMs. */
 export async function benchList(cluster: Cluster): Promise<Figure[]> {
   const host = await cluster.leader();
-  await createVms(host.socket);
+  await createVms(host.socket, VMS);
   const file = join(cluster.directory, 'list.json');
   await writeFile(file, await get(host.socket, '/v1/vms'));
   const ways: Readonly<Record<string, () => Promise<Cost>>> = {

@@ -3,6 +3,7 @@
  * Three hosts on this machine, real processes, disks and sockets; `--only NAME` runs one part.
  * `--write` also puts each result into docs/measurements.md.
  */
+
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, cpus } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -35,6 +36,7 @@ import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTraces } from './traces.ts';
+import { benchTurns } from './turns.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {
@@ -70,6 +72,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   snapshots: benchSnapshots,
   standby: benchStandby,
   traces: benchTraces,
+  turns: onCluster(benchTurns),
 };
 
 /** Ends the program before anything is measured. */

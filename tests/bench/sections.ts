@@ -44,6 +44,10 @@ export const SECTIONS = {
     about: 'The installed n3xctl, in a cluster with 10,000 VMs. Medians of seven.',
     hidden: / -q|^cat /,
   },
+  turns: {
+    title: 'Longest turns',
+    about: 'For how long the first request to a route that reads keeps n3xd from other work, with 5,000 stopped VMs.',
+  },
   memory: {
     title: 'Memory',
     about:

@@ -7,7 +7,7 @@ import { type OpenApiDocument, openApiDocument } from './openapi.ts';
 import { call, serve } from './test-cluster.ts';
 
 const routes: [string, Route][] = Object.entries(ROUTES);
-const document: OpenApiDocument = JSON.parse(JSON.stringify(openApiDocument('1.2.3')));
+const document: OpenApiDocument = JSON.parse(JSON.stringify(await openApiDocument('1.2.3')));
 
 function* refsIn(value: unknown): Generator<string> {
   if (typeof value !== 'object' || value === null) return;

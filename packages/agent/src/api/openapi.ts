@@ -1,5 +1,6 @@
 /** Creates the OpenAPI document from the route table and the schemas. */
 
+import { setImmediate } from 'node:timers/promises';
 import { actionName } from '@n3x/core/access/actions';
 import { vmBriefSchema } from '@n3x/core/api/brief';
 import { COMMON_ERRORS, type Route } from '@n3x/core/api/route';
@@ -104,12 +105,13 @@ const ANSWERS: Readonly<Record<string, z.ZodType>> = {
 };
 const REQUESTS: Readonly<Record<string, z.ZodType>> = { VmCreateRequest: vmCreateRequestSchema };
 
-/** The document for the build with this `version`. */
-export function openApiDocument(version: string): OpenApiDocument {
+/** The document for the build with this `version`. That takes seconds, so other work gets a turn after each route. */
+export async function openApiDocument(version: string): Promise<OpenApiDocument> {
   const paths: Record<string, Record<string, Operation>> = {};
   for (const [id, route] of Object.entries<Route>(ROUTES)) {
     const path = route.path.replace(/:([a-zA-Z]+)/g, '{$1}');
     paths[path] = { ...paths[path], [route.method.toLowerCase()]: operation(id, route) };
+    await setImmediate();
   }
   return {
     openapi: '3.1.1',
@@ -188,7 +190,8 @@ function parametersOf(schema: z.ZodObject | undefined, place: 'path' | 'query'):
     name,
     in: place,
     required: place === 'path',
-    schema: schemaOf(field, 'input'),
+    // No parameter refers to a named schema, and each search for those converts them all.
+    schema: plain(z.toJSONSchema(field, { io: 'input' })),
   }));
 }
 

@@ -150,7 +150,7 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
 /** The document and its generator are loaded on the first request, because most daemons never need them. */
 async function openApiText(version: string): Promise<string> {
   const { openApiDocument } = await import('./openapi.ts');
-  return JSON.stringify(openApiDocument(version));
+  return JSON.stringify(await openApiDocument(version));
 }
 
 function registerJson<Id extends JsonId>(app: FastifyInstance, backend: ApiBackend, id: Id): void {
