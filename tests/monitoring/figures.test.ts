@@ -91,10 +91,12 @@ t.test('a leader that is cut off loses its lease, and its successor counts the f
   const cut = await figures('n1');
   t.hasStrict(cut, { raft_has_leader: 0, raft_is_leader: 0, lease_losses_total: 1, lease_remaining_seconds: 0 });
   t.hasStrict(cut, { fenced_vm_stops_total: 1, 'vm_up{project=default,vm=a}': 0 });
+  t.hasStrict(cut, { host_vms_frozen: 1 });
   t.notOk('voters' in cut);
   t.hasStrict(await figures(cluster.world.leader?.name ?? ''), {
     ...{ failovers_total: 1, spare_voters: 0, raft_leader_changes_total: 1 },
     ...{ 'raft_peer_reachable{peer=n1}': 0, 'hosts{state=unreachable}': 1 },
+    ...{ 'raft_peer_behind{peer=n1,cause=disk}': 0, host_vms_frozen: 0 },
   });
 });
 

@@ -2,8 +2,9 @@
  * Causes every alert on real daemons with real guests, under a real Prometheus. Then it runs every query of the dashboards.
  * It mounts file systems and creates a tap, so `run.ts` gives it its own namespaces.
  */
-import { execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { appendFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -82,7 +83,17 @@ async function crashGuest(host: Host): Promise<void> {
   }
 }
 
-async function breakThings(cluster: Cluster): Promise<void> {
+/** Makes each sync of a host take longer, until the returned process ends. */
+async function delaySyncs({ pid }: Host, ms: number): Promise<ChildProcess> {
+  const threads = (await readdir(`/proc/${pid}/task`)).filter((id) => id !== String(pid));
+  const delay = ['-e', 'trace=fdatasync', '-e', `inject=fdatasync:delay_exit=${ms * 1000}`];
+  const strace = spawn('strace', ['-qq', '-o', '/dev/null', ...delay, '-p', threads.join(',')], { stdio: 'inherit' });
+  strace.unref();
+  return strace;
+}
+
+/** Returns the process that slows the disk of n4. */
+async function breakThings(cluster: Cluster): Promise<ChildProcess> {
   const [n1, n3, n4] = [cluster.host(0), cluster.host(2), cluster.host(3)];
   say('a VM fits only on n4, one fits nowhere, and one fails to build');
   await ctl(n1, `vm create picky ${GUEST} --require name=n4`);
@@ -92,9 +103,7 @@ async function breakThings(cluster: Cluster): Promise<void> {
   say('n3 dies');
   await n3.kill('SIGKILL');
   say('each sync of n4 takes 150 ms');
-  const threads = (await readdir(`/proc/${n4.pid}/task`)).filter((id) => id !== String(n4.pid));
-  const delay = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_exit=150000'];
-  spawn('strace', ['-qq', '-o', '/dev/null', ...delay, '-p', threads.join(',')], { stdio: 'inherit' }).unref();
+  const slowing = await delaySyncs(n4, 150);
   say('db crashes four times');
   await crashGuest(n1);
   say("the directory of n1's dead-man's switch becomes read-only");
@@ -106,6 +115,7 @@ async function breakThings(cluster: Cluster): Promise<void> {
     await appendFile(join(n1.directory, 'pool/filler'), Buffer.alloc(1_048_576, 1));
     await sleep(200);
   }
+  return slowing;
 }
 
 /** Prints the range of each query. Throws if one has no data, or lacks a label of its legend. */
@@ -130,13 +140,20 @@ async function otherAlerts(cluster: Cluster, alerts: AlertWatch): Promise<void> 
   say('the leader restarts five times');
   await changeLeaders(cluster);
   await alerts.haveFired(['N3xLeaderChanges']);
-  await breakThings(cluster);
-  const others = ALERTS.map(({ alert }) => alert).filter((name) => name !== 'N3xNoLeader');
+  const slowing = await breakThings(cluster);
+  const later = ['N3xHostBehind', 'N3xNoLeader', 'N3xVmsFrozen'];
+  const others = ALERTS.map(({ alert }) => alert).filter((name) => !later.includes(name));
   // Only a disk with writes can be slow.
-  await alerts.haveFired(others, () => ctl(n1, `host annotate n1 time=${Date.now()}`));
+  const write = () => ctl(n1, `host annotate n1 time=${Date.now()}`);
+  await alerts.haveFired(others, write);
+  say('the disk of n4 hangs');
+  slowing.kill();
+  await once(slowing, 'exit');
+  await delaySyncs(cluster.host(3), PATIENCE_MS);
+  await alerts.haveFired(['N3xHostBehind'], write);
   say('n2 dies too');
   await cluster.host(1).kill('SIGKILL');
-  await alerts.haveFired(['N3xNoLeader']);
+  await alerts.haveFired(later);
   say(`all ${ALERTS.length} alerts have fired`);
 }
 

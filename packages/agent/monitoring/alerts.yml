@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "Host {{ $labels.host }} has no leader with a quorum."
-          description: It can change nothing, and its VMs that may fail over have stopped.
+          description: It can change nothing, and its VMs that may fail over are frozen.
           runbook: docs/operations/alerts.md#n3xnoleader
           help: n3xctl manual docs/operations/alerts.md#n3xnoleader
 
@@ -30,6 +30,28 @@ groups:
           description: The leader cannot reach it, or Prometheus cannot scrape it.
           runbook: docs/operations/alerts.md#n3xhostdown
           help: n3xctl manual docs/operations/alerts.md#n3xhostdown
+
+      - alert: N3xHostBehind
+        expr: max by (job, peer, cause) (last_over_time(n3x_raft_peer_behind[60s])) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Host {{ $labels.peer }} does not keep up, because of its {{ $labels.cause }}."
+          description: The leader hears it, but it cannot use its lease. Its VMs fail over if they may.
+          runbook: docs/operations/alerts.md#n3xhostbehind
+          help: n3xctl manual docs/operations/alerts.md#n3xhostbehind
+
+      - alert: N3xVmsFrozen
+        expr: max by (job, host) (n3x_host_vms_frozen) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "VMs are frozen on host {{ $labels.host }}."
+          description: It has lost its lease. The VMs keep their memory, and go on when it has one again.
+          runbook: docs/operations/alerts.md#n3xvmsfrozen
+          help: n3xctl manual docs/operations/alerts.md#n3xvmsfrozen
 
       - alert: N3xNoSpareVoter
         # A cluster with one or two hosts has one voter, and never a spare one.

@@ -147,3 +147,22 @@ t.test('VMs that are near each other move together, and a move is taken back', a
   await call(socket, 'POST', '/v1/hosts/n2/settings', { cordoned: false });
   t.match(await migrate('alone', { together: true }), { status: 200, json: { together: [], vm: { movingTo: 'n2' } } });
 });
+
+t.test('VMs on an unreachable host wait for their grace, unless the host is said to be off', async (t) => {
+  const { socket, cluster } = await serve(t);
+  cluster.addHost('n2', 'peer-2');
+  const spec = { ...FLAKE_SPEC, failover: 'restart', hostLossGraceSeconds: 300 };
+  await call(socket, 'POST', '/v1/vms', { name: 'db', spec });
+  cluster.assign('db', 2);
+  const { state } = cluster;
+  if (state?.cluster === undefined) throw new Error('no cluster');
+  state.put({ ...state.cluster, commandFormat: 6 });
+  const evacuate = (hostIsOff: boolean) => call(socket, 'POST', '/v1/hosts/n2/drain', { mode: 'evacuate', hostIsOff });
+  const progress = async () => (await call(socket, 'GET', '/v1/hosts/n2/drain')).at('vms.0');
+  t.match((await evacuate(true)).at('error'), { code: 'N3X_REFUSED', message: /is not off/ });
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  await evacuate(false);
+  t.match(await progress(), { state: 'waiting', inGrace: true, text: /grace of 300 s.*--host-is-off/ });
+  await evacuate(true);
+  t.match(await progress(), { state: 'waiting', inGrace: undefined, text: /once the lease of n2 has expired/ });
+});

@@ -34,6 +34,7 @@ import { MOVE_HANDLERS } from './handlers/moves.ts';
 import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
 import { POLICY_HANDLERS } from './handlers/policies.ts';
+import { POWER_HANDLERS } from './handlers/power.ts';
 import { getHostProgress } from './handlers/progress.ts';
 import { PROJECT_HANDLERS } from './handlers/projects.ts';
 import { REVISION_HANDLERS } from './handlers/revisions.ts';
@@ -95,6 +96,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...MOVE_HANDLERS,
   ...NETWORK_HANDLERS,
   ...PLACEMENT_HANDLERS,
+  ...POWER_HANDLERS,
   ...PROJECT_HANDLERS,
   ...REVISION_HANDLERS,
   ...ROLLOUT_HANDLERS,

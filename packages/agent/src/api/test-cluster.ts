@@ -22,6 +22,7 @@ import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';
 import { AuditLog } from '../audit/audit-log.ts';
 import { testBackups } from '../backups/test-backups.ts';
+import { HostPower } from '../drivers/host/host-shutdown.ts';
 import { steadyMeter } from '../drivers/usage/test-meter.ts';
 import { Keyring } from '../secrets/keyring.ts';
 import type {
@@ -194,7 +195,17 @@ export class TestHost implements ApiBackend {
       supervisor: 'direct',
       reads: 'quorum',
       uptimeSeconds: 1,
+      ...this.standing,
     };
+  }
+
+  standing: Pick<LocalStatus, 'runsAlone' | 'takenOut' | 'superseded'> = {};
+  /** It is no service of systemd, and can run no program. */
+  power = new HostPower(() => Promise.reject(new Error('no programs')), {});
+
+  async runAlone(): Promise<boolean> {
+    this.standing = { runsAlone: true };
+    return true;
   }
 
   /** Its view without a leader. */

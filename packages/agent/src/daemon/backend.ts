@@ -1,6 +1,7 @@
 /** The daemon from its API server's point of view. */
 
 import { type Duplex, Readable, type Writable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
@@ -25,6 +26,7 @@ import type { AuditLog } from '../audit/audit-log.ts';
 import { exec } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { N3X_VERSION } from '../base/version.ts';
+import { HostPower } from '../drivers/host/host-shutdown.ts';
 import { addressProblem } from '../drivers/network/cluster-address.ts';
 import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
@@ -72,6 +74,7 @@ export class DaemonBackend implements ApiBackend {
   readonly #daemon: BackendDaemon;
   readonly #pools: PoolMeter;
   readonly diagnosis: ApiBackend['diagnosis'];
+  readonly power = new HostPower(exec, process.env);
 
   constructor(daemon: BackendDaemon) {
     this.#daemon = daemon;
@@ -99,7 +102,19 @@ export class DaemonBackend implements ApiBackend {
       uptimeSeconds,
       ...(member?.superseded === true ? { superseded: true } : {}),
       ...(member?.takenOut === true ? { takenOut: true } : {}),
+      ...(member?.shell.runsAlone === true ? { runsAlone: true } : {}),
     };
+  }
+
+  async runAlone(): Promise<boolean> {
+    const { shell } = this.#daemon.requireMember();
+    shell.handle({ type: 'runAlone' });
+    // The loop decides in its next flush.
+    await setImmediate();
+    if (!shell.runsAlone) return false;
+    const message = 'an operator says that all other hosts are off: this host runs its VMs without a quorum';
+    this.#daemon.journal.log('warn', 'lease.runsAlone', { message });
+    return true;
   }
 
   sight(): Sight | null {
@@ -109,6 +124,7 @@ export class DaemonBackend implements ApiBackend {
       hostId: member.membership.hostId,
       contact: (id) => member.contacts.to(id),
       endedSinceMs: (vm) => member.processes.endedSinceMs(vm),
+      frozenSinceMs: (vm) => member.processes.frozenSinceMs(vm),
     };
   }
 

@@ -91,6 +91,11 @@ export class LoopShell implements ClientPort {
     return this.#loop.restartLease;
   }
 
+  /** Whether this host follows the input `runAlone`. */
+  get runsAlone(): boolean {
+    return this.#loop.runsAlone;
+  }
+
   /** Time in ms since this host last knew a leader with a quorum. Infinite if it has known none since its start. */
   get withoutQuorumMs(): number {
     return this.#loop.status.hasQuorum ? 0 : monotonicMs() - this.#quorumAtMs;

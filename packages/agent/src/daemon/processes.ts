@@ -6,6 +6,8 @@ export class Processes {
   /** Times of the first check that found no process, by VM. Null until the first check. */
   #ended: ReadonlyMap<string, number> | null = null;
   #running: ReadonlySet<string> = new Set();
+  /** Times of the first check that found the process frozen, by VM. */
+  #frozen: ReadonlyMap<string, number> = new Map();
 
   /** What the driver has found on this host. */
   observed(vms: readonly ObservedVm[]): void {
@@ -13,6 +15,13 @@ export class Processes {
     const ended = vms.filter((vm) => vm.process === undefined);
     this.#ended = new Map(ended.map(({ name }) => [name, this.#ended?.get(name) ?? nowMs]));
     this.#running = new Set(vms.flatMap(({ name, process }) => (process === undefined ? [] : [name])));
+    const frozen = vms.filter((vm) => vm.frozen === true);
+    this.#frozen = new Map(frozen.map(({ name }) => [name, this.#frozen.get(name) ?? nowMs]));
+  }
+
+  /** Since when the process of a VM has been frozen, by the wall clock. Null unless it is. */
+  frozenSinceMs(vm: string): number | null {
+    return this.#frozen.get(vm) ?? null;
   }
 
   /** Since when a VM has had no process, by the wall clock. Null while it has one, and until the first check. */

@@ -159,7 +159,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     )
       .sets('spec', 'failover', oneOf(FAILOVER_MODES))
       .removedBy('default'),
-    flag('--host-loss-grace <duration>', 'how long to wait for a failed host before the restart elsewhere')
+    flag('--host-loss-grace <duration>', 'how long it runs on a host that is cut off, before the restart elsewhere')
       .sets('spec', 'hostLossGraceSeconds', SECONDS)
       .removedBy('default'),
     flag(

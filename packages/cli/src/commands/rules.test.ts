@@ -128,7 +128,7 @@ t.test('verbs that delete or interrupt something declare it', async (t) => {
 const WITHOUT_WAITING: Record<string, string> = {
   'the answer is the result': `backup schedule create, backup schedule delete, backup target create, backup target delete,
     cluster init, cluster join, cluster set, cluster update-sources, grant, revoke, login, logout, host annotate, host cordon,
-    host uncordon, host undrain, host set, host orphans delete, key create, key revoke, lock break, lock release, lock renew,
+    host uncordon, host undrain, host set, host orphans delete, host run-alone, key create, key revoke, lock break, lock release, lock renew,
     policy create, policy delete, policy set, project annotate, project create, project delete, project set, rollout pause,
     secret create, secret recovery-key, secret unlock, token create, token revoke, user create, user delete,
     user disable, user enable, user invite, vm adopt, vm annotate, vm release,

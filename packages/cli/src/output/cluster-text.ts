@@ -6,6 +6,7 @@ import { leaseTimingOf } from '@n3x/core/model/lease-timing';
 import { restartLeaseSeconds } from '@n3x/core/model/restart-lease';
 import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
 import { formatAge, formatSpan } from './age.ts';
+import { absenceText } from './host-absence.ts';
 import { hostTable } from './host-text.ts';
 import { printable, renderFields } from './table.ts';
 import type { Paint } from './terminal.ts';
@@ -36,15 +37,28 @@ function nextText({ local, leader }: ClusterStatus): string | undefined {
   return 'bring the missing voters back; if they are lost forever: "n3xd recover --help"';
 }
 
+/** What the VMs of the answering host do while it has no quorum. Undefined for a host that is no member any more. */
+export function withoutQuorumText({
+  name,
+  runsAlone,
+  takenOut,
+  superseded,
+}: ClusterStatus['local']): string | undefined {
+  if (takenOut === true || superseded === true) return undefined;
+  return runsAlone === true
+    ? `${name} runs alone: its VMs run without a quorum, until it has one again or n3xd restarts`
+    : `fenced VMs on ${name} are frozen when its lease ends; if all other hosts are off, "n3xctl host run-alone" lets them run`;
+}
+
 function leasesText(settings: ClusterStatus['cluster']['settings']): string {
   const { ttlMs, clockError, fenceMarginMs } = leaseTimingOf(settings);
-  return `${formatSpan(ttlMs)}, for clocks that are up to ${Math.round(clockError * 1000) / 10} % wrong, with ${fenceMarginMs} ms to kill VMs`;
+  return `${formatSpan(ttlMs)}, for clocks that are up to ${Math.round(clockError * 1000) / 10} % wrong, with ${fenceMarginMs} ms to freeze VMs`;
 }
 
 /** How long n3xd of a host may take to restart without harm to its VMs. */
 function restartsText(settings: ClusterStatus['cluster']['settings']): string {
   const seconds = restartLeaseSeconds(settings);
-  if (seconds === 0) return 'VMs with a lease end if n3xd is away for a few seconds';
+  if (seconds === 0) return 'VMs with a lease are frozen if n3xd is away for a few seconds';
   return `n3xd may be away for ${formatSpan(seconds * 1000)} while VMs keep running`;
 }
 
@@ -81,6 +95,8 @@ export function clusterText(
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
+    ['Meanwhile', status.leader === null ? withoutQuorumText(local) : undefined],
+    ...status.hosts.map((host) => ['Host', absenceText(host)] as const),
     ['Failover', printable(status.coverage ?? '')],
     [
       'Voters',

@@ -35,7 +35,9 @@ export function drainLine(view: DrainView): string {
   if (view.waiting > 0) parts.push(`${view.waiting} waiting`);
   if (view.stuck > 0) parts.push(`${view.stuck} stuck`);
   const note = view.drain?.outcome === undefined ? view.drain?.message : undefined;
-  return `${parts.join(', ')}${note === undefined ? '' : `; ${printable(note)}`}`;
+  const inGrace = view.vms.filter((vm) => vm.inGrace === true).length;
+  const grace = `; ${inGrace} may still run there and wait${inGrace === 1 ? 's' : ''} for --host-loss-grace, unless you evacuate with --host-is-off`;
+  return `${parts.join(', ')}${note === undefined ? '' : `; ${printable(note)}`}${inGrace === 0 ? '' : grace}`;
 }
 
 /** A note about detached volumes on a drained host. Empty if there are none. */

@@ -3,18 +3,21 @@ import type { HostView } from '@n3x/core/api/schemas';
 import { formatAge, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { drainCell, drainFields } from './drain-text.ts';
+import { absenceText, absenceWord } from './host-absence.ts';
 import { formatMemory } from './memory.ts';
 import { abilitiesText } from './pool-text.ts';
 import { hostDataFields } from './replica-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
+import { hostWork } from './work.ts';
 
-/** Whether the leader hears from it, in one word. */
+/** Its state, in a word or two. */
 function stateText(host: HostView, paint: Paint): string {
   if (host.membership === 'joining' || host.membership === 'leaving') return paint('busy', host.membership);
   if (host.membership === 'lost') return paint('bad', 'lost');
-  if (host.restarting !== undefined) return paint('busy', 'restarting');
-  if (!host.reachable) return paint('bad', 'unreachable');
+  const work = hostWork(host);
+  if (work !== undefined && work !== 'draining') return paint('busy', work);
+  if (!host.reachable) return paint('bad', absenceWord(host));
   const drained = drainCell(host, paint);
   if (drained !== undefined) return drained;
   return host.cordonedSinceMs === undefined ? paint('good', 'up') : paint('busy', 'cordoned');
@@ -72,10 +75,20 @@ function diskText({ pools }: HostView): string {
   return `${formatMemory(sum(({ usedMib }) => usedMib))}/${formatMemory(sum(({ capacityMib }) => capacityMib ?? 0))}`;
 }
 
+/** Why a host holds a longer lease, if its n3xd does not restart. */
+const LONGER_LEASE = {
+  shutdown: 'its guests shut down',
+  switch: 'it activates another system',
+  quorum: 'hosts go down that the quorum needs',
+} as const;
+
 /** Until when its VMs wait for its n3xd. */
 function restartText({ restarting }: HostView, nowMs: number): string | undefined {
   if (restarting === undefined) return undefined;
   const until = formatTime(restarting.sinceMs + restarting.waitMs);
+  if (restarting.cause !== undefined) {
+    return `${LONGER_LEASE[restarting.cause]}; its fenced VMs may run on without a leader until ${until} at the latest`;
+  }
   const what =
     restarting.bootId === undefined
       ? 'it may have been promised a longer lease before the cluster was recovered; its fenced VMs'
@@ -130,7 +143,8 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Name', host.name],
     ['Id', String(host.id)],
     ['State', sinceText(host, paint, nowMs)],
-    ['Restart', restartText(host, nowMs)],
+    ['Cause', absenceText(host)],
+    [host.restarting?.cause === undefined ? 'Restart' : 'Longer lease', restartText(host, nowMs)],
     ['Role', settings.role],
     ['Raft', raftText(host)],
     ['VMs', String(host.vms)],

@@ -22,7 +22,7 @@ export interface Workers {
 export interface Work {
   readonly kind: keyof Workers;
   readonly name: string;
-  /** What happens to the object, in one word. */
+  /** What happens to the object, in a word or two. */
   readonly work: string;
   readonly host: string | null;
   /** How far it is or what it waits for, for people. May be empty. */
@@ -50,9 +50,12 @@ export function vmWork({
 }
 
 /** What a host is busy with. */
-export function hostWork({ membership, restarting, reachable, drain }: HostView): string | undefined {
+export function hostWork(host: HostView): string | undefined {
+  const { membership, restarting, shutdownIndex, reachable, drain } = host;
   if (membership !== 'voter' && membership !== 'learner') return membership === 'lost' ? undefined : membership;
-  if (restarting !== undefined) return 'restarting';
+  if (shutdownIndex !== undefined) return reachable ? 'shutting down' : undefined;
+  // With another cause, the host stays, and only holds a longer lease.
+  if (restarting !== undefined && restarting.cause === undefined) return 'restarting';
   return reachable && drain !== undefined && drain.outcome === undefined ? 'draining' : undefined;
 }
 

@@ -18,6 +18,8 @@ export const drainRequestSchema = z.strictObject({
   parallel: drainParallelSchema.optional(),
   /** Seconds from now after which the drain ends, finished or not. */
   deadlineSeconds: z.int().min(1).max(DRAIN_DEADLINE_MAX_SECONDS).optional(),
+  /** The unreachable host is off, so its VMs do not wait for their grace. If it is on, they may run twice. */
+  hostIsOff: z.boolean().optional(),
 });
 
 /** Progress of a drain. */
@@ -40,6 +42,8 @@ export const drainViewSchema = z.object({
       to: z.string().nullable(),
       /** Current step, or the reason why the VM is stuck. */
       text: z.string(),
+      /** Set while it may still run on its unreachable host, for its `hostLossGraceSeconds`. */
+      inGrace: z.literal(true).optional(),
     }),
   ),
   index: z.int(),

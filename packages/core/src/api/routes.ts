@@ -17,6 +17,7 @@ import { LOCK_ROUTES } from './lock-routes.ts';
 import { MOVE_ROUTES } from './move-routes.ts';
 import { NETWORK_ROUTES } from './network-routes.ts';
 import { PLACEMENT_ROUTES } from './placement-routes.ts';
+import { POWER_ROUTES } from './power-routes.ts';
 import { PROGRESS_ROUTES } from './progress-routes.ts';
 import { PROJECT_ROUTES } from './project-routes.ts';
 import { REVISION_ROUTES } from './revision-routes.ts';
@@ -42,6 +43,7 @@ export const ROUTES = {
   ...SECRET_ROUTES,
   ...USER_ROUTES,
   ...HOST_ROUTES,
+  ...POWER_ROUTES,
   ...FORECAST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,

@@ -193,6 +193,8 @@ export const localStatusSchema = z.object({
   superseded: z.literal(true).optional(),
   /** Set when the other members say that this host was removed from the cluster. */
   takenOut: z.literal(true).optional(),
+  /** Set while it runs its VMs without a quorum, because an operator has said that all other hosts are off. */
+  runsAlone: z.literal(true).optional(),
 });
 /** The host that answers. */
 export type LocalStatus = z.infer<typeof localStatusSchema>;

@@ -3,10 +3,11 @@ import { copiedText } from '../machine/move/copy.ts';
 import { goesAnyway } from '../machine/move/moving.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { graceSecondsOf } from '../machine/vm/grace.ts';
 import type { Drain } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import { displacedBy, isLeaving, MOVE_RETRY_MS, moveOf } from '../model/move.ts';
-import type { Vm } from '../model/vm.ts';
+import { isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { LOOKS_PER_HOST } from './moves.ts';
 
@@ -19,6 +20,8 @@ export interface DrainedVm {
   readonly to: string | null;
   /** Current step, or the reason why the VM is stuck. */
   readonly text: string;
+  /** Set while it may still run on its unreachable host, for its grace. */
+  readonly inGrace?: true;
 }
 
 /** Progress of a drain. */
@@ -57,6 +60,11 @@ function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
 function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
   const { name } = vm;
   if (!host.reachable) {
+    const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
+    if (grace > 0) {
+      const text = `may still run on ${host.name}, which is unreachable: it waits for its grace of ${grace} s, unless you evacuate with --host-is-off`;
+      return { name, state: 'waiting', to: null, text, inGrace: true };
+    }
     const text =
       vm.spec.failover === 'stay'
         ? `waits for ${host.name}, which is unreachable: it stays with its host (failover: stay)`

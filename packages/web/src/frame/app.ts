@@ -23,7 +23,7 @@ function Alarm(): View {
   if (problem !== undefined)
     return notice('bad', 'Offline: the page shows the last known state, and tries to connect again', problem.message);
   const advice =
-    'This host knows no leader. Nothing can change, and the page may be out of date. Bring the missing voters back.';
+    'This host knows no leader. Nothing can change, VMs that may fail over are frozen, and the page may be out of date. Bring the missing voters back.';
   return data?.status === 'noLeader' && notice('bad', 'No quorum', advice);
 }
 

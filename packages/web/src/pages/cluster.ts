@@ -1,4 +1,5 @@
 /** The first page: whether all is well, and what needs attention. */
+import { absenceText } from '@n3x/cli/output/host-absence';
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
@@ -35,7 +36,9 @@ interface Concern {
 function hostConcerns(host: HostView): Concern[] {
   const [tone, word] = hostState(host);
   const about = { kind: 'host', name: host.name, state: badge(tone, word) };
-  if (tone === 'bad') return [{ ...about, why: ['the leader lost it ', age(host.reachableSinceMs, ' ago')] }];
+  if (tone === 'bad') {
+    return [{ ...about, why: absenceText(host) ?? ['the leader lost it ', age(host.reachableSinceMs, ' ago')] }];
+  }
   if (tone === 'warn') return [{ ...about, why: host.drain?.message }];
   const fence = host.facts?.fence;
   const why = fence?.works === false ? `its dead-man's switch fails: ${fence.message}` : host.facts?.firewall;

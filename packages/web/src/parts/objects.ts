@@ -1,4 +1,5 @@
 /** The states of objects, and links to their pages. */
+import { absenceWord } from '@n3x/cli/output/host-absence';
 import { hostWork } from '@n3x/cli/output/work';
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
@@ -46,7 +47,7 @@ export function hostState(host: HostView): [Tone, string] {
   const { membership, reachable, drain, cordonedSinceMs } = host;
   const work = hostWork(host);
   if (work !== undefined) return ['busy', work];
-  if (membership === 'lost' || !reachable) return ['bad', membership === 'lost' ? membership : 'unreachable'];
+  if (membership === 'lost' || !reachable) return ['bad', membership === 'lost' ? membership : absenceWord(host)];
   if (drain === undefined) return cordonedSinceMs === undefined ? ['good', 'up'] : ['quiet', 'cordoned'];
   return drain.outcome === 'drained' ? ['quiet', 'drained'] : ['warn', `drain ${drain.outcome}`];
 }

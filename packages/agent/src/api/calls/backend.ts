@@ -24,6 +24,7 @@ import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../../access/access-host.ts';
 import type { AuditLog } from '../../audit/audit-log.ts';
 import type { BackupRunner } from '../../backups/runner.ts';
+import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
 import type { SourceKeeper } from '../../nix/source-keeper.ts';
@@ -162,6 +163,9 @@ export interface ApiBackend extends AccessHost {
   poolUsage(): Promise<PoolUsage[]>;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
+  readonly power: HostPower;
+  /** Lets this host run its VMs without a quorum. False if it has one by now, or is no member. */
+  runAlone(): Promise<boolean>;
   /** Whether this host has what its state says about an object. */
   progress(subject: ProgressSubject): Promise<HostProgress>;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */

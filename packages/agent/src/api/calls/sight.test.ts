@@ -34,6 +34,7 @@ t.test('without a leader a host shows whom it reaches, and what runs on it', asy
     hostId: 1,
     contact: () => ({ connected: false, sinceMs: 5_000 }),
     endedSinceMs: (vm) => (vm === 'here' ? null : 7_000),
+    frozenSinceMs: () => null,
   };
   t.same(await phases(), { here: 'running', ended: 'stopped', there: 'lost' });
   t.match(await read('/v1/vms/ended'), { status: { reason: 'NoQuorum', sinceMs: 7_000 } });
@@ -56,4 +57,21 @@ t.test('without a leader a host shows whom it reaches, and what runs on it', asy
     'explanations go by it too',
   );
   t.equal(cluster.state?.host(2)?.reachable, true, 'the recorded state stays');
+
+  host.seen = { ...host.seen, frozenSinceMs: () => 8_000 };
+  t.match(await read('/v1/vms/here'), { phase: 'unhealthy', status: { reason: 'Frozen', sinceMs: 8_000 } });
+  t.match(await read('/v1/vms/there'), { phase: 'lost' });
+
+  for (const one of [...(cluster.state?.hosts() ?? [])]) {
+    cluster.state?.put({ ...one, reachable: false, trouble: 'link', shutdownIndex: 3 });
+  }
+  const { items } = (await read('/v1/hosts')) as { items: Record<string, unknown>[] };
+  t.same(
+    items.map(({ reachable, trouble, shutdownIndex }) => [reachable, trouble, shutdownIndex]),
+    [
+      [true, undefined, undefined],
+      [false, undefined, 3],
+    ],
+    "a former leader's verdict is dropped, and a host that answers is not off",
+  );
 });

@@ -2,6 +2,7 @@
  * The view of a host without a leader. In this situation, reachability and VM status in the replicated state come from
  * a former leader. They would show every host as up and every VM as running.
  */
+import { SEEN_FROZEN } from '@n3x/core/host/vm/lease-lost';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import type { Vm } from '@n3x/core/model/vm';
@@ -13,6 +14,8 @@ export interface Sight {
   contact(hostId: number): { readonly connected: boolean; readonly sinceMs: number };
   /** Since when a VM has had no process on it, by the wall clock. Null while it has one, and until the first check. */
   endedSinceMs(vm: string): number | null;
+  /** Since when the process of a VM has been frozen on it, by the wall clock. Null unless it is. */
+  frozenSinceMs(vm: string): number | null;
 }
 
 /** A copy of the state in which hosts and VMs are as the answering host sees them. Everything derived from it agrees. */
@@ -27,13 +30,20 @@ export function seenState(state: ClusterState, sight: Sight): ClusterState {
   return seen;
 }
 
-function seenHost(host: Host, sight: Sight): Host {
-  if (host.id === sight.hostId) return host.reachable ? host : { ...host, reachable: true };
-  const { connected, sinceMs } = sight.contact(host.id);
-  return connected === host.reachable ? host : { ...host, reachable: connected, reachableSinceMs: sinceMs };
+/** Only a leader can tell whether a host keeps up. */
+function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
+  const { connected, sinceMs } =
+    host.id === sight.hostId ? { connected: true, sinceMs: host.reachableSinceMs } : sight.contact(host.id);
+  const seen = connected === host.reachable ? host : { ...host, reachable: connected, reachableSinceMs: sinceMs };
+  if (!connected || seen.shutdownIndex === undefined) return seen;
+  // After a shutdown of the cluster, the first hosts cannot record that they are back.
+  const { shutdownIndex: _index, restarting: _restarting, ...back } = seen;
+  return back;
 }
 
 function seenVm(vm: Vm, sight: Sight): Vm {
+  const frozenMs = vm.assignment?.hostId === sight.hostId ? sight.frozenSinceMs(vm.name) : null;
+  if (frozenMs !== null) return { ...vm, status: { ...vm.status, ...SEEN_FROZEN, sinceMs: frozenMs } };
   const hasProcess = vm.status.phase === 'running' || vm.status.phase === 'unhealthy';
   const sinceMs = vm.assignment?.hostId === sight.hostId && hasProcess ? sight.endedSinceMs(vm.name) : null;
   if (sinceMs === null) return vm;

@@ -3,38 +3,11 @@ import { type Examination, examinationSchema } from '@n3x/core/api/doctor-routes
 import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
-import type { z } from 'zod';
-import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
-import { knownHost } from '../calls/unknown-object.ts';
-import { pass } from './on-host.ts';
+import { answerOf } from './on-host.ts';
 
 function sight({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
   return (vm) => caller.sees('vm', vm);
-}
-
-/** The checked answer of another host. It cannot answer under a false name. */
-async function answerOf<T>(
-  call: Call<'examineHost'> | Call<'getSupportPart'>,
-  name: string,
-  schema: z.ZodType<T>,
-): Promise<T> {
-  const state = call.stateNow();
-  const host = knownHost(state, name);
-  const details = { host: name };
-  const answer = await withDeadline(pass(call, host), call.timeoutMs, 'it', () => undefined).catch((error: unknown) => {
-    const code = error instanceof N3xError ? error.code : undefined;
-    if (code === 'N3X_NOT_FOUND')
-      throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
-    throw code === 'N3X_TIMEOUT'
-      ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
-      : error;
-  });
-  const parsed = schema.safeParse(answer);
-  if (parsed.success) return { ...parsed.data, host: name };
-  throw new N3xError('N3X_VERSION', `this n3xd cannot read the answer of host ${name}: ask that host itself`, {
-    details,
-  });
 }
 
 /** `GET /v1/local/doctor` */

@@ -16,11 +16,12 @@ import { knownHost, knownVm, unknownObject } from '../calls/unknown-object.ts';
 
 /** `POST /v1/hosts/:name/drain` */
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {
-  const { mode, parallel, deadlineSeconds } = call.body;
+  const { mode, parallel, deadlineSeconds, hostIsOff } = call.body;
   const { changed, index } = await call.command({
     ...{ type: 'hostDrain', name: call.params.name, mode },
     parallel: parallel ?? (mode === 'evacuate' ? DRAIN_PARALLEL_MAX : DRAIN_PARALLEL),
     ...(deadlineSeconds === undefined ? {} : { deadlineMs: Date.now() + deadlineSeconds * 1000 }),
+    ...(hostIsOff === true ? { isOff: true } : {}),
   });
   return { changed, index };
 }

@@ -1,7 +1,9 @@
 /** Requests that only the named host can answer. Any other host passes them on, once. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host';
+import type { z } from 'zod';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
+import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
 import { knownHost } from '../calls/unknown-object.ts';
@@ -23,6 +25,30 @@ export async function pass(call: AnyCall, host: Host): Promise<unknown> {
   const place = { type: 'there' as const, hostId: host.id, hostName: host.name };
   const tunnel = await openTunnel(call.backend, place, call.timeoutMs, '');
   return await askHost(tunnel, call.request, call.timeoutMs, host.name);
+}
+
+/** The checked answer of another host. It cannot answer under a false name. It needs no quorum. */
+export async function answerOf<T>(
+  call: AnyCall & Pick<Call, 'stateNow'>,
+  name: string,
+  schema: z.ZodType<T>,
+): Promise<T> {
+  const state = call.stateNow();
+  const host = knownHost(state, name);
+  const details = { host: name };
+  const answer = await withDeadline(pass(call, host), call.timeoutMs, 'it', () => undefined).catch((error: unknown) => {
+    const code = error instanceof N3xError ? error.code : undefined;
+    if (code === 'N3X_NOT_FOUND')
+      throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
+    throw code === 'N3X_TIMEOUT'
+      ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
+      : error;
+  });
+  const parsed = schema.safeParse(answer);
+  if (parsed.success) return { ...parsed.data, host: name };
+  throw new N3xError('N3X_VERSION', `this n3xd cannot read the answer of host ${name}: ask that host itself`, {
+    details,
+  });
 }
 
 /** Throws when another host has passed the request on already. */

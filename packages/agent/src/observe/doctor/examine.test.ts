@@ -150,3 +150,18 @@ t.test('the manual lists every check', async (t) => {
     [],
   );
 });
+
+t.test('a host that does not keep up, or is off, is named with the cause', async (t) => {
+  const { state } = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
+  const local = { ...new TestHost(new TestCluster(), 1).local(), initialised: true, hostId: 1 };
+  const running = { local, state, hasQuorum: true, isConnected: () => true };
+  const subject = { ...(await hostOf(t)), running };
+  const host = state.host(2);
+  if (host === undefined) throw new Error('no second host');
+  state.put({ ...host, reachable: false, trouble: 'disk' });
+  t.match(await finding(subject, 'members'), /^bad: \S+ is heard, but its disk .* \$ ssh \S+ dmesg/);
+  state.put({ ...host, reachable: false, trouble: 'link' });
+  t.match(await finding(subject, 'members'), /^bad: .*check the MTU.* \$ ssh \S+ n3xctl doctor/);
+  state.put({ ...host, reachable: false, shutdownIndex: 3 });
+  t.match(await finding(subject, 'members'), /^warn: \S+ is off after an orderly shutdown/);
+});

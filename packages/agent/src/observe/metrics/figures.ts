@@ -5,6 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
+import { hostTroubleSchema } from '@n3x/core/model/host-trouble';
 import { moveCauseSchema } from '@n3x/core/model/move';
 import { type Vm, vmPhaseSchema, vmVolumes } from '@n3x/core/model/vm';
 import { localName, projectOf } from '@n3x/core/model/vm-name';
@@ -62,6 +63,7 @@ export function* hostFigures(member: MeteredMember, fenceWorks: boolean): Famili
   yield ['n3x_lease_losses_total', meter.counts.leaseLosses];
   yield ['n3x_fence_ready', Number(fenceWorks && (lease === undefined || lease.problem === null))];
   yield ['n3x_fenced_vm_stops_total', meter.counts.fencedStops];
+  yield ['n3x_host_vms_frozen', meter.frozenVms];
   yield ['n3x_placements_total', seriesOf(meter.placements)];
   yield ['n3x_failovers_total', meter.counts.failovers];
   yield ['n3x_builds_total', seriesOf(meter.builds)];
@@ -100,6 +102,9 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   yield ['n3x_voters', voters.length];
   yield ['n3x_spare_voters', Math.max(0, alive.length - Math.floor(voters.length / 2) - 1)];
   yield ['n3x_raft_peer_reachable', peers.map((peer) => [Number(stateOf(peer) !== 'unreachable'), peer.name])];
+  const troubles = ({ name, trouble }: Host): Series[] =>
+    hostTroubleSchema.options.map((cause) => [Number(trouble === cause), name, cause]);
+  yield ['n3x_raft_peer_behind', peers.flatMap(troubles)];
   yield ['n3x_raft_peer_lag_entries', peers.map(({ id, name }) => [lagOf(id), name])];
   yield ['n3x_raft_peer_round_trip_seconds', peers.map(({ id, name }) => [meter.roundTrips.get(id)?.durations, name])];
   yield* vmCounts(state, wallMs);

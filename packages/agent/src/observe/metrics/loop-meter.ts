@@ -59,6 +59,8 @@ class RoundTrips {
 /** The counters of one loop. It keeps nothing about former peers and VMs. */
 export class LoopMeter {
   readonly counts = { leaderChanges: 0, leaseLosses: 0, fencedStops: 0, failovers: 0 };
+  /** VMs that were frozen at the last observation. */
+  frozenVms = 0;
   readonly placements = { placed: 0, unplaceable: 0 };
   readonly builds = { ok: 0, failed: 0, cancelled: 0 };
   readonly buildDurations = new Histogram(LONG);
@@ -180,7 +182,7 @@ export class LoopMeter {
     } else this.builds[outcome.reason === CANCELLED ? 'cancelled' : 'failed']++;
   }
 
-  /** Whether the dead-man's switch has ended the VM's last process. */
+  /** Whether the dead-man's switch has frozen or ended the VM's last process. */
   isFenced(name: string): boolean {
     return this.#fenced.has(name);
   }
@@ -189,6 +191,7 @@ export class LoopMeter {
     const fenced = new Set(vms.filter((vm) => vm.leaseLost === true || vm.frozen === true).map(({ name }) => name));
     for (const name of fenced) if (!this.#fenced.has(name)) this.counts.fencedStops++;
     this.#fenced = fenced;
+    this.frozenVms = vms.filter((vm) => vm.frozen === true).length;
     keepOnly(this.restarts, () => vms.map(({ managed }) => managed?.uid ?? ''));
   }
 }

@@ -28,6 +28,11 @@ export const METRICS = {
   n3x_raft_commit_duration_seconds: histogram('Time from appending a batch of entries on this host to applying it.'),
   n3x_raft_peer_lag_entries: gauge('Log entries that another host has not confirmed. Leader only.', 'peer'),
   n3x_raft_peer_reachable: gauge('1 if another host is reachable. Leader only.', 'peer'),
+  n3x_raft_peer_behind: gauge(
+    '1 if another host is heard but does not keep up: disk or link. Leader only.',
+    'peer',
+    'cause',
+  ),
   n3x_raft_peer_round_trip_seconds: histogram('Time until another host answers a heartbeat. Leader only.', 'peer'),
   n3x_store_sync_duration_seconds: histogram('Time until a write of the log is durable.'),
   n3x_store_size_bytes: gauge('Size of the database with the log and the state.'),
@@ -36,7 +41,8 @@ export const METRICS = {
   n3x_lease_remaining_seconds: gauge('Time until the lease of this host ends. Absent while no VM needs a lease.'),
   n3x_lease_losses_total: counter('Leases that ended while a VM needed them.'),
   n3x_fence_ready: gauge("1 if this host can arm its dead-man's switch."),
-  n3x_fenced_vm_stops_total: counter("VMs that the dead-man's switch has killed."),
+  n3x_fenced_vm_stops_total: counter("VMs that the dead-man's switch has frozen or killed."),
+  n3x_host_vms_frozen: gauge('VMs that are frozen on this host, because it has lost its lease.'),
 
   n3x_vms: gauge('VMs of the cluster. Leader only.', 'phase'),
   n3x_vm_oldest_pending_seconds: gauge('Longest current wait of a VM for a host, or 0. Leader only.'),

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import { STRATEGIES } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { type AddVerb, verbsOf } from '../verb.ts';
+import { type AddVerb, verbsOf, YES } from '../verb.ts';
 
 const SETTINGS = `Settings:
   voters=N                  number of voting hosts: 1, 3, 5 or 7
@@ -11,7 +11,7 @@ const SETTINGS = `Settings:
   lease-ttl=DURATION        how long a host may run VMs without the leader, 2s to 60s
   restart-lease=DURATION    how long n3xd may restart while its VMs keep running, up to 1h; 0 for not at all
   clock-error=PERCENT       how wrong the clocks of hosts may be, 0.1% to 20%
-  fence-margin=DURATION     time to kill VMs when a lease ends, 100ms to 10s
+  fence-margin=DURATION     time to freeze VMs when a lease ends, 100ms to 10s
   address=ADDRESS           address that always leads to a working host, or none`;
 
 /** Adds the noun. */
@@ -48,6 +48,16 @@ export function addCluster(program: Command, terminal: Terminal): void {
   })
     .addOption(new Option('--dry-run', 'show the plan, and move nothing').conflicts('wait'))
     .option('--max <n>', 'move at most n VMs, 1 to 64 (default: 10)');
+  add({
+    name: 'shutdown',
+    description: 'shut down all guests, and power off all hosts',
+    destructive: true,
+    work: { until: 'n3xd no longer answers' },
+    examples: ['n3xctl cluster shutdown', 'n3xctl cluster shutdown --yes'],
+    notes: `Nothing happens unless every reachable host can do it. It also works without a quorum.
+The VMs that ran start again by themselves when the hosts are back.`,
+    load: async () => (await import('./shutdown.ts')).shutdown,
+  }).option(...YES);
   addBackup(add);
 }
 

@@ -107,7 +107,7 @@ t.test('the cluster says how long a restart may take, and how its host reads', a
   t.match(await shown(), /Reads: +.*majority/);
   const settings = { ...status.cluster.settings, restartLeaseSeconds: 0 };
   status = { ...status, cluster: { ...status.cluster, settings }, local: { ...status.local, reads: 'lease' } };
-  t.match(await shown(), /Restarts: +VMs with a lease end /);
+  t.match(await shown(), /Restarts: +VMs with a lease are frozen /);
   t.match(await shown(), /Reads: +.*lease of n1/);
 });
 

@@ -1,12 +1,13 @@
 /** The verbs of the cluster. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { describeError, isUnknownRoute } from '@n3x/core/base/errors';
+import { describeError, ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { parseClusterSettings } from '../../arguments/cluster-settings.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
-import { clusterText } from '../../output/cluster-text.ts';
+import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
+import { CommandFailure, reportOf } from '../../output/error-report.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 
 /** Longest token, in characters, that is read from standard input. */
@@ -76,12 +77,25 @@ async function coverageOf({ client }: Context): Promise<string | undefined> {
   }
 }
 
+/** Time limit in ms for asking a host about itself, after the command's own time is up. */
+const LOCAL_MS = 2_000;
+
+/** Throws the error. If the quorum is missing, its hint says what the VMs of the answering host do. */
+async function explainNoQuorum(context: Context, error: unknown): Promise<never> {
+  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum) throw error;
+  const asked = context.client.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
+  // Without an answer, the first error says enough.
+  const meanwhile = await asked.then(withoutQuorumText, () => undefined);
+  if (meanwhile === undefined) throw error;
+  const hint = `${meanwhile}; ${reportOf(error).hint}`;
+  throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
+}
+
 /** `cluster status`. */
 export async function status(context: Context): Promise<void> {
-  const answer = await context.client.call('getCluster', {
-    deadline: context.requestDeadline(),
-    query: context.consistency,
-  });
+  const answer = await context.client
+    .call('getCluster', { deadline: context.requestDeadline(), query: context.consistency })
+    .catch((error: unknown) => explainNoQuorum(context, error));
   await context.show(answer, {
     names: [answer.cluster.name],
     text: async () => {

@@ -129,3 +129,15 @@ t.test('a host shows that it is drained, and takes VMs again', async (t) => {
   changed = false;
   t.equal((await ctl('host', 'undrain', 'n1')).stdout, 'host n1: unchanged\n');
 });
+
+t.test('an evacuation says that VMs wait for their grace, and takes the word that the host is off', async (t) => {
+  const vms = [{ name: 'db', state: 'waiting' as const, to: null, text: 'may still run', inGrace: true as const }];
+  const { api, ctl } = await double(t, [view({ vms })]);
+  t.match(await ctl('host', 'drain', 'n1', '--host-is-off'), { code: 2 });
+  t.match((await ctl('host', 'evacuate', 'n1', '--no-wait')).stdout, /1 may still run there .*--host-is-off/);
+  await ctl('host', 'evacuate', 'n1', '--no-wait', '--host-is-off');
+  t.same(
+    api.seen('drainHost').map(({ body }) => body),
+    [{ mode: 'evacuate' }, { mode: 'evacuate', hostIsOff: true }],
+  );
+});

@@ -11,6 +11,7 @@ import { waitForDrain } from '../../wait/drain-wait.ts';
 export interface DrainOptions {
   readonly deadline?: string;
   readonly parallel?: string;
+  readonly hostIsOff?: true;
   /** False with `--no-wait`. */
   readonly wait?: boolean;
 }
@@ -41,6 +42,7 @@ async function empty(context: Context, name: string, mode: DrainMode, options: D
       mode,
       ...(parallel === undefined ? {} : { parallel }),
       ...(deadlineSeconds === undefined ? {} : { deadlineSeconds }),
+      ...(options.hostIsOff ? { hostIsOff: true } : {}),
     },
   });
   if (options.wait === false) {
@@ -66,7 +68,7 @@ export function drain(context: Context, args: readonly string[], options: DrainO
   return empty(context, args[0] ?? '', 'drain', options);
 }
 
-/** `host evacuate NAME [--deadline SPAN] [--parallel N] [--no-wait]`. */
+/** `host evacuate NAME [--host-is-off] [--deadline SPAN] [--parallel N] [--no-wait]`. */
 export function evacuate(context: Context, args: readonly string[], options: DrainOptions): Promise<void> {
   return empty(context, args[0] ?? '', 'evacuate', options);
 }

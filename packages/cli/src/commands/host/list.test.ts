@@ -1,7 +1,8 @@
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
+import { workOf } from '../../output/work.ts';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
-import { makeHost } from '../../testing/objects.ts';
+import { makeHost, makeStatus } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
 
 t.test('hosts', async (t) => {
@@ -68,4 +69,30 @@ t.test('a host that restarts its n3xd says until when its VMs wait for it', asyn
     await ctl('host', 'show', 'n2'),
     /Restart: +it may have been promised a longer lease before the cluster was recovered; its fenced VMs go elsewhere/,
   );
+});
+
+t.test('lists and the status name why a host is away', async (t) => {
+  const api = await ApiDouble.start(t);
+  const lease = { index: 7, bootId: 'b1', sinceMs: Date.now(), holdMs: 56_490, waitMs: 63_010 };
+  const hosts = [
+    makeHost({ name: 'n1', reachable: false, trouble: 'disk' }),
+    makeHost({ name: 'n2', reachable: false, trouble: 'link' }),
+    makeHost({ name: 'n3', shutdownIndex: 7, restarting: { ...lease, cause: 'shutdown' } }),
+    makeHost({ name: 'n4', shutdownIndex: 7, reachable: false }),
+    makeHost({ name: 'n5', restarting: { ...lease, cause: 'switch' } }),
+    makeHost({ name: 'n6', restarting: { ...lease, cause: 'quorum' } }),
+  ];
+  api.on('listHosts', () => ({ items: hosts, index: 8, stale: false }));
+  api.on('getHost', ({ params }) => hosts.find(({ name }) => name === params['name']) ?? makeHost());
+  api.on('getCluster', () => makeStatus({ hosts }));
+  const ctl = async (...args: string[]) => (await runCli([...args, '--socket', api.socket])).stdout;
+  const rows = (await ctl('host', 'list')).trim().split('\n').slice(1);
+  t.same(
+    rows.map((row) => row.split(/ {2,}/)[1]),
+    ['slow disk', 'bad link', 'shutting down', 'off', 'up', 'up'],
+  );
+  t.match(await ctl('host', 'show', 'n2'), /^Cause: +n2 is heard, but .*MTU/m);
+  t.match(await ctl('host', 'show', 'n5'), /^Longer lease: +it activates another system/m);
+  t.match(await ctl('cluster', 'status'), /^Host: +n1 is heard, but its disk.*\n.*\n.*\nHost: +n4 was shut down/m);
+  t.match(workOf({ host: hosts }), { length: 1, 0: { name: 'n3', work: 'shutting down' } });
 });

@@ -53,6 +53,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
   addSystems(add);
   host.commandsGroup('Maintenance:');
   addMaintenance(add);
+  addPower(add);
   addOrphans(add, terminal);
 }
 
@@ -118,11 +119,13 @@ function addMaintenance(add: AddVerb): void {
       description: 'move all VMs off a host as fast as possible',
       destructive: true,
       work: DRAINED,
-      examples: ['n3xctl host evacuate n1'],
+      examples: ['n3xctl host evacuate n1', 'n3xctl host evacuate n1 --host-is-off'],
+      notes: `On an unreachable host, VMs with --host-loss-grace may still run, so they wait for their grace.
+--host-is-off ends that wait. If the host is on after all, these VMs run twice and may damage their data.`,
       load: async () => (await import('./drain.ts')).evacuate,
     }),
     'default: all',
-  );
+  ).option('--host-is-off', 'you know that the unreachable host is off: do not wait for the grace of its VMs');
   add({
     name: 'undrain',
     description: 'end a drain or an evacuation, and place new VMs on the host again',
@@ -153,6 +156,33 @@ function addMaintenance(add: AddVerb): void {
     .option('--force', 'delete the host even if it is up')
     .option('--compromised', 'cut the host off, ban its key, and revoke the keys and join tokens that it may know')
     .option(...YES);
+}
+
+function addPower(add: AddVerb): void {
+  add({
+    name: 'reboot',
+    description: 'shut down the guests of a host, and reboot it',
+    destructive: true,
+    work: { until: 'the host is back', waits: true },
+    examples: ['n3xctl host reboot n1', 'n3xctl host reboot n1 --drain'],
+    notes: `VMs with data on the host wait for it. Other VMs that may fail over start elsewhere once their guests are off.
+It is refused while the cluster cannot spare the host's vote, and during the host's turn in a rollout.
+On the host itself, the command does not wait.`,
+    load: async () => (await import('./reboot.ts')).reboot,
+  })
+    .argument(...HOST)
+    .option('--drain', 'move its VMs away first, and undrain it afterwards')
+    .option('--force', 'reboot even if the quorum or a rollout needs the host');
+  add({
+    name: 'run-alone',
+    description: 'let the VMs of this host run without a quorum, when all other hosts are off',
+    destructive: true,
+    examples: ['n3xctl host run-alone', 'n3xctl host run-alone --yes'],
+    notes: `Run it on the host itself. Its frozen VMs go on, and its other VMs start.
+If other hosts are up and have a quorum, these VMs run twice and may damage their data.
+It ends when the host has a quorum again, or when n3xd restarts.`,
+    load: async () => (await import('./run-alone.ts')).runAlone,
+  }).option(...YES);
 }
 
 function drainFlags(command: Command, parallel: string): Command {

@@ -1,4 +1,5 @@
 /** The page of one host. */
+import { absenceText } from '@n3x/cli/output/host-absence';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
@@ -122,7 +123,7 @@ function overview(host: HostView): View {
       ? h(Usage, { kind: 'host', name })
       : notice(
           'bad',
-          `The leader does not reach ${name}`,
+          absenceText(host) ?? `The leader does not reach ${name}`,
           'VMs that may fail over restart on other hosts. The others wait for this host.',
         ),
     host.drain && h(Drain, { name }),

@@ -4,6 +4,7 @@ import { reads } from '@n3x/core/machine/format-range';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { Host } from '@n3x/core/model/host';
+import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
 import { DAY_MS } from '@n3x/core/model/user';
 import { readCoverage } from '../../forecast/reader.ts';
 import { lastBackupAtMs } from '../survey/last-backup.ts';
@@ -13,6 +14,8 @@ import { bad, ok, some, unknown, warn } from '../survey/verdict.ts';
 
 const BACKUP_DAYS = 7;
 const ADD_HOST = 'n3xctl token create';
+/** The command that shows more of a host's trouble. The checks of the host itself try large packets. */
+const LOOK_AT = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor' } as const;
 
 type Member = Running & { readonly state: ClusterState; readonly cluster: Cluster };
 
@@ -58,11 +61,24 @@ const members = ofMember((member) => {
   if (local.takenOut === true) return [bad('this host was removed from its cluster', 'n3xctl cluster leave')];
   if (local.superseded === true)
     return [bad('the cluster was recovered without this host: join it with a new token', 'n3xctl cluster join -')];
-  const down = [...state.hosts()]
-    .filter((host) => (hasQuorum || host.membership === 'voter') && !isUp(member, host))
-    .map(({ name }) => name);
+  const hosts = [...state.hosts()];
+  // Only a leader can tell whether a host keeps up.
+  const behind = hosts.flatMap(({ name, trouble }) =>
+    hasQuorum && trouble !== undefined
+      ? bad(`${name} ${TROUBLE_TEXT[trouble]}`, `ssh ${name} ${LOOK_AT[trouble]}`)
+      : [],
+  );
+  if (behind.length > 0) return behind;
+  const away = hosts.filter((host) => (hasQuorum || host.membership === 'voter') && !isUp(member, host));
+  const down = away.map(({ name }) => name);
   if (down.length === 0) return [ok(`all ${hasQuorum ? 'hosts' : 'voters'} are reachable`)];
-  return [warn(`${some(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
+  const are = `${some(down)} ${down.length === 1 ? 'is' : 'are'}`;
+  if (away.every(({ shutdownIndex }) => shutdownIndex !== undefined)) {
+    return [
+      warn(`${are} off after an orderly shutdown: wait for the boot, or power on`, `n3xctl host show ${down[0]}`),
+    ];
+  }
+  return [warn(`${are} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
 });
 
 const quorum = ofMember((member) => {
@@ -72,10 +88,11 @@ const quorum = ofMember((member) => {
   const up = voters.length - down.length;
   const spare = up - Math.floor(voters.length / 2) - 1;
   const revive = down[0] && `ssh ${down[0].name} systemctl start n3xd`;
-  if (!hasQuorum)
-    return [
-      bad(`this host has no quorum, and reaches ${up} of ${voters.length} voters`, revive ?? 'journalctl -e -u n3xd'),
-    ];
+  if (!hasQuorum) {
+    const alone = member.local.runsAlone === true ? '; it runs its VMs alone, as an operator has ordered' : '';
+    const text = `this host has no quorum, and reaches ${up} of ${voters.length} voters${alone}`;
+    return [bad(text, revive ?? 'journalctl -e -u n3xd')];
+  }
   if (spare > 0) return [ok(`${up} of ${voters.length} voters are up, and ${spare} may fail`)];
   if (state.hostCount === 1 || cluster.settings.voters === 1) return [ok('the only voter is up')];
   return [

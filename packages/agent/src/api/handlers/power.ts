@@ -1,0 +1,83 @@
+/** Reboots and shutdowns of hosts, and a host that runs alone. None of them changes the state of the cluster. */
+import { requireLoneHost } from '@n3x/core/api/alone-refusal';
+import { hostPowerSchema, powerAnswerSchema } from '@n3x/core/api/power-routes';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { hostOf, whyNeeded } from '@n3x/core/machine/rollout/guard';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import { isTaken } from '@n3x/core/model/rollout-host';
+import type { PowerAction } from '../../drivers/host/host-shutdown.ts';
+import type { Call } from '../calls/call.ts';
+import { knownHost } from '../calls/unknown-object.ts';
+import { answerOf } from './on-host.ts';
+
+/** Why the host should not reboot now, in one line. */
+function obstacleOf(state: ClusterState, host: Host): string | undefined {
+  for (const rollout of state.table('rollout').all()) {
+    const part = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
+    if (part !== undefined && isTaken(part)) return `${host.name} has its turn in rollout ${rollout.name}`;
+  }
+  // The leader still hears these hosts.
+  const going = [...state.hosts()].filter(
+    ({ shutdownIndex, restarting }) => shutdownIndex !== undefined || (restarting && restarting.cause === undefined),
+  );
+  const ids = going.map(({ id }) => id);
+  return whyNeeded(state, host, ids);
+}
+
+/** `GET /v1/hosts/:name/power` */
+async function getHostPower(call: Call<'getHostPower'>): Promise<RouteResult<'getHostPower'>> {
+  const { backend, params } = call;
+  const state = call.stateNow();
+  const host = knownHost(state, params.name);
+  const obstacle = obstacleOf(state, host) ?? null;
+  if (host.id !== backend.local().hostId) return { ...(await answerOf(call, host.name, hostPowerSchema)), obstacle };
+  return { host: host.name, bootId: await backend.power.bootId(), problem: backend.power.problem ?? null, obstacle };
+}
+
+async function goDown(
+  call: Call<'rebootHost'> | Call<'powerOffHost'>,
+  action: PowerAction,
+): Promise<RouteResult<'rebootHost'>> {
+  const { backend, params, body } = call;
+  const { id, name } = knownHost(call.stateNow(), params.name);
+  await call.caller.record();
+  if (id !== backend.local().hostId) return await answerOf(call, name, powerAnswerSchema);
+  const hasBooted = body.bootId !== undefined && body.bootId !== (await backend.power.bootId());
+  return { host: name, changed: !hasBooted && (await backend.power.order(action, name)) };
+}
+
+/** `POST /v1/hosts/:name/reboot`. The host that takes the request judges it, because the named one may be behind. */
+async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'rebootHost'>> {
+  const { name } = call.params;
+  if (!call.body.force && call.caller.arrival.isForwarded !== true) {
+    const state = await call.stateFor('linearizable');
+    const obstacle = obstacleOf(state, knownHost(state, name));
+    if (obstacle !== undefined) {
+      throw new N3xError('N3X_REFUSED', `${obstacle}; try again later, or add --force`, { details: { name } });
+    }
+  }
+  return await goDown(call, 'reboot');
+}
+
+/** `POST /v1/hosts/:name/poweroff` */
+function powerOffHost(call: Call<'powerOffHost'>): Promise<RouteResult<'powerOffHost'>> {
+  return goDown(call, 'poweroff');
+}
+
+/** `POST /v1/local/run-alone` */
+async function runAlone({ backend, body, caller }: Call<'runAlone'>): Promise<RouteResult<'runAlone'>> {
+  const before = backend.local();
+  const { name } = before;
+  if (body.name !== name) {
+    throw new N3xError('N3X_REFUSED', `this request went to host ${name}: send it to host ${body.name} itself`);
+  }
+  requireLoneHost(before);
+  await caller.record();
+  if (await backend.runAlone()) return { host: name, changed: before.runsAlone !== true };
+  throw new N3xError('N3X_REFUSED', `host ${name} has just heard from other hosts: see \`n3xctl cluster status\``);
+}
+
+/** Handlers for the power of hosts, by operation id. */
+export const POWER_HANDLERS = { getHostPower, rebootHost, powerOffHost, runAlone };

@@ -1,0 +1,151 @@
+/** `host reboot`, `host run-alone` and `cluster shutdown`. */
+import type { HostPowerView } from '@n3x/core/api/power-routes';
+import type { HostView, LocalStatus } from '@n3x/core/api/schemas';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import t, { type Test } from 'tap';
+import { ApiDouble, apiError } from '../../testing/api-double.ts';
+import { EPOCH_MS, makeHost, makeStatus, makeVm } from '../../testing/objects.ts';
+import { runCli } from '../../testing/run-cli.ts';
+
+/** n1 answers. A host has another boot after its reboot. */
+async function double(t: Test) {
+  const api = await ApiDouble.start(t);
+  const world = {
+    local: makeStatus().local as LocalStatus,
+    host: {} as Partial<HostView>,
+    power: {} as Record<string, Partial<HostPowerView>>,
+  };
+  const hosts = [
+    makeHost(),
+    makeHost({ id: 2, name: 'n2' }),
+    makeHost({ id: 3, name: 'n3', reachable: false }),
+    makeHost({ id: 4, name: 'n4', membership: 'learner' }),
+  ];
+  const done = { changed: true, index: 8 };
+  const vms = [
+    makeVm({ name: 'db', hostName: 'n2', failover: 'stay' }),
+    makeVm({ name: 'web', hostName: 'n2', failover: 'restart' }),
+    makeVm({ name: 'other', hostName: 'n1' }),
+  ];
+  const drain = { mode: 'drain', parallel: 4, index: 7, startedAtMs: EPOCH_MS, total: 0, outcome: 'drained' } as const;
+  const empty = { moved: 0, moving: 0, waiting: 0, stuck: 0, volumes: [], vms: [], index: 9, stale: false };
+  api
+    .on('getLocal', () => world.local)
+    .on('getCluster', () =>
+      makeStatus({ hosts, local: world.local, ...(world.local.leaderId === 0 && { leader: null }) }),
+    )
+    .on('getHost', () => makeHost({ name: 'n2', ...world.host }))
+    .on('listVms', () => ({ items: vms, index: 8, stale: true }))
+    .on('getHostPower', ({ params: { name: host = '' } }) => {
+      const bootId = `boot-${api.seen('rebootHost').length}`;
+      return { host, bootId, problem: null, obstacle: null, ...world.power[host] };
+    })
+    .on('rebootHost', () => ({ host: 'n2', changed: true }))
+    .on('powerOffHost', ({ params: { name: host = '' } }) => ({ host, changed: true }))
+    .on('runAlone', () => ({ host: 'n1', changed: true }))
+    .on('drainHost', () => done)
+    .on('undrainHost', () => done)
+    .on('getDrain', () => ({ host: 'n2', drain, ...empty }));
+  const changes = () =>
+    api.requests.flatMap(({ operation, params }) =>
+      /^(get|list)/.test(operation) ? [] : `${operation} ${params['name'] ?? ''}`.trim(),
+    );
+  return { api, world, changes, ctl: (line: string) => runCli([...line.split(' '), '--socket', api.socket]) };
+}
+
+t.test('a reboot is refused before anything is drained', async (t) => {
+  const { world, ctl, changes } = await double(t);
+  t.match(await ctl('host reboot n2 --drain --no-wait'), { code: 2, stderr: /leave out --no-wait/ });
+  t.match(await ctl('host reboot n1 --drain'), { code: 2, stderr: /run this on another host/ });
+  world.power['n2'] = { obstacle: 'n2 votes, and n3 is away' };
+  t.match(await ctl('host reboot n2 --drain'), { code: 7, stderr: /^n3xctl: n2 votes, .* --force\n$/ });
+  world.power['n2'] = { problem: 'has no systemd' };
+  t.match(await ctl('host reboot n2 --force'), { code: 7, stderr: /^n3xctl: host n2 has no systemd\n$/ });
+  t.same(changes(), []);
+});
+
+t.test('a reboot says what the VMs do, and waits for another boot', async (t) => {
+  const { api, world, ctl } = await double(t);
+  t.match(await ctl('host reboot n2'), {
+    code: 0,
+    stdout: 'host n2: rebooted\n',
+    stderr: /wait for n2: db\n.*start on another host.*: web\n$/,
+  });
+  t.same(api.seen('rebootHost')[0]?.body, { force: false, bootId: 'boot-0' });
+  t.match(await ctl('host reboot n1'), { code: 0, stdout: 'host n1: reboots now\n' });
+  world.power['n2'] = { bootId: 'same' };
+  t.match(await ctl('host reboot n2 --no-wait'), { code: 0, stdout: 'host n2: reboots now\n' });
+  t.match(await ctl('host reboot n2 --timeout 3s'), { stdout: /^$/, stderr: /waiting for host n2 to shut down/ });
+});
+
+t.test('--drain undrains afterwards, unless the host was cordoned before', async (t) => {
+  const { world, ctl, changes } = await double(t);
+  t.match(await ctl('host reboot n2 --drain'), { code: 0, stdout: 'host n2: rebooted and undrained\n' });
+  t.same(changes(), ['drainHost n2', 'rebootHost n2', 'undrainHost n2']);
+  world.host = { cordonedSinceMs: EPOCH_MS };
+  await ctl('host reboot n2 --drain');
+  t.same(changes().slice(3), ['drainHost n2', 'rebootHost n2']);
+});
+
+t.test('a shutdown needs consent, and every reachable host', async (t) => {
+  const { world, ctl, changes } = await double(t);
+  t.match(await ctl('cluster shutdown'), { code: 2, stderr: /powers off n1, n2, n4.*\n.*--yes/ });
+  world.power['n4'] = { problem: 'has no systemd' };
+  t.match(await ctl('cluster shutdown --yes'), { code: 7, stderr: /nothing was changed: host n4 has no systemd/ });
+  t.same(changes(), []);
+});
+
+t.test('hosts without a vote go first, and the answering host last, even if one fails', async (t) => {
+  const { api, ctl, changes } = await double(t);
+  const order = ['powerOffHost n4', 'powerOffHost n2', 'powerOffHost n1'];
+  t.match(await ctl('cluster shutdown --yes'), {
+    code: 0,
+    stdout: /n1, n2, n4 shut down/,
+    stderr: /unreachable.*: n3\n/,
+  });
+  t.same(changes(), order);
+  api.on('powerOffHost', ({ params: { name: host = '' } }) => {
+    if (host === 'n4') throw apiError(ERROR_CODES.unreachable, 'cannot reach host n4');
+    return { host, changed: true };
+  });
+  t.match(await ctl('cluster shutdown --yes'), { code: 7, stderr: /may still be on.*: n4 \(cannot reach host n4\)/ });
+  t.same(changes().slice(3), order);
+});
+
+t.test('run-alone refuses a host with a quorum, and says what it risks', async (t) => {
+  const { api, world, ctl, changes } = await double(t);
+  t.match(await ctl('host run-alone'), { code: 7, stderr: /^n3xctl: host n1 has a quorum[^\n]*\n$/ });
+  const lone = { ...world.local, leaderId: 0 };
+  world.local = { ...lone, takenOut: true };
+  t.match(await ctl('host run-alone --yes'), { code: 7, stderr: /was removed/ });
+  world.local = lone;
+  t.match(await ctl('host run-alone'), { code: 2, stderr: /run twice and may damage their data.*\n.*--yes/ });
+  t.same(changes(), []);
+  t.match(await ctl('host run-alone --yes'), {
+    code: 0,
+    stdout: /runs alone now.*quorum again, or when n3xd restarts/,
+  });
+  t.same(api.seen('runAlone')[0]?.body, { name: 'n1' });
+});
+
+t.test('without a quorum, the status says what the VMs do', async (t) => {
+  const { api, world, ctl } = await double(t);
+  world.local = { ...world.local, leaderId: 0 };
+  t.match((await ctl('cluster status --stale')).stdout, /^Meanwhile: +fenced VMs on n1 are frozen.*host run-alone/m);
+  world.local = { ...world.local, runsAlone: true };
+  t.match((await ctl('cluster status --stale')).stdout, /^Meanwhile: +n1 runs alone/m);
+  api.on('getCluster', () => {
+    throw apiError(ERROR_CODES.noQuorum, 'no quorum');
+  });
+  t.match(await ctl('cluster status --timeout 2s'), { code: 5, stderr: /hint: n1 runs alone.*--stale/ });
+});
+
+t.test('with --wait, a shutdown ends when n3xd is gone', async (t) => {
+  const { api, world, ctl } = await double(t);
+  api.on('getLocal', () => {
+    if (api.seen('getLocal').length === 2) void api.stop();
+    return world.local;
+  });
+  t.match(await ctl('cluster shutdown --yes --wait'), { code: 0 });
+  t.equal(api.seen('getLocal').length, 2);
+});

@@ -1,0 +1,19 @@
+/** Why a host is away or about to go, for n3xctl and the web page. */
+import type { HostView } from '@n3x/core/api/schemas';
+import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
+
+const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link' } as const;
+
+/** The state of a host that counts as unreachable, in a word or two. */
+export function absenceWord({ trouble, shutdownIndex }: HostView): string {
+  if (trouble !== undefined) return TROUBLE_WORDS[trouble];
+  return shutdownIndex === undefined ? 'unreachable' : 'off';
+}
+
+/** The cause, as a sentence that begins with the host's name. Undefined when none is known. */
+export function absenceText({ name, trouble, shutdownIndex, reachable, restarting }: HostView): string | undefined {
+  if (trouble !== undefined) return `${name} ${TROUBLE_TEXT[trouble]}`;
+  if (shutdownIndex === undefined) return undefined;
+  if (!reachable) return `${name} was shut down in order, and is not back yet`;
+  return `${name} is shutting down${restarting === undefined ? '' : ', and waits for its guests'}`;
+}

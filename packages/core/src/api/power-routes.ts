@@ -1,0 +1,86 @@
+/** Routes that reboot hosts, power them off, and let one run alone. `routes.ts` joins them with all others. */
+import { z } from 'zod';
+import { nameSchema } from '../model/names.ts';
+import { READ } from './route-errors.ts';
+
+const params = z.strictObject({ name: nameSchema });
+const ON_HOST = ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_CONFLICT', 'N3X_VERSION'] as const;
+
+/** Whether a host can go down now. */
+export const hostPowerSchema = z.object({
+  host: z.string(),
+  /** It differs after each boot. */
+  bootId: z.string(),
+  /** Why n3xd can neither reboot nor power off this host; null when it can. */
+  problem: z.string().nullable(),
+  /** Why a reboot needs `force` now; null when it does not. */
+  obstacle: z.string().nullable(),
+});
+/** Whether a host can go down now. */
+export type HostPowerView = z.infer<typeof hostPowerSchema>;
+
+/** The answer of a host that goes down. `changed` is false if it had the order already, or has booted since. */
+export const powerAnswerSchema = z.object({ host: z.string(), changed: z.boolean() });
+
+/** The boot that is to end. With it, a request that is repeated after the next boot changes nothing. */
+const bootId = z.string().min(1).max(64).optional();
+
+/** The routes by operation id. */
+export const POWER_ROUTES = {
+  getHostPower: {
+    method: 'GET',
+    path: '/v1/hosts/:name/power',
+    tag: 'hosts',
+    summary: 'Show whether a host can reboot or power off now',
+    description: 'The host itself answers, also without a quorum.',
+    changes: false,
+    access: { action: 'read', resource: 'host', verb: 'get' },
+    params,
+    answer: { type: 'json', schema: hostPowerSchema },
+    errors: ON_HOST,
+  },
+  rebootHost: {
+    method: 'POST',
+    path: '/v1/hosts/:name/reboot',
+    tag: 'hosts',
+    summary: 'Shut the guests of a host down, and reboot it',
+    description:
+      'Answers once systemd has the order. Unless forced, it is refused without a quorum, while the cluster cannot spare ' +
+      "the host's vote, and during the host's turn in a rollout. Send `bootId` to make retries safe.",
+    changes: true,
+    access: { action: 'govern', resource: 'host', verb: 'reboot' },
+    params,
+    body: z.strictObject({ force: z.boolean().default(false), bootId }),
+    answer: { type: 'json', schema: powerAnswerSchema },
+    errors: [...new Set([...READ, ...ON_HOST]), 'N3X_REFUSED', 'N3X_DRIVER'],
+  },
+  powerOffHost: {
+    method: 'POST',
+    path: '/v1/hosts/:name/poweroff',
+    tag: 'hosts',
+    summary: 'Shut the guests of a host down, and power it off',
+    description:
+      'Answers once systemd has the order. It needs no quorum and does not protect one, so that all hosts can go. ' +
+      'Send `bootId` to make retries safe.',
+    changes: true,
+    access: { action: 'govern', resource: 'host', verb: 'poweroff' },
+    params,
+    body: z.strictObject({ bootId }),
+    answer: { type: 'json', schema: powerAnswerSchema },
+    errors: [...ON_HOST, 'N3X_REFUSED', 'N3X_DRIVER'],
+  },
+  runAlone: {
+    method: 'POST',
+    path: '/v1/local/run-alone',
+    tag: 'hosts',
+    summary: 'Let the VMs of the answering host run without a quorum',
+    description:
+      'Only for when all other hosts are off. If they have a quorum, VMs run twice and may damage their data. It ends ' +
+      'when the host has a quorum again, or n3xd restarts. `name` must be the name of the answering host.',
+    changes: true,
+    access: { action: 'govern', resource: 'host', verb: 'alone' },
+    body: z.strictObject({ name: nameSchema }),
+    answer: { type: 'json', schema: z.object({ host: z.string(), changed: z.boolean() }) },
+    errors: ['N3X_NOT_INITIALISED', 'N3X_NO_QUORUM', 'N3X_REFUSED'],
+  },
+} as const;
