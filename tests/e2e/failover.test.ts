@@ -60,7 +60,7 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   const moved = await runningOn('web', [n1, n2]);
   t.not(moved, web);
   t.ok(await isFrozen(web), 'the switch has frozen it on its lost host');
-  t.ok(await processOf(db), 'what stays runs on there');
+  t.ok((await processOf(db)) && !(await isFrozen(db)), 'what stays runs on there');
   t.match(await show('db'), { hostName: 'n3', phase: 'lost' });
   const { stdout } = await n1.ctl(['events', '--kind', 'vm', '--lines', '50']);
   t.match(stdout, /FailedOver: its lease on n3 has run out: it waits for another host/);

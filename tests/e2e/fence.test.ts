@@ -76,7 +76,7 @@ await t.test('what is not fenced runs on when its daemon is killed, and is found
   // Longer than the 6 s of a lease, so the fenced VM on n3 would have ended by now.
   const start = performance.now();
   await until('a lease has run out', LEASE_MS, async () => performance.now() - start > 9_000);
-  t.ok(await processOf(before));
+  t.ok((await processOf(before)) && !(await isFrozen(before)));
   await n3.start();
   await until('it is found again', 60_000, async () => (await pid()) === before);
   t.ok(await processOf(before));

@@ -1,7 +1,7 @@
 /** n3xd is stopped as for an upgrade: its fenced VMs run on until it is back, and go elsewhere when it does not come back in time. */
 import t, { type Test } from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-import { processOf } from './processes.ts';
+import { isFrozen, processOf } from './processes.ts';
 
 const MOVED_MS = 90_000;
 /** Longer than anything here is waited for: a host that holds such a lease loses no VM in this test. */
@@ -70,7 +70,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
   );
   t.match((await n1.ctl(['host', 'list'])).stdout, /^n3 +restarting/m);
   await until('it was away for long enough', 60_000, async () => performance.now() - stoppedAt >= DOWN_MS);
-  t.ok(await processOf(pid), 'it runs without n3xd');
+  t.ok((await processOf(pid)) && !(await isFrozen(pid)), 'it runs without n3xd');
   await n3.start();
   t.equal(await runningOn('web', [n3]), pid, 'the same process');
   await until('the restart is over', 60_000, async () => !(await restarting()));
@@ -107,7 +107,7 @@ await t.test('a host whose n3xd does not come back loses its VMs once the longer
   await stopped(t, n3);
   const moved = await runningOn('db', [n1, n2]);
   t.not(moved, pid);
-  t.equal(await processOf(pid), undefined, 'the switch has ended it');
+  t.ok(await isFrozen(pid), 'the switch has frozen it');
   const { stdout } = await n1.ctl(['events', '--kind', 'host', '--name', 'n3', '--lines', '50']);
   t.match(stdout, /RestartOverdue: n3xd was to be back within 16 s/);
 });

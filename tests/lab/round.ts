@@ -143,7 +143,10 @@ export async function runRound<H extends Named, F extends AnyFault>(
     lostLeader: hosts.has(leader),
     moves,
     restarted: changed.map(({ vm }) => vm).filter((vm) => !moves.some((move) => move.vm === vm)),
-    disturbed: changed.filter(isSpared).map((seen) => `${seen.vm} on ${stage.hostOf(seen)}`),
+    // A freeze counts too.
+    disturbed: before
+      .filter((seen) => isSpared(seen) && endOf(seen, news) !== undefined)
+      .map((seen) => `${seen.vm} on ${stage.hostOf(seen)}`),
     twice: news.filter(({ type }) => type === 'twice' || type === 'guestTwice'),
     backMs,
     missedLast,

@@ -1,7 +1,7 @@
 /**
  * Scripts that replace systemd. `systemd-run` creates a timer, which is a sleeping process, and `systemctl` behaves
  * like the real command where it matters. A VM is a unit that restarts when its process ends, unless a stop was
- * requested first. The files `refuse` and `slow` below the base change the behaviour of the scripts.
+ * requested first. The files `refuse`, `slow` and `hang` below the base change the behaviour of the scripts.
  */
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -48,6 +48,7 @@ for unit; do
       done
       [ "$verb" = is-active ] && exit 3 ;;
     microvm@*)
+      while [ -e "$base/hang" ]; do sleep 0.1; done
       name=\${unit#microvm@}
       name=\${name%.service}
       case $verb in

@@ -60,3 +60,16 @@ t.test('a later deadline needs no other service', { buffered: true }, async (t) 
   const calls = await readFile(join(host.base, 'calls'), 'utf8');
   t.equal(calls.split('\n').filter((call) => call.startsWith('systemd-run')).length, 1);
 });
+
+t.test('a grace ends in time although systemd is slow to answer about another VM', { buffered: true }, async (t) => {
+  const host = await makeHost(t);
+  t.same(await host.arm(host.now() + 600_000), { ok: true });
+  await host.startVm('a', true);
+  await host.order({ type: 'startFreezable', name: 'b', graceMs: 1_000 });
+  await writeFile(join(host.base, 'hang'), '');
+  t.same(await host.arm(host.now() + 2_000), { ok: true });
+  await host.until(() => host.isFrozen('b'));
+  t.ok(await host.runs('a'), 'systemd has not answered yet');
+  await rm(join(host.base, 'hang'));
+  await host.until(async () => !(await host.runs('a')));
+});

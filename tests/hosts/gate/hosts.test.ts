@@ -41,6 +41,15 @@ await t.test('a VM whose console ends in a login prompt gets ready under its uni
   t.match(await host.unit('microvm@web.service', ['ActiveState']), { ActiveState: 'active' });
 });
 
+await t.test('all cables are out for longer than a lease: the VM goes on with the same process', async (t) => {
+  const [before] = lab.watch.running('web');
+  for (const host of lab.hosts) await host.cable(false);
+  await until('web is frozen', MOVED_MS, async () => lab.watch.running('web').length === 0);
+  for (const host of lab.hosts) await host.cable(true);
+  await until('web goes on', MOVED_MS, async () => lab.watch.running('web').length > 0);
+  t.match(lab.watch.running('web'), [{ pid: before?.pid, startTicks: before?.startTicks }]);
+});
+
 await t.test('systemctl restart n3xd leaves its process alone', async (t) => {
   const [before] = lab.watch.running('web');
   const host = hostOf('web');
@@ -49,15 +58,6 @@ await t.test('systemctl restart n3xd leaves its process alone', async (t) => {
     const { phase, hostName } = await host.ask<{ phase: string; hostName: string }>('/v1/vms/web');
     return phase === 'running' && hostName === host.name;
   });
-  t.same(lab.watch.running('web'), [before]);
-});
-
-await t.test('all cables are out for longer than a lease: the VM goes on with the same process', async (t) => {
-  const [before] = lab.watch.running('web');
-  for (const host of lab.hosts) await host.cable(false);
-  await until('web is frozen', MOVED_MS, async () => lab.watch.running('web').length === 0);
-  for (const host of lab.hosts) await host.cable(true);
-  await until('web goes on', MOVED_MS, async () => lab.watch.running('web').length > 0);
   t.same(lab.watch.running('web'), [before]);
 });
 

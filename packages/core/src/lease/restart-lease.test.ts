@@ -2,6 +2,7 @@ import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { HostLease } from './host-lease.ts';
+import { plannedWork } from './planned-work.ts';
 import { RestartLease } from './restart-lease.ts';
 
 /** Host 1 with a lease until 6,000, and what its run proposes. */
@@ -121,4 +122,26 @@ t.test('a run that is going itself says nothing of an earlier restart', (t) => {
   run(2_000);
   t.match(proposed, [{ type: 'hostRestarting', bootId: 'b1' }]);
   t.end();
+});
+
+t.test('the only voter stays until a host that loses the quorum with it has its own lease', async (t) => {
+  const cluster = new SampleCluster();
+  cluster.join('n2');
+  cluster.members([1], [2]);
+  cluster.create('web');
+  cluster.assign('web', 2);
+  const [voter, other] = [new RestartLease(1, 'b'), new RestartLease(2, 'b')];
+  const run = (id: number, nowMs: number) => {
+    const [lease, restart] = [new HostLease('b'), id === 1 ? voter : other];
+    const { state } = cluster;
+    const propose = (_key: string, command: Command) => void cluster.apply(command);
+    const work = id === 2 ? plannedWork(state, id, [1]) : undefined;
+    restart.run({ state, lease, voters: [1], isNeeded: id === 2, work, nowMs, current: true, propose });
+    return restart.state;
+  };
+  voter.ask(0);
+  t.same([run(1, 0), run(1, 50), run(1, 100), run(1, 2_000)], ['waiting', 'waiting', 'waiting', 'waiting']);
+  run(2, 2_000);
+  t.equal(cluster.state.host(2)?.restarting?.cause, 'quorum');
+  t.same([run(1, 2_050), run(1, 2_400)], ['waiting', 'unneeded'], 'and has had time to learn of it');
 });

@@ -85,7 +85,7 @@ t.test('a VM that may fail over starts only on the word of an operator', async (
   t.same(run(1_000), ['start']);
   run(LONG_MS);
   const { nowMs = 0, untilMs = 0 } = host.loop.lease ?? {};
-  t.ok(untilMs > nowMs && untilMs < nowMs + 6_000, 'under a lease that is as short as any other');
+  t.ok(untilMs > nowMs && untilMs < nowMs + 6_000, 'under a lease that is as short as the others');
 });
 
 t.test('that word is void while the host has a leader', async (t) => {

@@ -62,7 +62,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
     path: ['cause'],
     since: 6,
     before: 'refuse',
-    isNew: (over) => (over) && over['cause'] === 'off',
+    isNew: (over) => (over as { readonly cause: string }).cause === 'off',
   },
   { command: 'hostReport', path: ['facts', 'sources'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'sources'], since: 6, before: 'omit' },

@@ -49,9 +49,9 @@ export interface DriverVm {
   readonly stateVersion?: string;
   /** Whether its guest must stop executing when the host's dead-man's switch fires. */
   readonly fenced: boolean;
-  /** With `fenced`: the switch freezes its process, and does not kill it. */
+  /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
   readonly freezes?: true;
-  /** With `freezes`: it runs on for this many ms after the switch has fired. Only {@link DriverPort.watch} gives it. */
+  /** With `freezes`: it runs on for this many ms after the switch has fired. */
   readonly graceMs?: number;
   /**
    * The volumes to start it with. Before a runner sees them, the driver checks each one again and durably stamps it

@@ -19,13 +19,15 @@ const LOOKS_MAX = 4;
 function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
-  if (state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable === true) return undefined;
+  const home = state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0);
+  if (home?.reachable === true || home?.shutdownIndex !== undefined) return undefined;
   const [newest] = replicasOf(state, vm);
   if (newest === undefined || Math.abs(wallMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
   return otherHolders(state, vm, newest).find(({ hostId, missing }) => {
     const host = state.host(hostId);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
-    return missing !== true && isMember && host.reachable && host.cordonedSinceMs === undefined;
+    const stays = host?.restarting === undefined && host?.shutdownIndex === undefined;
+    return missing !== true && isMember && stays && host.reachable && host.cordonedSinceMs === undefined;
   })?.host;
 }
 

@@ -2,12 +2,14 @@
  * S5 for the entry that carries out a failover with data. The VM has really ended, and it gets its newest replica. Unless
  * a user accepts the loss, that replica is within the VM's limit.
  */
+
 import type { Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { SNAPSHOT_USER } from '../workloads/snapshot-users.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { DataHistory } from './data-history.ts';
+import { PLANNED_WORK } from './single-faults.ts';
 
 /** Names of the rules. */
 export const REPLICA_NEWEST = 'S5 replica-newest';
@@ -79,6 +81,10 @@ export class FailoverRules implements WorldObserver {
     }
     const excess = this.#excess(before, newest, proposal);
     if (excess !== undefined) throw new Violation(REPLICA_LOSS, `VM ${vm.name} fails over to ${newest.id}, ${excess}`);
+    const home = state.host(vmVolumes(before)[0]?.place?.hostId ?? 0);
+    if (home?.shutdownIndex !== undefined && !isAccepted(proposal) && this.#lacksWrites(before, newest)) {
+      throw new Violation(PLANNED_WORK, `VM ${vm.name} loses its last writes to an orderly shutdown of ${home.name}`);
+    }
     this.counts[isOfUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
     if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;
     if (replicas.length > 1) this.counts.failoversAmongSeveral += 1;
@@ -99,6 +105,11 @@ export class FailoverRules implements WorldObserver {
   /** A member on which the VM has a process. The user who removes a host answers for the VMs on it. */
   #runsOn(state: ClusterState, { uid }: Vm): ObservedHost | undefined {
     return [...(this.#running.get(uid) ?? [])].find(({ id }) => state.host(id) !== undefined);
+  }
+
+  #lacksWrites(vm: Vm, { id }: Usable): boolean {
+    const takenMs = this.#history.taken(id)?.atMs ?? 0;
+    return vmVolumes(vm).some(({ uid }) => (this.#history.newest(uid)?.atMs ?? 0) > takenMs);
   }
 
   /** Why the VM would lose more than it may with this replica, as text; undefined when it would not. */

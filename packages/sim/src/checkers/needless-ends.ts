@@ -18,6 +18,8 @@ interface Run {
   readonly host: ObservedHost;
   readonly vm: DriverVm;
   readonly restarts: number;
+  /** Whether the command format lets the dead-man's switch freeze it. */
+  readonly freezes: boolean;
   mayEnd: boolean;
 }
 
@@ -48,6 +50,8 @@ export class NeedlessEnds implements WorldObserver {
   /** Processes whose host has just begun to stop them. The agreed state follows the host's only after its turn. */
   #stopped: Run[] = [];
   #thaws = 0;
+  /** The last index at which an earlier format was in force. */
+  #raisedIndex = 0;
 
   /** `state` returns the agreed state of the cluster. */
   constructor(state: () => ClusterState | undefined) {
@@ -61,6 +65,8 @@ export class NeedlessEnds implements WorldObserver {
 
   /** Call this with the changes of each agreed entry. */
   applied(changes: readonly ObjectChange[]): void {
+    const state = this.#state();
+    if (state !== undefined && !inForce(state, 6)) this.#raisedIndex = state.index;
     for (const { kind, name } of changes) {
       if (kind === 'vm') for (const run of this.#runs.get(name)?.values() ?? []) this.#excuse(run);
     }
@@ -78,7 +84,8 @@ export class NeedlessEnds implements WorldObserver {
 
   course(host: ObservedHost, course: VmCourse): void {
     if (course.type === 'started') {
-      const run = { host, vm: course.vm, restarts: course.restarts, mayEnd: false };
+      const freezes = host.loop !== undefined && inForce(host.loop.state, 6) && course.vm.epoch > this.#raisedIndex;
+      const run = { host, vm: course.vm, restarts: course.restarts, freezes, mayEnd: false };
       this.#runs.set(run.vm.name, (this.#runs.get(run.vm.name) ?? new Map()).set(host, run));
       this.#excuse(run);
       return;
@@ -87,7 +94,7 @@ export class NeedlessEnds implements WorldObserver {
       const run = runs.get(host);
       if (run?.vm.uid !== course.uid) continue;
       if (runs.delete(host) && runs.size === 0) this.#runs.delete(name);
-      if (course.cutShort === 'switch')
+      if (course.cutShort === 'switch' && run.freezes)
         throw new Violation(NOT_ENDED, `the dead-man's switch of ${host.name} kills VM ${name}`);
     }
   }

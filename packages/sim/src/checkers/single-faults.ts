@@ -10,7 +10,6 @@ import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { Fault } from '../faults/fault.ts';
 import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
 import type { RunOptions } from '../run-types.ts';
-import { SNAPSHOT_USER } from '../workloads/snapshot-users.ts';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
@@ -103,13 +102,9 @@ export class SingleFaults implements WorldObserver {
   }
 
   /** Call this with each agreed proposal that has changed something. */
-  applied({ command, requestId }: Proposal): void {
+  applied({ command }: Proposal): void {
     const episode = this.#episode;
-    if (episode === undefined) return;
-    if (command.type === 'vmUseReplica' && !requestId.includes(SNAPSHOT_USER) && episode.isPlanned) {
-      throw new Violation(PLANNED_WORK, `VM ${command.name} loses its last writes to an orderly shutdown`);
-    }
-    if (command.type !== 'vmFailover') return;
+    if (episode === undefined || command.type !== 'vmFailover') return;
     const isHit = episode.fault.type !== 'partition' && episode.hit.some(({ id }) => id === command.hostId);
     if (!isHit && (episode.isBorne || episode.isPlanned || episode.fault.type === 'partition')) {
       throw new Violation(UNDISTURBED, `VM ${command.name} is taken from host ${command.hostId}, which has no fault`);

@@ -2,6 +2,7 @@
  * The rules for the sources of guests, checked on the builds that hosts report. The code follows the promises, not
  * `apply`.
  */
+import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { Pin } from '@n3x/core/model/built';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm';
@@ -16,6 +17,9 @@ export class SourceRules {
   readonly #shared = new Set<string>();
   /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */
   readonly #versions = new Map<string, string | undefined>();
+  /** Builds that may have begun before the cluster had sources, by VM and generation. Each host used its own then. */
+  readonly #early = new Set<string>();
+  #hasSources = true;
   #builds = 0;
 
   /** Number of reports of a build with sources. */
@@ -27,13 +31,16 @@ export class SourceRules {
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
       if (object?.kind !== 'cluster') continue;
+      this.#hasSources = object.commandFormat >= SOURCES_SINCE;
       for (const source of Object.values(object.sources ?? {})) this.#shared.add(source?.pin.stored ?? '');
     }
     for (const { object } of changes) if (object?.kind === 'vm') this.#vm(object);
   }
 
   #vm({ name, uid, status: { built }, revision, memberOf }: Vm): void {
-    if (built === undefined || built.generation !== (revision?.generation ?? 1)) return;
+    const generation = revision?.generation ?? 1;
+    if (!this.#hasSources) this.#early.add(`${uid}/${generation}`);
+    if (built?.generation !== generation || this.#early.has(`${uid}/${generation}`)) return;
     this.#builds += 1;
     const [owner, whose] =
       memberOf === undefined

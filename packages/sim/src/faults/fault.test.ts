@@ -58,7 +58,7 @@ const anyFault: fc.Arbitrary<Fault> = fc.oneof(
   fc.record({ type: fc.constantFrom(...SUDDEN_FAULTS), host }),
   fc
     .tuple(
-      fc.constantFrom('crash' as const, 'stop' as const, 'power' as const),
+      fc.constantFrom('crash' as const, 'stop' as const, 'power' as const, 'shutdown' as const),
       host,
       fc.option(time, { nil: undefined }),
     )

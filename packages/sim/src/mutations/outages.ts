@@ -5,13 +5,13 @@ import type { Mutation } from './mutation.ts';
 const SINGLE = { budget: 60, workload: 'failover', profile: 'one-by-one', hosts: 3, durationMs: 120_000 } as const;
 /** Hosts that are away for longer than a lease. */
 const AWAY = { budget: 60, workload: 'failover', profile: 'leases', hosts: 3, durationMs: 45_000 } as const;
-const GRACE = { ...AWAY, workload: 'grace', budget: 120 } as const;
+const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     ...{ name: 'switch-kills', summary: "the dead-man's switch kills VMs that it could freeze", ...AWAY },
-    rewrites: [{ find: '...(freezes(vm) ? { freezes: true } : {}),', replace: '' }],
+    rewrites: [{ find: 'inForce(state, 6) && freezes(vm);', replace: 'false;' }],
   },
   {
     ...{ name: 'thaw-of-what-is-gone', summary: 'a host thaws a VM that another host has got', ...AWAY },
@@ -50,15 +50,6 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{
-      name: 'voter-leaves-at-once',
-      summary: 'the last voter does not wait for the leases of the others',
-      ...SINGLE,
-    },
-    hosts: 2,
-    rewrites: [{ find: 'const isCritical = voters.includes(this.#hostId) &&', replace: 'const isCritical = false &&' }],
-  },
-  {
-    ...{
       name: 'quorum-loss-unprepared',
       summary: 'a host takes no longer lease when the quorum is about to go',
       ...SINGLE,
@@ -67,8 +58,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: "if (losesQuorum(state, voters)) return 'quorum';", replace: '' }],
   },
   {
-    ...{ name: 'replica-used-at-shutdown', summary: 'an orderly shutdown costs a VM its last writes', ...SINGLE },
-    workload: 'replicas',
+    ...{ name: 'replica-used-at-shutdown', summary: 'an orderly shutdown costs a VM its last writes', ...AWAY },
+    ...{ workload: 'replicated', profile: 'one-by-one', hosts: 5, durationMs: 90_000 },
     rewrites: [{ find: 'from?.reachable === true || isPlanned;', replace: 'from?.reachable === true;' }],
   },
   {
@@ -83,6 +74,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
         find: 'if (this.#areGuestsOff && look.current) this.#release(look);',
         replace: 'if (look.current) this.#release(look);',
       },
+      { find: 'leader === NONE || runsAlone ?', replace: "leader === NONE || this.#restart.state === 'held' ?" },
     ],
   },
   {

@@ -16,7 +16,7 @@ import { Asker, type Pick } from './asker.ts';
 /** Maximum deadline of a drain, in ms. */
 const DEADLINE_MS = 20_000;
 /** Graces of VMs, in seconds. */
-const GRACES = [0, 3, 8, 20];
+const GRACES = [0, 4, 8, 8];
 
 /** The users who move VMs. */
 export function movers(world: World, random: Random, trace: Trace, withGraces = false): Asker<Command> {

@@ -395,6 +395,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', next: vmRead },
     aims: { step: 10, outages: true },
   },
+  replicated: {
+    ...{ name: 'replicated', summary: 'VMs with replicas, which meet only the faults of the profile' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', next: vmRead },
+  },
   'replica-returns': {
     ...{ name: 'replica-returns', summary: 'VMs with replicas whose hosts are removed, and return with their disks' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', reinstalls: true, next: vmRead },

@@ -153,6 +153,12 @@ export class SimulatedDriver {
     return due.length < running.length;
   }
 
+  /** Tells the switch what to do with a VM. */
+  #list({ name, uid, freezes, graceMs = 0 }: DriverVm): void {
+    const vm = this.#vms.get(name);
+    if (vm?.uid === uid) Object.assign(vm, { freezes: freezes === true, graceMs });
+  }
+
   #freeze(vm: MicroVm, isFrozen: boolean): void {
     vm.frozen = isFrozen;
     if (!isFrozen) vm.thawedAtMs = this.#bootMs();
@@ -261,7 +267,7 @@ export class SimulatedDriver {
       },
       thaw: (name, untilMs) => this.#time.after(this.#slowed(this.#care.below(100)), () => this.#thaw(name, untilMs)),
       watch: (vms) => {
-        for (const { vm } of vms) Object.assign(this.#vms.get(vm.name) ?? {}, { graceMs: vm.graceMs ?? 0 });
+        for (const { vm } of vms) this.#list(vm);
         this.#watched = vms;
       },
       keepSources: () => undefined,
@@ -431,8 +437,7 @@ export class SimulatedDriver {
     if (vm.process !== undefined) return { ok: true };
     if (fenced && !this.#machine.mayStart()) return refusal(NO_LEASE, `the lease expired before ${name} was started`);
     vm.fenced = fenced;
-    vm.freezes = wanted.freezes === true;
-    vm.graceMs = this.#watched.find((one) => one.vm.uid === uid)?.vm.graceMs ?? 0;
+    this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
     vm.illSinceMs = undefined;
     const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };

@@ -154,21 +154,29 @@ freeze_group() {
   { read -r stat <"/proc/$1/stat"; } 2>/dev/null
   # shellcheck disable=SC2086
   set -- "$1" ${stat##*) }
-  # A terminal that hangs up would continue it.
-  [ "${21-}" = "$wanted" ] && [ "$2" != Z ] && [ "$4" = "$1" ] && [ "$6" = 0 ] || return 1
+  # The kernel continues a group whose terminal hangs up, or whose last parent in its session ends. So it must lead its session.
+  [ "${21-}" = "$wanted" ] && [ "$2" != Z ] && [ "$5" = "$1" ] && [ "$6" = 0 ] || return 1
   [ "$late" -le "$grace" ] || return 0
+  before=
+  { read -r before <"$directory/frozen/$vm"; } 2>/dev/null
+  [ "$before" = "$1" ] || fresh="$fresh $vm:$1"
   { echo "$1" >"$directory/frozen/$vm"; } 2>/dev/null
   kill -STOP "-$1" 2>/dev/null || return 1
   has_stopped "$1" && return
   # The kernel gives the signal to the first thread. While that waits for a disk, the guest's threads go on.
-  quiet=0
-  [ "$2" != D ] || [ $rounds -lt 3 ]
+  unsure=yes
+  [ "$2" = D ] && [ $looks -ge 2 ] || return 0
+  note "$1"
+  kill -KILL "-$1" 2>/dev/null
+  return 1
 }
 
 # Freezes the listed VMs whose grace is over. Sets `kept` to the processes of all listed VMs, `kept_vms` to their names, and
 # `next` to the shortest grace that is not over. No program starts before the first process of each is frozen.
 freeze() {
-  kept=' ' kept_vms=' ' next= due= waiting=
+  kept=' ' kept_vms=' ' next= due= waiting= fresh= unsure=
+  look
+  grace=$((now - deadline))
   for file in "$directory"/freezes/*; do
     vm=${file##*/}
     case $vm in *.tmp) continue ;; esac
@@ -185,6 +193,9 @@ freeze() {
     kept="$kept$pid "
   done
   for pid in $([ -z "$waiting" ] || having environ "$waiting"); do kept="$kept$pid "; done
+  [ -n "$fresh" ] || return 0
+  # Aside, because this disk may hang.
+  for one in $fresh; do ln -sfT "${one#*:}" "$state/${one%:*}/switch-froze"; done &
 }
 
 # Whether a process, or a group, belongs to a VM that must not be killed.
@@ -249,15 +260,10 @@ stop_units() {
 # Processes multiply and may be missed by a look while they are in the middle of an exec, and a unit may be between two
 # states. So it is looked again until three looks in a row show nothing but what was killed already: SIGKILL cannot be
 # refused, only take effect late.
-fence_all() {
+kill_all() {
   killed=' ' quiet=0 rounds=0
   while [ $quiet -lt 3 ] && [ $rounds -lt 600 ]; do
     quiet=$((quiet + 1)) rounds=$((rounds + 1))
-    freeze
-    # Aside, because this disk may hang.
-    if [ $rounds = 1 ] && [ "$kept_vms" != ' ' ]; then
-      for vm in $kept_vms; do read -r pid <"$directory/frozen/$vm" && ln -sfT "$pid" "$state/$vm/switch-froze"; done &
-    fi
     [ -z "$(stop_units)" ] || quiet=0
     for pid in $(processes); do
       is_kept "$pid" && continue
@@ -270,6 +276,22 @@ fence_all() {
       kill -KILL "$pid" 2>/dev/null
     done
     sleep 0.1
+  done
+}
+
+# Killing may wait for systemd or for a disk, so it goes on aside. Meanwhile graces may end, and a thaw that was under way may
+# continue a VM. So the last freeze comes after the last kill.
+fence_all() {
+  looks=0
+  freeze
+  [ "$kept" != ' ' ] || { kill_all; return; }
+  kill_all &
+  killer=$! killing=yes
+  while [ -n "$killing" ] || { [ -n "$unsure" ] && [ $looks -lt 600 ]; }; do
+    sleep 0.1
+    looks=$((looks + 1))
+    case $(field "$killer" 1) in '' | Z) killing= ;; esac
+    freeze
   done
 }
 
@@ -309,8 +331,6 @@ while :; do
     rm -f "$directory/firing.$name"
     continue
   fi
-  # A watchdog that starts late, or a host that has slept, is past more than one grace.
-  grace=$((now - deadline))
   fence_all
   { echo "$deadline" >"$directory/fired"; } 2>/dev/null
   rm -f "$directory/firing.$name"

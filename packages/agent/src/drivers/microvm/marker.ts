@@ -81,6 +81,8 @@ export interface StartCause {
   readonly fenced: boolean;
   /** Whether the guest counts as ready once it notifies its unit. */
   readonly notified?: boolean;
+  /** The time that its guest may take to shut down. */
+  readonly stopSeconds?: number;
 }
 
 /** The marker of a VM that is about to start. Clears its last exit and updates its restart history. */

@@ -1,4 +1,5 @@
 /** Shuts the guests of a host down because the host goes down. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -7,17 +8,21 @@ import type { Marker } from '../microvm/marker.ts';
 import type { FoundVm } from './adoption.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
+import { unitStopSeconds } from './supervise/unit-drop-in.ts';
 
 /** Shutdown time in seconds for a guest with an unknown spec when its host goes down. */
 const STOP_SECONDS = 60;
-/** Time limit in ms for its unit: a little longer than microvm.nix gives its units. */
-const UNIT_STOP_MS = 180_000;
+/** Time in ms that a unit may take beyond its own limit, and that an action in progress may take to end. */
+const UNIT_LATE_MS = 30_000;
+const IDLE_MS = 10_000;
 
 /** The parts of the driver that this needs. */
 export interface GoingDown {
   readonly watched: readonly DriverVm[];
   readonly frozen: Pick<FrozenVms, 'has'>;
   readonly journal: JournalPort;
+  /** Resolves once no action is in progress. */
+  idle(): Promise<unknown>;
   findVms(): Promise<FoundVm[]>;
   marker(name: string): Promise<Marker>;
   supervisorOf(marker: Marker): Supervisor;
@@ -29,18 +34,26 @@ async function shutDown(host: GoingDown, name: string): Promise<void> {
   const supervisor = host.supervisorOf(marker);
   // systemd stops its units itself. A frozen guest cannot answer.
   if (supervisor.kind === 'direct') await supervisor.stop(name, host.frozen.has(name) ? 0 : timeoutSeconds * 1000);
-  const deadline = performance.now() + UNIT_STOP_MS;
+  const deadline = performance.now() + unitStopSeconds(timeoutSeconds) * 1000 + UNIT_LATE_MS;
   while ((await supervisor.inspect(name, marker)) !== undefined && performance.now() < deadline) await sleep(500);
 }
 
-/** Resolves once each guest has ended or is out of time. Returns whether none runs any more. */
+/** Resolves once each guest has ended or is out of time. Returns whether none runs, and none can start any more. */
 export async function shutDownGuests(host: GoingDown): Promise<boolean> {
   const findRunning = async () => (await host.findVms()).filter(({ kind, pid }) => kind === 'managed' && pid !== null);
-  const names = (await findRunning()).map(({ name }) => name);
-  host.journal.log('info', 'microvm.hostGoesDown', { vms: names });
-  for (const ended of await Promise.allSettled(names.map((name) => shutDown(host, name)))) {
-    if (ended.status === 'rejected')
+  const asked = new Set<string>();
+  const shutDownAll = async (): Promise<void> => {
+    const names = (await findRunning()).map(({ name }) => name).filter((name) => !asked.has(name));
+    for (const name of names) asked.add(name);
+    if (names.length > 0) host.journal.log('info', 'microvm.hostGoesDown', { vms: names });
+    for (const ended of await Promise.allSettled(names.map((name) => shutDown(host, name)))) {
+      if (ended.status === 'fulfilled') continue;
       host.journal.log('warn', 'microvm.notShutDown', { message: describeError(ended.reason) });
-  }
-  return (await findRunning()).length === 0;
+    }
+  };
+  await shutDownAll();
+  // A start that was under way may have brought another process.
+  const isIdle = await Promise.race([host.idle().then(() => true), sleep(IDLE_MS, false, { ref: false })]);
+  await shutDownAll();
+  return isIdle && (await findRunning()).length === 0;
 }

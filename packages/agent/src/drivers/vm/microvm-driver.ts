@@ -2,7 +2,6 @@
 
 import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import type { NixSystem } from '@n3x/core/model/names';
 import type { Power } from '@n3x/core/model/vm';
 import {
   CANCELLED,
@@ -11,23 +10,19 @@ import {
   type DriverPort,
   type DriverVm,
   type KeptSources,
-  type ObservedVm,
 } from '@n3x/core/ports/driver';
-import type { JournalPort } from '@n3x/core/ports/journal';
 import { exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { type TailOptions, tailFile } from '../../base/log-file.ts';
-import type { MemberView } from '../../base/mark.ts';
 import { findOwner } from '../../base/owner.ts';
 import { Slots } from '../../base/slots.ts';
 import { BUILD_LOG } from '../../nix/build-log.ts';
 import { BuildRoom } from '../../nix/build-room.ts';
 import { Nix } from '../../nix/nix-build.ts';
-import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
+import { endStrayBuilds } from '../../nix/nix-calls.ts';
 import { SourceKeeper } from '../../nix/source-keeper.ts';
-import { fetchPath, type StorePeer, serveStore } from '../../nix/store-exchange.ts';
-import type { FenceDirectory } from '../fence/fence-directory.ts';
+import { fetchPath, serveStore } from '../../nix/store-exchange.ts';
 import { RUNTIME_UNITS } from '../fence/fence-directory.ts';
 import { thawGuest } from '../guests/guest-agent.ts';
 import { resumeGuest } from '../guests/guest-pause.ts';
@@ -35,12 +30,10 @@ import { RunningGuests } from '../guests/running-guests.ts';
 import { closeVmFiles, Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
-import type { SecretDisks } from '../microvm/secrets-link.ts';
-import type { PoolMarks } from '../storage/pools/pool-marks.ts';
-import type { VolumeDriver } from '../storage/volume-driver.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { Adoption, type FoundVm, whyNot } from './adoption.ts';
 import { VmBuilder } from './build/vm-builder.ts';
+import type { BuildSettings, MicrovmDriverOptions } from './driver-options.ts';
 import { FrozenVms } from './frozen-vms.ts';
 import { shutDownGuests } from './host-going-down.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
@@ -48,55 +41,9 @@ import { Observer } from './observer.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
-import type { Supervisor, SupervisorKind } from './supervise/supervisor.ts';
+import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice, SystemdSupervisor } from './supervise/systemd-supervisor.ts';
 import { VmActions } from './vm-actions.ts';
-
-/** How the driver builds. Can change at runtime. */
-export interface BuildSettings {
-  readonly nix: NixOptions;
-  /** Maximum number of concurrent builds. */
-  readonly maxBuilds: number;
-  /** Flake references for the flakes that n3x writes. */
-  readonly nixpkgs: string;
-  readonly microvm: string;
-}
-
-/** How the driver is set up. */
-export interface MicrovmDriverOptions extends BuildSettings {
-  /** Directory of the microVMs, absolute. Usually microvm.nix's `/var/lib/microvms`. */
-  readonly stateDir: string;
-  /**
-   * Directory of their garbage collection roots: `/nix/var/nix/gcroots/microvm` or another one below
-   * `/nix/var/nix/gcroots`.
-   */
-  readonly gcrootsDir: string;
-  readonly supervisor: 'auto' | SupervisorKind;
-  /**
-   * Where VMs are registered with the dead-man's switch. Each membership has its own directory, so read this at each
-   * use.
-   */
-  readonly fence: FenceDirectory;
-  readonly system: NixSystem;
-  /** Whether KVM works. Runners find the answer in `N3X_KVM`. */
-  readonly kvm: boolean;
-  readonly journal: JournalPort;
-  /** Hosts that may have a store path of a VM, the likeliest first. */
-  readonly storePeers: (vm: string) => readonly StorePeer[];
-  /** Tells this host's VMs from VMs that others left. */
-  readonly member?: MemberView;
-  /** Wall time of the boot, the same for every n3xd of this boot; see `boot-wall.ts`. */
-  readonly bootedAtMs?: number;
-  /** Recognises the disk of `stateDir`. */
-  readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
-  /** Prepares volumes for a start. */
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'store' | 'snapshots'>;
-  readonly secrets?: SecretDisks;
-  /** Called when an action is done. */
-  readonly onDone: (token: number, outcome: DriverOutcome) => void;
-  /** Called with the complete list of VMs on the host whenever it changes. */
-  readonly onObserved: (vms: readonly ObservedVm[]) => void;
-}
 
 const BUILD_CANCELLED: DriverOutcome = {
   ...{ ok: false, reason: CANCELLED, retriable: true },
@@ -472,15 +419,13 @@ export class MicrovmDriver implements DriverPort {
    */
   async shutDownGuests(): Promise<boolean> {
     this.#abort.abort();
-    // A start that is under way may bring a process later.
-    const isIdle = this.#queue.keys().size === 0;
-    const areOff = await shutDownGuests({
+    return await shutDownGuests({
       ...{ frozen: this.#frozen, journal: this.#options.journal, watched: this.#watched },
+      idle: () => this.#queue.idle(),
       findVms: () => this.findVms(),
       marker: (name) => this.#marker(name),
       supervisorOf: (marker) => this.#supervisorOf(marker),
     });
-    return areOff && isIdle;
   }
 
   /** Stops watching and ends running builds. VMs keep running. Resolves once no work is left but guests that shut down. */

@@ -205,6 +205,7 @@ export class Observer {
     try {
       await this.#options.supervisorOf(marker).keepFenced(name, marker, {
         fenced: vm.fenced,
+        stopSeconds: vm.spec.stopTimeoutSeconds,
         freezes: vm.freezes === true,
         graceMs: vm.graceMs ?? 0,
         notified: vm.spec.readiness.type === 'notify',

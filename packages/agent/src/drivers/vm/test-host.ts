@@ -10,7 +10,8 @@ import { testPort } from '../../transport/test-port.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { nixSystem } from '../host/facts.ts';
 import { VolumeDriver } from '../storage/volume-driver.ts';
-import { MicrovmDriver, type MicrovmDriverOptions } from './microvm-driver.ts';
+import type { MicrovmDriverOptions } from './driver-options.ts';
+import { MicrovmDriver } from './microvm-driver.ts';
 
 /** The flake that replaces nixpkgs and microvm.nix. */
 export const TINY_GUEST = `path:${fileURLToPath(new URL('../../../../../examples/tiny-guest', import.meta.url))}`;

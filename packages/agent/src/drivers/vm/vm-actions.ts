@@ -182,8 +182,9 @@ export class VmActions {
     await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
     await forgetLostLease(layout, vm.name);
     const { generation, fenced } = vm;
+    const stopSeconds = vm.spec.stopTimeoutSeconds;
     const notified = vm.spec.readiness.type === 'notify';
-    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified }, firings);
+    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified, stopSeconds }, firings);
   }
 
   /** Starts the process. Where that comes to nothing, it changes nothing of what is known of the ends before. */

@@ -16,7 +16,7 @@ export async function runAlone(
   requireLoneHost(local);
   const { name } = local;
   const risk =
-    'Make sure that all other hosts are off: if they are up and have a quorum, these VMs run twice and may damage their data.';
+    'Make sure that all other hosts are off: if they are up and have a quorum, these VMs run twice and may damage their data. A VM that they took over before they went off also runs twice, when they return.';
   const warning = `This lets the VMs of host ${name} run without a quorum. ${risk} ${ENDS}`;
   await agree(context, warning, name, options.yes === true);
   const request = { deadline: context.requestDeadline(), body: { name }, pinned: true };

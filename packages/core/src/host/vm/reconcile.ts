@@ -21,7 +21,7 @@ import type { VmReport } from '../../machine/vm/commands.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
 import { restartOf } from '../../model/care.ts';
 import { isLeaving, moveOf, moveTargetId } from '../../model/move.ts';
-import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
@@ -211,9 +211,11 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       keepLeftOver(found, found.managed);
       return;
     }
-    const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
-    // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
     const vm = state.vm(found.name);
+    // It may run on its new host already, if an operator was wrong about that.
+    const isTwice = vm?.uid === found.managed.uid && vm.assignment !== null && isFenced(vm.spec);
+    const step = stepToGone(found, isTwice ? 0 : ORPHAN_STOP_SECONDS, backoff, nowMs);
+    // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
     const kept = vm?.uid === found.managed.uid && vm.assignment === null;
     if (step?.action === undefined || (kept && step.action.type === 'remove')) return;
     actions.push(step.action);

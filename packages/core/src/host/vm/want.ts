@@ -3,7 +3,6 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
-import { freezes } from '../../model/frozen.ts';
 import type { Halt } from '../../model/health.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { ownPins } from '../../model/vm-pins.ts';
@@ -61,7 +60,6 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
   }));
   return {
     ...{ name, uid, epoch, generation, spec, allocation, fenced: isFenced(spec), rebuilds: revision?.rebuilds ?? 0 },
-    ...(freezes(vm) ? { freezes: true } : {}),
     ...(volumes.length === 0 ? {} : { volumes }),
     ...(restore === undefined
       ? {}

@@ -1,8 +1,10 @@
 /** The worker for a host's VMs. It also reports the host's own facts. */
 
+import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { graceMsOnHost } from '../../machine/vm/grace.ts';
+import { freezes } from '../../model/frozen.ts';
 import type { HostFacts } from '../../model/host.ts';
 import type { ClusterSources } from '../../model/sources.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
@@ -195,8 +197,10 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #watch(state: ClusterState): void {
     const vms = [...state.vmsOnHost(this.host.id)].flatMap((vm) => {
       if (vm.assignment === null) return [];
-      const [described, graceMs] = [driverVm(vm, vm.assignment.epoch), graceMsOnHost(state, vm)];
-      return [{ vm: graceMs === 0 ? described : { ...described, graceMs }, power: vm.power }];
+      // An older build, to which the host may go back until then, would never thaw it.
+      const isFrozen = inForce(state, 6) && freezes(vm);
+      const freezing = isFrozen ? ({ freezes: true, graceMs: graceMsOnHost(state, vm) } as const) : {};
+      return [{ vm: { ...driverVm(vm, vm.assignment.epoch), ...freezing }, power: vm.power }];
     });
     const watched = vms
       .map(({ vm, power }) => `${vm.uid}.${vm.epoch}.${vm.generation}.${vm.graceMs}.${power}`)

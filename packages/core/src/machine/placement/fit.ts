@@ -142,7 +142,8 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   if (host.membership === 'joining') found = and(found, { rule: 'joining' });
   if (!host.reachable) found = and(found, { rule: 'unreachable' });
   // A VM assigned just before n3xd stops would wait for as long as the restart may take.
-  else if (host.restarting !== undefined) found = and(found, { rule: 'restarting' });
+  else if (host.restarting !== undefined || host.shutdownIndex !== undefined)
+    found = and(found, { rule: 'restarting' });
   if (host.cordonedSinceMs !== undefined) found = and(found, { rule: 'cordoned' });
   if (requireLabels.length > 0) {
     const labels = hostLabels(host);

@@ -17,7 +17,6 @@ export function graceSecondsOf(state: ClusterState, vm: Vm, { drain }: Pick<Host
 
 /** Time in ms, on its host's clock, that the VM keeps running after the dead-man's switch has fired. */
 export function graceMsOnHost(state: ClusterState, { spec }: Vm): number {
-  if (!inForce(state, 6)) return 0;
   const { clockError } = leaseTimingOf(state.cluster?.settings);
   return Math.floor(((spec.hostLossGraceSeconds ?? 0) * 1000 * (1 - clockError)) / (1 + clockError));
 }

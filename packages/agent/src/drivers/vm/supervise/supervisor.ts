@@ -10,7 +10,7 @@ import type { Marker, Run, StartCause } from '../../microvm/marker.ts';
 import type { Answer } from '../probes/probe.ts';
 
 /** What of a VM's spec and lease decides how its process is watched. */
-export type UnitRules = Pick<StartCause, 'fenced' | 'notified'> & {
+export type UnitRules = Pick<StartCause, 'fenced' | 'notified' | 'stopSeconds'> & {
   readonly freezes?: boolean;
   readonly graceMs?: number;
 };

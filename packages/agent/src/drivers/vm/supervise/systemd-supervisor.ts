@@ -338,7 +338,7 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   /** Ensures that n3x's drop-in is in force. Returns the obstacle if it is not. */
-  async #changeUnit(name: string, { fenced, notified }: UnitRules): Promise<string | undefined> {
+  async #changeUnit(name: string, { fenced, notified, stopSeconds }: UnitRules): Promise<string | undefined> {
     // If a daemon hangs between its decision and the start, the deadline may pass first. The gate then prevents the
     // start.
     const gate = fenced ? this.#fence.gate : undefined;
@@ -346,7 +346,8 @@ export class SystemdSupervisor implements Supervisor {
       const command = withConsole(this.#layout.directory(name), this.#layout.path(name, 'current/bin/microvm-run'));
       const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
       // Until the notification comes, systemd would kill the guest at a shutdown of the host, without `ExecStop=`.
-      const start = { gate, command, shutdown, notifies: notified === true && (await this.#notifies(name)) };
+      const notifies = notified === true && (await this.#notifies(name));
+      const start = { gate, command, shutdown, stopSeconds, notifies };
       if (!(await changeUnit(this.#runtimeUnits, unitOf(name), start))) return undefined;
       const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
       if (code === 0) return undefined;

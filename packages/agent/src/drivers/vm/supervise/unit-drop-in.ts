@@ -16,6 +16,14 @@ const TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Ser
 /** The command for `ExecStop=`, without the runner's own program. */
 export const UNIT_STOP = inlineScript(new URL('unit-stop.sh', import.meta.url));
 
+/** The time that microvm.nix gives a unit to stop, by default. */
+const UNIT_SECONDS = 150;
+
+/** The time that the unit of a VM with this `--stop-timeout` gets. */
+export function unitStopSeconds(stopSeconds: number): number {
+  return Math.max(stopSeconds, UNIT_SECONDS);
+}
+
 /** A command in the syntax of unit files: systemd.service(5), "Command lines". */
 function commandLine(argv: readonly string[]): string {
   const quote = (text: string) =>
@@ -35,17 +43,20 @@ export interface UnitStart {
   readonly command?: readonly string[];
   /** The runner's program that asks its guest to shut down. */
   readonly shutdown?: string;
+  /** The time that its guest may take to shut down. */
+  readonly stopSeconds?: number | undefined;
   /** Whether the runner forwards the guest's notifications to systemd (sd_notify(3)). */
   readonly notifies?: boolean;
 }
 
-function textOf({ gate, command, shutdown, notifies }: UnitStart): string {
+function textOf({ gate, command, shutdown, stopSeconds = 0, notifies }: UnitStart): string {
   return [
     TEXT,
     // systemd follows any other signal with SIGCONT, which would thaw a frozen guest: systemd.kill(5).
     ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\nKillSignal=SIGKILL\n`]),
     ...(command === undefined ? [] : [`ExecStart=\nExecStart=${commandLine(command)}\n`]),
     ...(shutdown === undefined ? [] : [`ExecStop=\nExecStop=${commandLine([...UNIT_STOP, shutdown])}\n`]),
+    ...(stopSeconds > UNIT_SECONDS ? [`TimeoutStopSec=${stopSeconds}\n`] : []),
     // The VM's spec limits the startup time, not systemd.
     ...(notifies === undefined ? [] : [notifies ? 'Type=notify\nTimeoutStartSec=infinity\n' : 'Type=simple\n']),
   ].join('');

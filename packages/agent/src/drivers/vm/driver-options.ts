@@ -1,0 +1,58 @@
+/** The options of the microVM driver. */
+import type { NixSystem } from '@n3x/core/model/names';
+import type { DriverOutcome, ObservedVm } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type { MemberView } from '../../base/mark.ts';
+import type { NixOptions } from '../../nix/nix-calls.ts';
+import type { StorePeer } from '../../nix/store-exchange.ts';
+import type { FenceDirectory } from '../fence/fence-directory.ts';
+import type { SecretDisks } from '../microvm/secrets-link.ts';
+import type { PoolMarks } from '../storage/pools/pool-marks.ts';
+import type { VolumeDriver } from '../storage/volume-driver.ts';
+import type { SupervisorKind } from './supervise/supervisor.ts';
+
+/** How the driver builds. Can change at runtime. */
+export interface BuildSettings {
+  readonly nix: NixOptions;
+  /** Maximum number of concurrent builds. */
+  readonly maxBuilds: number;
+  /** Flake references for the flakes that n3x writes. */
+  readonly nixpkgs: string;
+  readonly microvm: string;
+}
+
+/** How the driver is set up. */
+export interface MicrovmDriverOptions extends BuildSettings {
+  /** Directory of the microVMs, absolute. Usually microvm.nix's `/var/lib/microvms`. */
+  readonly stateDir: string;
+  /**
+   * Directory of their garbage collection roots: `/nix/var/nix/gcroots/microvm` or another one below
+   * `/nix/var/nix/gcroots`.
+   */
+  readonly gcrootsDir: string;
+  readonly supervisor: 'auto' | SupervisorKind;
+  /**
+   * Where VMs are registered with the dead-man's switch. Each membership has its own directory, so read this at each
+   * use.
+   */
+  readonly fence: FenceDirectory;
+  readonly system: NixSystem;
+  /** Whether KVM works. Runners find the answer in `N3X_KVM`. */
+  readonly kvm: boolean;
+  readonly journal: JournalPort;
+  /** Hosts that may have a store path of a VM, the likeliest first. */
+  readonly storePeers: (vm: string) => readonly StorePeer[];
+  /** Tells this host's VMs from VMs that others left. */
+  readonly member?: MemberView;
+  /** Wall time of the boot, the same for every n3xd of this boot; see `boot-wall.ts`. */
+  readonly bootedAtMs?: number;
+  /** Recognises the disk of `stateDir`. */
+  readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
+  /** Prepares volumes for a start. */
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'store' | 'snapshots'>;
+  readonly secrets?: SecretDisks;
+  /** Called when an action is done. */
+  readonly onDone: (token: number, outcome: DriverOutcome) => void;
+  /** Called with the complete list of VMs on the host whenever it changes. */
+  readonly onObserved: (vms: readonly ObservedVm[]) => void;
+}
