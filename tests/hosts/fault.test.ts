@@ -10,7 +10,7 @@ t.test('rounds of a seed', async (t) => {
   };
   const rounds = draw(7);
   t.same(rounds, draw(7));
-  t.equal(new Set(rounds.flatMap(({ faults }) => faults.map(({ fault }) => fault.kind))).size, 14);
+  t.equal(new Set(rounds.flatMap(({ faults }) => faults.map(({ fault }) => fault.kind))).size, 15);
   const reinstalled = rounds.map(({ faults }) => faults.filter(({ fault }) => fault.kind === 'reinstall').length);
   t.equal(Math.max(...reinstalled), 1, 'a cluster of three survives the loss of one data directory');
 });

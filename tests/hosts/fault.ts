@@ -20,6 +20,7 @@ const WHAT = {
   switch: 'n3xd stopped, given another unit and started, as by nixos-rebuild switch',
   clean: '/run/n3x removed, then n3xd hangs',
   unplug: 'cable out',
+  mtu: 'large packets lost',
   address: 'another address',
   reboot: 'reboot',
   off: 'powered off in order',
@@ -43,6 +44,10 @@ const SHORT_MS = 3_000;
 const LONG_MS = 5_000;
 const LONGEST_MS = 11_000;
 const LEADER_MS = 60_000;
+
+/** Lets heartbeats in, and drops what carries more. */
+const DROP_LARGE =
+  'table inet port { chain in { type filter hook input priority 0; iifname host0 meta length gt 400 drop; }; }';
 
 /** One fault. */
 export function drawHostFault(random: Random): HostFault {
@@ -72,7 +77,7 @@ function nextAddress(address: string): string {
  * Ends the connections that guests of a host count on, so that they make new ones. Linux would go on with the old ones after as
  * long again as the network was away, with what a guest said that has ended meanwhile. n3xd has to cope by itself.
  */
-async function countAnew(host: Host): Promise<void> {
+export async function countAnew(host: Host): Promise<void> {
   await host.must(['ss', '--kill', 'dst', LAB_ADDRESS]);
 }
 
@@ -110,6 +115,11 @@ async function strike(lab: Lab, kind: Kind, host: Host): Promise<(() => Promise<
       return async () => {
         await countAnew(host);
         await host.cable(true);
+      };
+    case 'mtu':
+      await host.must(['nft', DROP_LARGE]);
+      return async () => {
+        await host.must(['nft', 'delete table inet port']);
       };
     case 'address':
       await host.setAddress(nextAddress(await host.address()));

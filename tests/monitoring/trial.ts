@@ -2,7 +2,7 @@
  * Causes every alert on real daemons with real guests, under a real Prometheus. Then it runs every query of the dashboards.
  * It mounts file systems and creates a tap, so `run.ts` gives it its own namespaces.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFile, mkdir, readdir, writeFile } from 'node:fs/promises';
@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
 import { Cluster, type Host, until } from '../e2e/cluster.ts';
+import { delaySyncs } from '../e2e/slow-disk.ts';
 import { type Prometheus, promtool, startPrometheus } from './prometheus.ts';
 import { ALERTS, DASHBOARDS, queriesOf } from './shipped.ts';
 import { DATA_POOL, dataAlerts } from './trial-data.ts';
@@ -81,15 +82,6 @@ async function crashGuest(host: Host): Promise<void> {
     });
     process.kill(killed, 'SIGKILL');
   }
-}
-
-/** Makes each sync of a host take longer, until the returned process ends. */
-async function delaySyncs({ pid }: Host, ms: number): Promise<ChildProcess> {
-  const threads = (await readdir(`/proc/${pid}/task`)).filter((id) => id !== String(pid));
-  const delay = ['-e', 'trace=fdatasync', '-e', `inject=fdatasync:delay_exit=${ms * 1000}`];
-  const strace = spawn('strace', ['-qq', '-o', '/dev/null', ...delay, '-p', threads.join(',')], { stdio: 'inherit' });
-  strace.unref();
-  return strace;
 }
 
 /** Returns the process that slows the disk of n4. */

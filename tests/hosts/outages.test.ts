@@ -1,0 +1,71 @@
+/** Outages of all three hosts at once, with guests that count. `N3X_OUTAGE_SECONDS` lists how long the cables are out. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import t from 'tap';
+import { until } from '../e2e/until.ts';
+import { monotonicMs } from '../lab/watch-report.ts';
+import { countAnew, stageOf } from './fault.ts';
+import { Lab } from './lab.ts';
+import { createVm, digestOf } from './vm.ts';
+
+const SECONDS = (process.env['N3X_OUTAGE_SECONDS'] ?? '10').split(',').map(Number);
+const WAIT_MS = 120_000;
+const names = ['web', 'api', 'db'];
+
+const lab = await Lab.start();
+t.teardown(() => lab.destroy());
+await lab.form();
+await createVm(lab, 'web');
+await createVm(lab, 'api');
+await createVm(lab, 'db', { bytes: 8 });
+
+const hostOf = (vm: string) => lab.host(lab.watch.running(vm)[0]?.host ?? '');
+const stage = stageOf(lab, { names, digests: new Map([['db', await digestOf(hostOf('db'), 'db')]]) });
+await stage.back();
+
+/** The processes of each VM, and the boot of its guest. */
+function lives() {
+  return names.map((vm) => ({
+    vm,
+    processes: lab.watch.running(vm).map(({ host, pid, startTicks }) => ({ host, pid, startTicks })),
+    boot: lab.watch.heard(vm)?.boot,
+  }));
+}
+
+for (const seconds of SECONDS) {
+  await t.test(`all cables are out for ${seconds} s: each guest goes on in its process`, async (t) => {
+    const before = lives();
+    await Promise.all(lab.hosts.map((host) => host.cable(false)));
+    const isFrozen = async () => lab.watch.running('web').length + lab.watch.running('api').length === 0;
+    await Promise.all([sleep(seconds * 1_000), until('web and api are frozen', WAIT_MS, isFrozen)]);
+    t.equal(lab.watch.running('db').length, 1, 'the VM that stays with its host still runs');
+    for (const host of lab.hosts) await countAnew(host);
+    await Promise.all(lab.hosts.map((host) => host.cable(true)));
+    const healedMs = monotonicMs();
+    await stage.back();
+    await until('all guests count', WAIT_MS, async () =>
+      names.every((vm) => (lab.watch.heard(vm)?.atMs ?? 0) > healedMs),
+    );
+    t.comment(`all count again after ${Math.round(monotonicMs() - healedMs)} ms`);
+    t.same(lives(), before);
+    t.same(lab.watch.violations, []);
+  });
+}
+
+await t.test('all hosts lose their power: the VMs come back with them, and the volume is whole', async (t) => {
+  const before = lives();
+  await Promise.all(lab.hosts.map((host) => host.crash()));
+  await Promise.all(lab.hosts.map((host) => host.boot()));
+  await stage.back();
+  for (const { vm, boot } of before) t.not(lab.watch.heard(vm)?.boot, boot, `${vm} has booted again`);
+  t.same(lab.watch.violations, []);
+});
+
+await t.test('systemd gives a guest its whole time to shut down', async (t) => {
+  await hostOf('web').must(['n3xctl', 'vm', 'update', 'web', '--stop-timeout', '10m']);
+  const limit = await until('the unit has the new limit', WAIT_MS, async () => {
+    if (lab.watch.running('web').length === 0) return false;
+    const { TimeoutStopUSec } = await hostOf('web').unit('microvm@web.service', ['TimeoutStopUSec']);
+    return TimeoutStopUSec !== '2min 30s' && TimeoutStopUSec;
+  });
+  t.equal(limit, '10min');
+});
