@@ -9,6 +9,8 @@ import type { Seen } from './watch-report.ts';
  */
 const YOUNG_MS = 2_000;
 const AGAIN_MS = 1_000;
+/** Signal 9 in the masks of proc_pid_status(5). */
+const SIGKILL_BIT = 1n << 8n;
 
 interface Known {
   readonly firstMs: number;
@@ -59,7 +61,7 @@ export class QemuProcesses {
     }
     const startTicks = startOf(read(() => readFileSync(`/proc/${pid}/stat`, 'utf8')));
     if (entry.seen !== undefined && entry.seen.startTicks === startTicks) return;
-    entry.seen = startTicks === undefined ? undefined : { ...place, pid: Number(pid), startTicks };
+    entry.seen = startTicks === undefined || isKilled(pid) ? undefined : { ...place, pid: Number(pid), startTicks };
   }
 }
 
@@ -91,6 +93,15 @@ function startOf(stat: string | undefined): string | undefined {
   if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return ['Z', 'X', 'T'].includes(fields[0] ?? '') ? undefined : fields[19];
+}
+
+/**
+ * Whether SIGKILL was sent to the process. That wakes a frozen one, but only to end it: the signal stays pending, and no code of
+ * the process runs any more.
+ */
+function isKilled(pid: string): boolean {
+  const pending = /^ShdPnd:\s*(\w+)$/m.exec(read(() => readFileSync(`/proc/${pid}/status`, 'utf8')) ?? '')?.[1];
+  return pending === undefined || (BigInt(`0x${pending}`) & SIGKILL_BIT) !== 0n;
 }
 
 /** Reads facts about a process. Undefined when it has ended or is not ours. */
