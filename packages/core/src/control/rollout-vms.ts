@@ -1,5 +1,5 @@
 /**
- * What a rollout does about VMs: it sends them back to hosts that have rebooted, and notices when it waits in vain. A
+ * What a rollout does about VMs: it sends them back to hosts that have rebooted, and notices when they are late. A
  * host gets one VM first, and the others when a guest is ready there.
  */
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
@@ -38,7 +38,7 @@ function advice({ name, state }: Rollout, resumed: string): string {
 }
 
 function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Timers): boolean {
-  // A reboot, and a move between hosts that are heard, have time limits of their own.
+  // A reboot, and a move between hosts that are heard, have separate time limits.
   const host = state.host(vm.assignment?.hostId ?? 0);
   if (host !== undefined && (isRebooting(state, host.id) || (vm.moving !== undefined && host.reachable))) return false;
   const key = `${name}/${vm.uid}/${vm.assignment?.epoch}`;
@@ -88,7 +88,7 @@ export function overdueReboot(
   return { type: 'overdue', vms: [], hostId: one.hostId, message: message.slice(0, 1024) };
 }
 
-/** VMs that could prove a new system: those of its host, or else of hosts that will have to give them up anyway. */
+/** VMs that could prove a new system: from its host, or else from hosts that will be drained anyway. */
 function firstGuests(state: ClusterState, all: readonly RolloutHost[], one: RolloutHost, own: readonly Vm[]): Vm[] {
   const open = all.filter((other) => !isThrough(other));
   const isProven = all.some((other) => hasNewSystem(other) && other.way === 'reboot' && hasGuest(state, other.hostId));

@@ -182,7 +182,7 @@ export class Leases {
     return this.#keeper.plan(state, leadership.node.term);
   }
 
-  /** A short lease as any other, so that it is over before a leader that comes back can give a VM away. */
+  /** An ordinary short lease, which ends before a leader that comes back can give a VM away. */
   #grantSelf(state: ClusterState): void {
     const request = this.#own.renew(this.#nowMs);
     if (request === undefined) return;

@@ -20,7 +20,7 @@ export const RESTART_WAIT_MS = 3_000;
 const LEARN_MS = 300;
 
 /**
- * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, its own or those of the
+ * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, for itself or for the
  * hosts that need its vote. `held`: the switch is armed for its end. `unneeded`: no VM here runs under a lease, or the
  * cluster grants no restart leases. `failed`: the switch could not be armed.
  */

@@ -196,7 +196,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
    * that the cluster knows.
    */
   const keepLeftOver = (found: ObservedVm, managed: { readonly uid: string }): void => {
-    // No lease will ever thaw one that is frozen.
+    // No lease will ever thaw a frozen VM.
     if (found.process === undefined || (state.vm(found.name)?.uid !== managed.uid && found.frozen !== true)) return;
     const step = stepToGone(found, ORPHAN_STOP_SECONDS, backoff, nowMs);
     if (step?.action?.type === 'stop') actions.push(step.action);

@@ -106,7 +106,7 @@ function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: n
   return due ? { action, seen: status } : { seen: status };
 }
 
-/** The order to stop a VM. A guest that is still frozen by then cannot answer, so it is killed at once. */
+/** The order to stop a VM. A guest that is still frozen by then cannot answer, so it is killed immediately. */
 export function stopOf(name: string, uid: string, timeoutSeconds: number, observed: ObservedVm): DriverAction {
   return { type: 'stop', name, uid, timeoutSeconds: observed.frozen === true ? 0 : timeoutSeconds };
 }

@@ -108,7 +108,7 @@ export function whyNotYet(state: ClusterState, rollout: Rollout, host: Host, now
 
 /**
  * The next host whose turn it is, or why none begins. The leader goes last, because each change of leaders costs a moment
- * without writes. `held`: the hosts that could begin, if it were not for a reason of their own.
+ * without writes. `held`: the hosts that could begin, but have a reason to wait.
  */
 export function nextTurn(
   state: ClusterState,

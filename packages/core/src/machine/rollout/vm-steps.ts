@@ -38,7 +38,7 @@ export function settle(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<
 }
 
 /**
- * The rollout has waited in vain, and pauses. It goes on without this when a user resumes it. A rollout that is going
+ * The rollout has waited too long, and pauses. It goes on without this when a user resumes it. A rollout that is going
  * back cannot pause, so it only warns.
  */
 export function giveUpWaiting(

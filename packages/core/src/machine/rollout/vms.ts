@@ -1,5 +1,5 @@
 /**
- * The VMs that a rollout answers for. A host that reboots lists those that were ready on it, from its turn until they
+ * The VMs that a rollout answers for. A host that reboots lists the VMs that were ready on it, from its turn until they
  * are ready again and have returned. Since command format 6.
  */
 import type { Host } from '../../model/host.ts';

@@ -87,7 +87,7 @@ export const VM_COMMANDS = [
     hostId,
     epoch,
     term: z.int().min(1),
-    /** The grace that the leader has waited for. Absent: whatever it is. */
+    /** The grace that the leader has waited for. Absent: any grace counts. */
     graceSeconds: z.int().min(0).optional(),
   }),
   /** A host reports the state of its VMs. */
