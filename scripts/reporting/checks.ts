@@ -11,7 +11,7 @@ export const CHECKS: Readonly<Record<string, readonly string[]>> = {
   'dependency-cruiser: import directions': [
     'depcruise',
     '--config',
-    '.dependency-cruiser.json',
+    '.dependency-cruiser.mjs',
     '-T',
     'err',
     ...CRUISED,

@@ -1,0 +1,158 @@
+/** The import directions of docs/architecture.md, as rules of dependency-cruiser. */
+
+const TESTS = '\\.test\\.ts$|/testing/|/test-[^/]+\\.ts$';
+const CORE = '^packages/core/src/';
+const PAGE = '^packages/web/src/';
+const PAGE_LAYERS = ['api', 'live', 'parts', 'pages', 'frame'];
+
+/** Forbids all imports that match `from` and `to`. */
+const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
+
+/** The files that match `path`, without tests and without those that match one of `others`. */
+const code = (path, ...others) => ({ path, pathNot: [TESTS, ...others].join('|') });
+
+/** A folder of core may import itself, and the folders and files in `allowed`. */
+function layer(folder, allowed, comment) {
+  const paths = [folder, ...allowed].map((name) => (name.endsWith('.ts') ? name.replace('.', '\\.') : `${name}/`));
+  const to = { path: CORE, pathNot: `${CORE}(${paths.join('|')})` };
+  return rule(`core-${folder}`, comment, code(`${CORE}${folder}/`), to);
+}
+
+/** A folder of the web page must not import the folders above it. */
+function pageLayer(folder, index) {
+  const above = { path: `${PAGE}(${PAGE_LAYERS.slice(index + 1).join('|')})/` };
+  return rule(`web-${folder}`, `In the page: ${PAGE_LAYERS.join(' <- ')}.`, { path: `${PAGE}${folder}/` }, above);
+}
+
+export default {
+  forbidden: [
+    rule('no-cycles', 'A cycle has no bottom to start reading or testing from.', {}, { circular: true }),
+    rule(
+      'all-found',
+      "Every import leads somewhere, and every package is in the importing package's own package.json.",
+      {},
+      { couldNotResolve: true },
+    ),
+    rule('no-undeclared', 'What is imported is declared by the package that imports it.', code('^packages/'), {
+      dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
+    }),
+    rule('no-tests-in-code', 'What runs in production does not lean on tests.', code('^(packages|scripts)/'), {
+      path: `${TESTS}|^tests/`,
+    }),
+    rule(
+      'core-is-pure',
+      'core takes inputs and returns outputs: no node: modules, and no package but two small pure ones.',
+      code('^packages/core/src/'),
+      { pathNot: '^packages/core/src/|node_modules/(zod|msgpackr)/' },
+    ),
+    layer('base', [], 'base is the bottom.'),
+    layer('raft', ['base'], 'raft knows nothing of what its entries mean.'),
+    layer('model', ['base'], 'model describes objects and nothing else.'),
+    layer(
+      'machine',
+      ['base', 'model', 'raft/types.ts'],
+      'The state machine knows objects, and of Raft its words only.',
+    ),
+    layer('scheduler', ['base', 'model', 'machine'], 'The scheduler turns state into plans.'),
+    layer(
+      'lease',
+      ['base', 'model', 'machine', 'ports', 'wire', 'raft/types.ts'],
+      "Leases know the state, the messages between hosts and the dead-man's switch.",
+    ),
+    layer(
+      'control',
+      ['base', 'model', 'machine', 'scheduler', 'raft', 'wire', 'lease'],
+      'Leader controllers turn state into commands.',
+    ),
+    layer(
+      'forecast',
+      ['api', 'base', 'model', 'machine', 'scheduler', 'control'],
+      'A forecast runs the controllers on a copy of the state.',
+    ),
+    layer('api', ['base', 'model'], 'The API describes objects to clients.'),
+    layer('access', ['api', 'base', 'model', 'machine'], 'access imports only api, base, model and machine'),
+    layer(
+      'collection',
+      ['api', 'base', 'model', 'machine', 'scheduler'],
+      'collection imports only api, base, model, machine and scheduler',
+    ),
+    layer('wire', ['base', 'model', 'raft'], 'wire carries messages between hosts.'),
+    layer('join', ['base', 'model', 'wire'], 'join is what a host needs before it is a member.'),
+    layer(
+      'ports',
+      ['base', 'model', 'machine', 'raft', 'wire'],
+      'Ports are types that the shell and the simulator implement.',
+    ),
+    layer(
+      'host',
+      ['base', 'model', 'machine', 'ports', 'wire', 'lease'],
+      'Host reconcilers turn desired and observed state into actions.',
+    ),
+    layer('guest', ['base', 'model'], 'guest writes the flake of a VM from what the model says of it.'),
+    rule('agent-imports-core', 'The daemon stands on core alone.', code('^packages/agent/'), {
+      path: '^packages/(cli|sim)/|^tests/|^scripts/',
+    }),
+    rule(
+      'cli-talks-only-api',
+      'n3xctl knows what the API takes and gives, not how the daemon does it.',
+      code('^packages/cli/'),
+      {
+        path: '^packages/',
+        pathNot: '^packages/cli/|^packages/core/src/(api|model|base|join)/|node_modules/|^packages/core/launch\\.mjs$',
+      },
+    ),
+    rule(
+      'web-stays-small',
+      'The page takes code only from a few modules without schemas and without Node.',
+      { path: '^packages/web/' },
+      {
+        dependencyTypesNot: ['type-only'],
+        pathNot: [
+          '^packages/web/',
+          'node_modules/(preact|uplot|@xterm)/',
+          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
+          '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|standby-text|work))\\.ts$',
+        ],
+      },
+    ),
+    rule(
+      'web-is-a-leaf',
+      'The page is bundled and served, never imported.',
+      { pathNot: '^packages/web/' },
+      { path: '^packages/web/src/' },
+    ),
+    ...PAGE_LAYERS.slice(0, -1).map(pageLayer),
+    rule('sim-imports-core', 'The simulator runs core, never the real shell.', code('^packages/sim/'), {
+      path: '^packages/(agent|cli)/|^tests/|^scripts/',
+    }),
+    rule(
+      'one-place-starts-processes',
+      'In the daemon only base/exec.ts starts processes: with argument arrays, limits and kept output.',
+      code('^packages/agent/src/', '^packages/agent/src/base/exec\\.ts$'),
+      { path: '^(node:)?child_process$', dependencyTypesNot: ['type-only'] },
+    ),
+    rule('level-in-store', 'Only the store knows the database.', code('^packages/', '^packages/agent/src/store/'), {
+      path: 'node_modules/(level|classic-level|abstract-level)/',
+    }),
+    rule(
+      'libp2p-in-transport',
+      "Only the transport and the host's identity know libp2p.",
+      code('^packages/', '^packages/agent/src/(transport|store)/'),
+      { path: 'node_modules/(@libp2p|@chainsafe|libp2p|@multiformats)/' },
+    ),
+    rule('fastify-in-api', 'Only the API knows its HTTP server.', code('^packages/', '^packages/agent/src/api/'), {
+      path: 'node_modules/(fastify|@fastify)',
+    }),
+  ],
+  options: {
+    doNotFollow: { path: 'node_modules' },
+    exclude: { path: '\\.d\\.ts$|/dist/' },
+    tsPreCompilationDeps: true,
+    tsConfig: { fileName: 'tsconfig.json' },
+    enhancedResolveOptions: {
+      exportsFields: ['exports'],
+      conditionNames: ['import', 'node', 'default'],
+      extensions: ['.ts', '.mjs', '.js', '.json'],
+    },
+  },
+};
