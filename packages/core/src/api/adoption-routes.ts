@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { failoverSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, changeResponseSchema, vmChangeResponseSchema } from './schemas.ts';
 
@@ -68,13 +69,11 @@ export const cleanedSchema = z.object({
 const ON_HOST = ['N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
 
 /** The routes by operation id. */
-export const ADOPTION_ROUTES = {
+export const ADOPTION_ROUTES = routeTable('hosts', {
   listFound: {
     method: 'GET',
     path: '/v1/hosts/:name/found',
-    tag: 'hosts',
     summary: 'List microVMs on a host that n3x does not manage',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: { type: 'json', schema: z.object({ host: z.string(), items: z.array(foundVmSchema) }) },
@@ -83,11 +82,9 @@ export const ADOPTION_ROUTES = {
   listOrphans: {
     method: 'GET',
     path: '/v1/hosts/:name/orphans',
-    tag: 'hosts',
     summary: 'List what deleted microVMs left behind on a host',
     description:
       'Finds processes, units, interfaces, GC roots, directories and images without an owner. Changes nothing.',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: {
@@ -103,11 +100,9 @@ export const ADOPTION_ROUTES = {
   cleanOrphans: {
     method: 'POST',
     path: '/v1/hosts/:name/orphans/clean',
-    tag: 'hosts',
     summary: 'Remove what deleted microVMs left behind on a host',
     description:
       'Skips anything that has an owner by now, and anything that n3x did not make, unless `all` is set. Leftovers of another cluster or another host are removed only when `left` names them; such a request removes nothing else.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'clean' },
     params: nameParams,
     body: z.strictObject({
@@ -121,11 +116,9 @@ export const ADOPTION_ROUTES = {
   adoptVm: {
     method: 'POST',
     path: '/v1/hosts/:name/adopt',
-    tag: 'hosts',
     summary: 'Take over a running microVM of this host without touching its process',
     description:
       'The microVM becomes a VM that stays on this host. Its flake is read from its file `flake`. Repeat an interrupted request to continue it.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'adopt' },
     params: nameParams,
     body: z.strictObject({
@@ -142,11 +135,10 @@ export const ADOPTION_ROUTES = {
     tag: 'vms',
     summary: 'Hand a VM back to its host, still running',
     description: 'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM.',
-    changes: true,
     access: { action: 'govern', resource: 'vm', verb: 'release' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     answer: { type: 'json', schema: changeResponseSchema },
     errors: [...CHANGE, ...ON_HOST],
   },
-} as const;
+});

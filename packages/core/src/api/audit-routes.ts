@@ -1,6 +1,7 @@
 /** Routes of the audit log; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { auditGapSchema, auditLineSchema } from '../model/audit.ts';
+import { routeTable } from './route.ts';
 
 /** Most lines of the past in one answer. */
 export const AUDIT_LINES_MAX = 5_000;
@@ -73,14 +74,12 @@ export type AuditVerdict = z.infer<typeof verdictSchema>;
 
 const common = {
   method: 'GET',
-  tag: 'audit',
-  changes: false,
   access: { action: 'govern', resource: 'cluster', verb: 'audit' },
   errors: ['N3X_NOT_INITIALISED', 'N3X_OVERLOADED', 'N3X_STORAGE'],
 } as const;
 
 /** The routes by operation id. */
-export const AUDIT_ROUTES = {
+export const AUDIT_ROUTES = routeTable('audit', {
   getAudit: {
     ...common,
     path: '/v1/audit',
@@ -125,4 +124,4 @@ export const AUDIT_ROUTES = {
     summary: 'Check the audit log of the host that answers, and stream a digest of each change',
     answer: { type: 'lines', schema: auditProofSchema },
   },
-} as const;
+});

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { clusterSourcesSchema, sourceRefsSchema } from '../model/sources.ts';
 import { BACKUP_MEDIA_TYPE } from './backup-file.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
@@ -18,13 +19,11 @@ import {
 const membership = { type: 'json', schema: membershipResponseSchema } as const;
 
 /** The routes by operation id. */
-export const CLUSTER_ROUTES = {
+export const CLUSTER_ROUTES = routeTable('cluster', {
   getCluster: {
     method: 'GET',
     path: '/v1/cluster',
-    tag: 'cluster',
     summary: 'Show the cluster: leader, quorum, hosts and VMs by phase',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'get' },
     query: readQuerySchema,
     answer: { type: 'json', schema: clusterStatusSchema },
@@ -33,9 +32,7 @@ export const CLUSTER_ROUTES = {
   initCluster: {
     method: 'POST',
     path: '/v1/cluster/init',
-    tag: 'cluster',
     summary: 'Create a cluster with this host as its only member',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'init' },
     body: clusterInitRequestSchema,
     answer: membership,
@@ -44,9 +41,7 @@ export const CLUSTER_ROUTES = {
   joinCluster: {
     method: 'POST',
     path: '/v1/cluster/join',
-    tag: 'cluster',
     summary: 'Join the cluster that a join token belongs to',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'join' },
     body: clusterJoinRequestSchema,
     answer: membership,
@@ -68,10 +63,8 @@ export const CLUSTER_ROUTES = {
   leaveCluster: {
     method: 'POST',
     path: '/v1/cluster/leave',
-    tag: 'cluster',
     summary: 'Remove a host from the cluster; default: the answering host',
     description: 'Refused while the host still has VMs, and for the last host of the cluster.',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'leave' },
     body: clusterLeaveRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -80,12 +73,10 @@ export const CLUSTER_ROUTES = {
   getBackup: {
     method: 'GET',
     path: '/v1/cluster/backup',
-    tag: 'cluster',
     summary: 'Download a backup of the cluster state',
     description:
       'Streams everything as of one index, with checksums: hosts, VMs, locks, networks, settings and history, but no join ' +
       'tokens. `n3xd restore` creates a new cluster from it. A complete backup ends with a trailer, so a truncated one is detected.',
-    changes: false,
     access: { action: 'reveal', resource: 'cluster', verb: 'backup' },
     query: readQuerySchema.extend({
       /** Set if the client does not keep it. Doctor then does not count it as a backup. */
@@ -97,10 +88,8 @@ export const CLUSTER_ROUTES = {
   setCluster: {
     method: 'POST',
     path: '/v1/cluster/settings',
-    tag: 'cluster',
     summary: 'Set the number of voters, the delay before a dead voter is replaced, and the placement strategy',
     description: 'Changes only the settings in the body. The cluster then adjusts its voters, one safe step at a time.',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'set' },
     body: clusterSetRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -109,11 +98,9 @@ export const CLUSTER_ROUTES = {
   updateSources: {
     method: 'POST',
     path: '/v1/cluster/sources',
-    tag: 'cluster',
     summary: 'Move the cluster to the latest nixpkgs and microvm.nix for new builds of guests',
     description:
       'The host that answers looks up the references in the body, or its `nix.nixpkgs` and `nix.microvm` if the body is empty. That can take minutes. VMs that exist keep their builds until they are rebuilt.',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'update-sources' },
     body: sourceRefsSchema.partial(),
     answer: {
@@ -127,4 +114,4 @@ export const CLUSTER_ROUTES = {
     },
     errors: CHANGE,
   },
-} as const;
+});

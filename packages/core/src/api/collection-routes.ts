@@ -6,6 +6,7 @@ import { powerSchema } from '../model/vm.ts';
 import { projectNameSchema } from '../model/vm-name.ts';
 import { networkCreateRequestSchema } from './network-schemas.ts';
 import { projectCreateRequestSchema } from './project-routes.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema, vmCreateRequestSchema } from './schemas.ts';
 import { setCreateRequestSchema } from './set-routes.ts';
@@ -86,11 +87,10 @@ export type PlanView = z.infer<typeof planSchema>;
 const params = z.strictObject({ name: collectionNameSchema });
 
 /** The routes by operation id. */
-export const COLLECTION_ROUTES = {
+export const COLLECTION_ROUTES = routeTable('collections', {
   planCollection: {
     method: 'POST',
     path: '/v1/collections/:name/plan',
-    tag: 'collections',
     summary: 'Show what it takes to bring a collection to these objects',
     description: 'Changes nothing. The caller must be allowed to read each object.',
     changes: false,
@@ -103,11 +103,9 @@ export const COLLECTION_ROUTES = {
   applyCollection: {
     method: 'POST',
     path: '/v1/collections/:name/apply',
-    tag: 'collections',
     summary: 'Bring a collection to these objects, completely or not at all',
     description:
       'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the same permission as by hand.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'apply' },
     params,
     body: planRequestSchema.extend({ plan: planIdSchema.optional() }),
@@ -117,9 +115,7 @@ export const COLLECTION_ROUTES = {
   exportObjects: {
     method: 'GET',
     path: '/v1/export',
-    tag: 'collections',
     summary: 'List networks, projects, VMs and sets as files declare them',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
     answer: {
@@ -128,4 +124,4 @@ export const COLLECTION_ROUTES = {
     },
     errors: [...READ, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

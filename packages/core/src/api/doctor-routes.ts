@@ -1,6 +1,7 @@
 /** Routes that examine a host. They need no quorum. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
 
 /** The result of one check. */
 export const findingSchema = z.object({
@@ -27,13 +28,11 @@ export const examinationSchema = z.object({
 export type Examination = z.infer<typeof examinationSchema>;
 
 /** The routes by operation id. */
-export const DOCTOR_ROUTES = {
+export const DOCTOR_ROUTES = routeTable('hosts', {
   examineLocal: {
     method: 'GET',
     path: '/v1/local/doctor',
-    tag: 'hosts',
     summary: 'Check the answering host for common problems, also before it joins a cluster',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'check' },
     answer: { type: 'json', schema: examinationSchema },
     errors: [],
@@ -41,7 +40,6 @@ export const DOCTOR_ROUTES = {
   examineJoin: {
     method: 'POST',
     path: '/v1/local/doctor',
-    tag: 'hosts',
     summary: 'Check whether the answering host could join with a token, which stays unused',
     changes: false,
     access: { action: 'govern', resource: 'cluster', verb: 'join' },
@@ -53,13 +51,11 @@ export const DOCTOR_ROUTES = {
   examineHost: {
     method: 'GET',
     path: '/v1/hosts/:name/doctor',
-    tag: 'hosts',
     summary: 'Check a host for common problems',
     description: 'The host runs its checks now, which takes up to 8 seconds. So do not poll this route.',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'check' },
     params: z.strictObject({ name: nameSchema }),
     answer: { type: 'json', schema: examinationSchema },
     errors: ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_VERSION', 'N3X_CONFLICT'],
   },
-} as const;
+});

@@ -1,6 +1,7 @@
 /** Routes that say what would happen without a host. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 import { readQuerySchema } from './schemas.ts';
 
@@ -81,14 +82,12 @@ const coverageSchema = z.object({
 export type Coverage = z.infer<typeof coverageSchema>;
 
 /** The routes by operation id. */
-export const FORECAST_ROUTES = {
+export const FORECAST_ROUTES = routeTable('hosts', {
   getHostForecast: {
     method: 'GET',
     path: '/v1/hosts/:name/forecast',
-    tag: 'hosts',
     summary: 'Show what would happen if a host died or were drained now',
     description: 'The scheduler and the failover rules run on a copy of the state. Nothing changes.',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: z.strictObject({ name: nameSchema }),
     query: readQuerySchema.extend({ event: hostEventSchema.default('dies') }),
@@ -101,10 +100,9 @@ export const FORECAST_ROUTES = {
     tag: 'cluster',
     summary: 'Show for each host whether the cluster and its VMs would survive its death',
     description: 'A large cluster may answer from an earlier state. `index` and `atMs` name that state.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'get' },
     query: readQuerySchema,
     answer: { type: 'json', schema: coverageSchema },
     errors: READ,
   },
-} as const;
+});

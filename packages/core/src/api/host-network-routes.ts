@@ -1,6 +1,7 @@
 /** Routes about the networks of a host. Only the host itself can answer them. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 /** What a host found about the way to another host. */
@@ -26,18 +27,16 @@ export const networkCheckSchema = z.object({
 export type NetworkCheck = z.infer<typeof networkCheckSchema>;
 
 /** The routes by operation id. */
-export const HOST_NETWORK_ROUTES = {
+export const HOST_NETWORK_ROUTES = routeTable('hosts', {
   checkNetwork: {
     method: 'GET',
     path: '/v1/hosts/:name/networks/:network/check',
-    tag: 'hosts',
     summary: 'Find out whether a host reaches all others over a network, and with which packets',
     description:
       'The host sends pings to the addresses that the other hosts have on the network. On a VLAN it also looks for the router, duplicate addresses and other DHCP servers.',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'check' },
     params: z.strictObject({ name: nameSchema, network: nameSchema }),
     answer: { type: 'json', schema: networkCheckSchema },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_REFUSED'],
   },
-} as const;
+});

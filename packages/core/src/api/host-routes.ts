@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { annotationRoutes } from './annotation-routes.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
@@ -20,13 +21,11 @@ const nameParams = z.strictObject({ name: nameSchema });
 const annotations = annotationRoutes('/v1/hosts/:name/annotations', 'hosts', 'a host', 'host', nameParams);
 
 /** The routes by operation id. */
-export const HOST_ROUTES = {
+export const HOST_ROUTES = routeTable('hosts', {
   listHosts: {
     method: 'GET',
     path: '/v1/hosts',
-    tag: 'hosts',
     summary: 'List hosts with their total, allocatable and free resources',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'list' },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(hostViewSchema) },
@@ -35,9 +34,7 @@ export const HOST_ROUTES = {
   getHost: {
     method: 'GET',
     path: '/v1/hosts/:name',
-    tag: 'hosts',
     summary: 'Show one host',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -47,12 +44,10 @@ export const HOST_ROUTES = {
   setHost: {
     method: 'POST',
     path: '/v1/hosts/:name/settings',
-    tag: 'hosts',
     summary: "Set a host's role and labels, or cordon it",
     description:
       "Labels set here override those in the host's configuration file; null removes a label that was set here. " +
       'The label `zone` names the failure domain. Voters are spread over zones.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'set' },
     params: nameParams,
     body: hostSetRequestSchema,
@@ -62,12 +57,10 @@ export const HOST_ROUTES = {
   removeHost: {
     method: 'DELETE',
     path: '/v1/hosts/:name',
-    tag: 'hosts',
     summary: 'Remove a dead host, and give up the VMs on it',
     description:
       'Refused while the host is reachable, unless forced, and when the remaining voters would not be a quorum. The VMs ' +
       'become `lost`: their disks went with the host, and they start elsewhere only when a user starts them.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'remove' },
     params: nameParams,
     query: hostRemoveQuerySchema,
@@ -77,10 +70,8 @@ export const HOST_ROUTES = {
   rekeyHost: {
     method: 'POST',
     path: '/v1/hosts/:name/rekey',
-    tag: 'hosts',
     summary: 'Ask a host to replace its keys',
     description: 'Answers without waiting for the host. It is done when its `peerId` differs from `formerPeerId`.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'rekey' },
     params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema.extend({ formerPeerId: z.string() }) },
@@ -88,4 +79,4 @@ export const HOST_ROUTES = {
   },
   getHostAnnotations: annotations.read,
   annotateHost: annotations.change,
-} as const;
+});

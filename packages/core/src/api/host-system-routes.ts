@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { flakeRefSchema, nameSchema } from '../model/names.ts';
 import { systemPathSchema } from '../model/rollout-host.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
@@ -92,13 +93,11 @@ const flakeQuery = {
 };
 
 /** The routes by operation id. */
-export const HOST_SYSTEM_ROUTES = {
+export const HOST_SYSTEM_ROUTES = routeTable('hosts', {
   listGenerations: {
     method: 'GET',
     path: '/v1/hosts/:name/generations',
-    tag: 'hosts',
     summary: "List the generations of a host's NixOS system",
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: { type: 'json', schema: generationsSchema },
@@ -107,12 +106,10 @@ export const HOST_SYSTEM_ROUTES = {
   compareSystems: {
     method: 'GET',
     path: '/v1/hosts/:name/differences',
-    tag: 'hosts',
     summary: 'Compare the running system of a host with a flake, or two of its generations',
     description:
       'With `flake`, the host builds its configuration and compares its running system with it. With `from`, it compares ' +
       'this generation with `to`, or with its running system. Nothing is switched.',
-    changes: false,
     access: { action: 'govern', resource: 'host', verb: 'compare' },
     params: nameParams,
     query: z.strictObject({ ...flakeQuery, from: generationNumber.optional(), to: generationNumber.optional() }),
@@ -122,14 +119,12 @@ export const HOST_SYSTEM_ROUTES = {
   getHostDrift: {
     method: 'GET',
     path: '/v1/hosts/:name/drift',
-    tag: 'hosts',
     summary: 'Find out whether a host runs what its flake says, and whether a reboot is pending',
     description: 'The host evaluates its configuration and builds nothing.',
-    changes: false,
     access: { action: 'govern', resource: 'host', verb: 'compare' },
     params: nameParams,
     query: z.strictObject(flakeQuery),
     answer: { type: 'json', schema: hostDriftSchema },
     errors,
   },
-} as const;
+});

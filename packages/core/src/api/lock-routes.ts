@@ -9,19 +9,18 @@ import {
   lockTokenRequestSchema,
   lockViewSchema,
 } from './lock-schemas.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
 /** The routes by operation id. */
-export const LOCK_ROUTES = {
+export const LOCK_ROUTES = routeTable('locks', {
   listLocks: {
     method: 'GET',
     path: '/v1/locks',
-    tag: 'locks',
     summary: 'List locks in use, with their holders and queues',
-    changes: false,
     access: { action: 'read', resource: 'lock', verb: 'list' },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(lockViewSchema) },
@@ -30,9 +29,7 @@ export const LOCK_ROUTES = {
   getLock: {
     method: 'GET',
     path: '/v1/locks/:name',
-    tag: 'locks',
     summary: 'Show one lock; not found when nobody holds it',
-    changes: false,
     access: { action: 'read', resource: 'lock', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -42,13 +39,11 @@ export const LOCK_ROUTES = {
   acquireLock: {
     method: 'POST',
     path: '/v1/locks/:name/acquire',
-    tag: 'locks',
     summary: 'Acquire a slot of a lock, or renew a claim',
     description:
       'With `wait`, a lock that is taken answers `waiting` immediately. Repeat the request with the same holder: it keeps its ' +
       'place in the queue, and answers when it gets a slot, after a third of `ttlMs`, or shortly before the request times out. ' +
       'Stop whatever the lock protects `holdMs` after the request was first sent, unless a renewal has succeeded by then.',
-    changes: true,
     access: { action: 'operate', resource: 'lock', verb: 'acquire' },
     params: nameParams,
     body: lockAcquireRequestSchema,
@@ -58,9 +53,7 @@ export const LOCK_ROUTES = {
   renewLock: {
     method: 'POST',
     path: '/v1/locks/:name/renew',
-    tag: 'locks',
     summary: 'Renew a claim',
-    changes: true,
     access: { action: 'operate', resource: 'lock', verb: 'renew' },
     params: nameParams,
     body: lockTokenRequestSchema,
@@ -70,9 +63,7 @@ export const LOCK_ROUTES = {
   releaseLock: {
     method: 'POST',
     path: '/v1/locks/:name/release',
-    tag: 'locks',
     summary: 'Release a slot, or leave the queue',
-    changes: true,
     access: { action: 'operate', resource: 'lock', verb: 'release' },
     params: nameParams,
     body: lockTokenRequestSchema,
@@ -82,16 +73,14 @@ export const LOCK_ROUTES = {
   breakLock: {
     method: 'POST',
     path: '/v1/locks/:name/break',
-    tag: 'locks',
     summary: "End another holder's claim, with a reason",
     description:
       'The holder finds out at its next renewal. Until then two clients may believe that they hold the lock, and only ' +
       'resources that compare fencing tokens are safe.',
-    changes: true,
     access: { action: 'govern', resource: 'lock', verb: 'break' },
     params: nameParams,
     body: lockBreakRequestSchema,
     answer: { type: 'json', schema: lockBreakResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { DRAIN_DEADLINE_MAX_SECONDS, drainModeSchema, drainParallelSchema, drainSchema } from '../model/drain.ts';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, changeResponseSchema, readQuerySchema, vmChangeResponseSchema } from './schemas.ts';
 
@@ -85,16 +86,14 @@ export const rebalanceRequestSchema = z.strictObject({
 });
 
 /** The routes by operation id. */
-export const MOVE_ROUTES = {
+export const MOVE_ROUTES = routeTable('hosts', {
   drainHost: {
     method: 'POST',
     path: '/v1/hosts/:name/drain',
-    tag: 'hosts',
     summary: 'Move all VMs off a host and stop placing new ones on it',
     description:
       'Answers once the request is durable. The leader then moves VMs until the host is empty, the deadline passes or the ' +
       'drain is cancelled. A VM that fits nowhere else keeps running here and reports why.',
-    changes: true,
     access: { action: 'operate', resource: 'host', verb: 'drain' },
     params: nameParams,
     body: drainRequestSchema,
@@ -104,9 +103,7 @@ export const MOVE_ROUTES = {
   undrainHost: {
     method: 'POST',
     path: '/v1/hosts/:name/undrain',
-    tag: 'hosts',
     summary: 'End the drain of a host and let it take VMs again',
-    changes: true,
     access: { action: 'operate', resource: 'host', verb: 'drain' },
     params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -115,9 +112,7 @@ export const MOVE_ROUTES = {
   getDrain: {
     method: 'GET',
     path: '/v1/hosts/:name/drain',
-    tag: 'hosts',
     summary: 'Show the progress of a drain, VM by VM',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -132,7 +127,6 @@ export const MOVE_ROUTES = {
     description:
       'This is a cold migration. The new host builds the VM while it still runs on the old one. The VM is then stopped, ' +
       'removed from the old host and started on the new one. The hard placement rules apply.',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'migrate' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
@@ -156,7 +150,6 @@ export const MOVE_ROUTES = {
     description:
       'The VM keeps running where it is, or is started there again if it has already stopped. Changes nothing when the ' +
       'migration has ended. Refused while the host is being drained, and for a VM that was preempted.',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'migrate' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
@@ -169,7 +162,6 @@ export const MOVE_ROUTES = {
     tag: 'cluster',
     summary: 'Plan moves that would balance the hosts',
     description: 'Returns a plan based on the state as of `index`. Changes nothing.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'plan' },
     query: readQuerySchema.extend({ max: z.coerce.number().int().min(1).max(PLAN_MAX).default(10) }),
     answer: { type: 'json', schema: rebalancePlanSchema },
@@ -181,7 +173,6 @@ export const MOVE_ROUTES = {
     tag: 'cluster',
     summary: 'Carry out a rebalancing plan, or part of one',
     description: 'Skips VMs that have moved since the plan was made, and moves that no longer fit.',
-    changes: true,
     access: { action: 'operate', resource: 'cluster', verb: 'rebalance' },
     body: rebalanceRequestSchema,
     answer: {
@@ -199,4 +190,4 @@ export const MOVE_ROUTES = {
     },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

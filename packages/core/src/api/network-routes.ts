@@ -11,6 +11,7 @@ import {
   networkDetailSchema,
   networkViewSchema,
 } from './network-schemas.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
@@ -23,13 +24,11 @@ import {
 const nameParams = z.strictObject({ name: nameSchema });
 
 /** The routes by operation id. */
-export const NETWORK_ROUTES = {
+export const NETWORK_ROUTES = routeTable('networks', {
   listNetworks: {
     method: 'GET',
     path: '/v1/networks',
-    tag: 'networks',
     summary: 'List networks with their used, held and free addresses',
-    changes: false,
     access: { action: 'read', resource: 'network', verb: 'list' },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(networkViewSchema) },
@@ -38,10 +37,8 @@ export const NETWORK_ROUTES = {
   createNetwork: {
     method: 'POST',
     path: '/v1/networks',
-    tag: 'networks',
     summary: 'Create a network that VMs get addresses from',
     description: 'Networks must not overlap. Repeating a request with the same name and spec changes nothing.',
-    changes: true,
     access: { action: 'govern', resource: 'network', verb: 'create' },
     body: networkCreateRequestSchema,
     answer: { type: 'json', schema: networkChangeResponseSchema, created: true },
@@ -50,9 +47,7 @@ export const NETWORK_ROUTES = {
   getNetwork: {
     method: 'GET',
     path: '/v1/networks/:name',
-    tag: 'networks',
     summary: 'Show one network with its VMs and released addresses',
-    changes: false,
     access: { action: 'read', resource: 'network', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -62,10 +57,8 @@ export const NETWORK_ROUTES = {
   setNetwork: {
     method: 'POST',
     path: '/v1/networks/:name/settings',
-    tag: 'networks',
     summary: 'Change the gateways, name servers, excluded addresses, hold time, rules or link profile of a network',
     description: 'VMs that already have an address keep it, with its gateway and name servers.',
-    changes: true,
     access: { action: 'govern', resource: 'network', verb: 'set' },
     params: nameParams,
     body: networkChangesSchema,
@@ -75,9 +68,7 @@ export const NETWORK_ROUTES = {
   deleteNetwork: {
     method: 'DELETE',
     path: '/v1/networks/:name',
-    tag: 'networks',
     summary: 'Delete a network that has no VMs and no held addresses',
-    changes: true,
     access: { action: 'govern', resource: 'network', verb: 'delete' },
     params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -86,14 +77,12 @@ export const NETWORK_ROUTES = {
   shapeVm: {
     method: 'POST',
     path: '/v1/vms/:name/shape',
-    tag: 'networks',
     summary: 'Give the links of a VM the delay, loss and bandwidth of a profile',
     description: 'The VM keeps running. With null, its links follow their networks again.',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'shape' },
     params: z.strictObject({ name: vmNameSchema }),
     body: z.strictObject({ shape: z.enum(SHAPES).nullable() }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

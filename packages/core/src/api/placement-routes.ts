@@ -5,6 +5,7 @@ import { nameSchema } from '../model/names.ts';
 import { strategySchema } from '../model/placement.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { vmDataFields } from './replica-schemas.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, readQuerySchema, vmChangeResponseSchema, vmCreateRequestSchema } from './schemas.ts';
 
@@ -72,15 +73,13 @@ export const placementViewSchema = z.object({
 export type PlacementView = z.infer<typeof placementViewSchema>;
 
 /** The routes by operation id. */
-export const PLACEMENT_ROUTES = {
+export const PLACEMENT_ROUTES = routeTable('vms', {
   explainVm: {
     method: 'GET',
     path: '/v1/vms/:name/placement',
-    tag: 'vms',
     summary: 'Explain why a VM is on its host, or why it has none',
     description:
       'Lists every host with the rules that exclude it, or with its score by part. `asOf` selects the current state or the last decision about this VM. For a decision among more than 16 hosts n3x keeps the chosen host, the next two, and how many hosts each rule excluded.',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'get' },
     params: nameParams,
     query: readQuerySchema.extend({ asOf: asOfSchema.default('now') }),
@@ -90,7 +89,6 @@ export const PLACEMENT_ROUTES = {
   planVm: {
     method: 'POST',
     path: '/v1/vms/plan',
-    tag: 'vms',
     summary: 'Show where a new VM would be placed',
     description: 'Accepts and refuses the same bodies as `POST /v1/vms`, but changes nothing.',
     changes: false,
@@ -102,10 +100,8 @@ export const PLACEMENT_ROUTES = {
   placeVm: {
     method: 'POST',
     path: '/v1/vms/:name/place',
-    tag: 'vms',
     summary: 'Place a pending VM on a given host',
     description: 'For VMs with manual placement, and for any other pending VM. The hard placement rules apply.',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'place' },
     params: nameParams,
     query: changeQuerySchema,
@@ -113,4 +109,4 @@ export const PLACEMENT_ROUTES = {
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

@@ -1,6 +1,7 @@
 /** Routes that reboot hosts, power them off, and let one run alone. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 const params = z.strictObject({ name: nameSchema });
@@ -26,14 +27,12 @@ export const powerAnswerSchema = z.object({ host: z.string(), changed: z.boolean
 const bootId = z.string().min(1).max(64).optional();
 
 /** The routes by operation id. */
-export const POWER_ROUTES = {
+export const POWER_ROUTES = routeTable('hosts', {
   getHostPower: {
     method: 'GET',
     path: '/v1/hosts/:name/power',
-    tag: 'hosts',
     summary: 'Show whether a host can reboot or power off now',
     description: 'The host itself answers, also without a quorum.',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params,
     answer: { type: 'json', schema: hostPowerSchema },
@@ -42,12 +41,10 @@ export const POWER_ROUTES = {
   rebootHost: {
     method: 'POST',
     path: '/v1/hosts/:name/reboot',
-    tag: 'hosts',
     summary: 'Shut the guests of a host down, and reboot it',
     description:
       'Answers once systemd has the order. Unless forced, it is refused without a quorum, while the cluster cannot spare ' +
       "the host's vote, and during the host's turn in a rollout. Send `bootId` to make retries safe.",
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'reboot' },
     params,
     body: z.strictObject({ force: z.boolean().default(false), bootId }),
@@ -57,12 +54,10 @@ export const POWER_ROUTES = {
   powerOffHost: {
     method: 'POST',
     path: '/v1/hosts/:name/poweroff',
-    tag: 'hosts',
     summary: 'Shut the guests of a host down, and power it off',
     description:
       'Answers once systemd has the order. It needs no quorum and does not protect one, so that all hosts can go. ' +
       'Send `bootId` to make retries safe.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'poweroff' },
     params,
     body: z.strictObject({ bootId }),
@@ -72,15 +67,13 @@ export const POWER_ROUTES = {
   runAlone: {
     method: 'POST',
     path: '/v1/local/run-alone',
-    tag: 'hosts',
     summary: 'Let the VMs of the answering host run without a quorum',
     description:
       'Only for when all other hosts are off. If they have a quorum, VMs run twice and may damage their data. It ends ' +
       'when the host has a quorum again, or n3xd restarts. `name` must be the name of the answering host.',
-    changes: true,
     access: { action: 'govern', resource: 'host', verb: 'alone' },
     body: z.strictObject({ name: nameSchema }),
     answer: { type: 'json', schema: z.object({ host: z.string(), changed: z.boolean() }) },
     errors: ['N3X_NOT_INITIALISED', 'N3X_NO_QUORUM', 'N3X_REFUSED'],
   },
-} as const;
+});

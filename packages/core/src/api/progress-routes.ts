@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 const subjectSchema = z.strictObject({
@@ -22,19 +23,17 @@ const progressSchema = z.object({
 export type HostProgress = z.infer<typeof progressSchema>;
 
 /** The routes by operation id. */
-export const PROGRESS_ROUTES = {
+export const PROGRESS_ROUTES = routeTable('hosts', {
   getHostProgress: {
     method: 'GET',
     path: '/v1/hosts/:name/progress',
-    tag: 'hosts',
     summary: 'Find out whether a host has followed the latest change of an object',
     description:
       'The host itself compares what it has with the current state: the links and rules of a network, the shaping of a VM, the file of a secret, the images of a deleted snapshot, or the work of a backup job. The caller also needs the action `get` on the object.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
     params: z.strictObject({ name: nameSchema }),
     query: subjectSchema,
     answer: { type: 'json', schema: progressSchema },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE'],
   },
-} as const;
+});

@@ -5,6 +5,7 @@ import { strategySchema } from '../model/placement.ts';
 import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
 import { projectNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeQuerySchema, changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
@@ -51,13 +52,11 @@ export const projectChangeResponseSchema = z.object({
 const annotations = annotationRoutes('/v1/projects/:name/annotations', 'projects', 'a project', 'project', nameParams);
 
 /** The routes by operation id. */
-export const PROJECT_ROUTES = {
+export const PROJECT_ROUTES = routeTable('projects', {
   listProjects: {
     method: 'GET',
     path: '/v1/projects',
-    tag: 'projects',
     summary: 'List projects with their quotas and usage',
-    changes: false,
     access: { action: 'read', resource: 'project', verb: 'list', anywhere: true },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(projectViewSchema) },
@@ -66,9 +65,7 @@ export const PROJECT_ROUTES = {
   getProject: {
     method: 'GET',
     path: '/v1/projects/:name',
-    tag: 'projects',
     summary: 'Show one project',
-    changes: false,
     access: { action: 'read', resource: 'project', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -78,12 +75,10 @@ export const PROJECT_ROUTES = {
   createProject: {
     method: 'POST',
     path: '/v1/projects',
-    tag: 'projects',
     summary: 'Create a project',
     description:
       'Answers 201 for a new project, 200 when it exists with the same settings, and a conflict when the settings differ. ' +
       'The hosts must have enough resources for the guarantees of all projects together.',
-    changes: true,
     access: { action: 'govern', resource: 'project', verb: 'create' },
     body: projectCreateRequestSchema,
     answer: { type: 'json', schema: projectChangeResponseSchema, created: true },
@@ -92,10 +87,8 @@ export const PROJECT_ROUTES = {
   setProject: {
     method: 'POST',
     path: '/v1/projects/:name/settings',
-    tag: 'projects',
     summary: 'Set the quotas and the placement strategy of a project',
     description: 'Changes only the settings in the body. A maximum below the current usage is refused.',
-    changes: true,
     access: { action: 'govern', resource: 'project', verb: 'set' },
     params: nameParams,
     query: changeQuerySchema,
@@ -106,9 +99,7 @@ export const PROJECT_ROUTES = {
   deleteProject: {
     method: 'DELETE',
     path: '/v1/projects/:name',
-    tag: 'projects',
     summary: 'Delete a project that has no VMs',
-    changes: true,
     access: { action: 'govern', resource: 'project', verb: 'delete' },
     params: nameParams,
     query: changeQuerySchema,
@@ -117,4 +108,4 @@ export const PROJECT_ROUTES = {
   },
   getProjectAnnotations: annotations.read,
   annotateProject: annotations.change,
-} as const;
+});

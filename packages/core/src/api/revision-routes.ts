@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { vmSpecSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, readQuerySchema, vmChangeResponseSchema } from './schemas.ts';
 
@@ -48,16 +49,14 @@ export const vmHistorySchema = z.object({
 });
 
 /** The routes by operation id. */
-export const REVISION_ROUTES = {
+export const REVISION_ROUTES = routeTable('vms', {
   updateVm: {
     method: 'POST',
     path: '/v1/vms/:name/spec',
-    tag: 'vms',
     summary: 'Update the spec of an existing VM',
     description:
       'If the change needs a new build, n3x builds it while the VM runs and then restarts the VM into it. If the guest is not ' +
       'ready in time, the VM returns to its previous build automatically. Other changes take effect without a restart.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'update' },
     params: nameParams,
     query: changeQuerySchema,
@@ -68,11 +67,9 @@ export const REVISION_ROUTES = {
   rollbackVm: {
     method: 'POST',
     path: '/v1/vms/:name/rollback',
-    tag: 'vms',
     summary: 'Roll a VM back to an earlier spec and build',
     description:
       'Without `to`, returns to the last build that was ready. Its runner is reused if the host still has it.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'rollback' },
     params: nameParams,
     query: changeQuerySchema,
@@ -83,13 +80,11 @@ export const REVISION_ROUTES = {
   getVmHistory: {
     method: 'GET',
     path: '/v1/vms/:name/history',
-    tag: 'vms',
     summary: 'List the builds of a VM and their outcomes',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: vmHistorySchema },
     errors: [...READ, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

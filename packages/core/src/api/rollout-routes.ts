@@ -4,6 +4,7 @@ import type { ErrorCode } from '../base/errors.ts';
 import { labelsSchema, nameSchema } from '../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSchema, rolloutSpecSchema } from '../model/rollout.ts';
 import { rolloutHostSchema, rolloutStepSchema } from '../model/rollout-host.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { listQuerySchema, listSchema, logsQuerySchema, readQuerySchema } from './schemas.ts';
 
@@ -75,8 +76,6 @@ export const rolloutChangeResponseSchema = z.object({
 const errors: readonly ErrorCode[] = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'];
 const change = {
   method: 'POST',
-  tag: 'rollouts',
-  changes: true,
   params: nameParams,
   errors,
   access: { action: 'govern', resource: 'rollout', verb: 'steer' },
@@ -84,13 +83,11 @@ const change = {
 } as const;
 
 /** The routes by operation id. */
-export const ROLLOUT_ROUTES = {
+export const ROLLOUT_ROUTES = routeTable('rollouts', {
   listRollouts: {
     method: 'GET',
     path: '/v1/rollouts',
-    tag: 'rollouts',
     summary: 'List rollouts, oldest first',
-    changes: false,
     access: { action: 'read', resource: 'rollout', verb: 'list' },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(rolloutViewSchema) },
@@ -99,12 +96,10 @@ export const ROLLOUT_ROUTES = {
   createRollout: {
     method: 'POST',
     path: '/v1/rollouts',
-    tag: 'rollouts',
     summary: 'Take hosts to a new NixOS configuration, a few at a time, or plan that',
     description:
       'Each host builds `nixosConfigurations.<its name>` of the flake itself, so it must be able to fetch the flake. ' +
       'With `plan`, the hosts build and nothing else happens until the rollout is started.',
-    changes: true,
     access: { action: 'govern', resource: 'rollout', verb: 'create' },
     body: rolloutCreateRequestSchema,
     answer: { type: 'json', schema: rolloutChangeResponseSchema, created: true },
@@ -113,9 +108,7 @@ export const ROLLOUT_ROUTES = {
   getRollout: {
     method: 'GET',
     path: '/v1/rollouts/:name',
-    tag: 'rollouts',
     summary: 'Show one rollout with its hosts, and what it waits for',
-    changes: false,
     access: { action: 'read', resource: 'rollout', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -125,10 +118,8 @@ export const ROLLOUT_ROUTES = {
   getRolloutLog: {
     method: 'GET',
     path: '/v1/rollouts/:name/hosts/:host/log',
-    tag: 'rollouts',
     summary: 'Read what a rollout did on a host: the build, the switch, the checks, and a rollback',
     description: "With `follow`, the answer ends when the host's part is over, or when its n3xd restarts.",
-    changes: false,
     access: { action: 'read', resource: 'rollout', verb: 'logs' },
     params: nameParams.extend({ host: nameSchema }),
     query: logsQuerySchema.omit({ kind: true }),
@@ -157,4 +148,4 @@ export const ROLLOUT_ROUTES = {
       'previous system. That also works for a finished rollout.',
     body: z.strictObject({ rollback: z.boolean().default(false) }),
   },
-} as const;
+});

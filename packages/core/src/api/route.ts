@@ -55,3 +55,14 @@ export const COMMON_ERRORS: readonly ErrorCode[] = [
   'N3X_FORBIDDEN',
   'N3X_INTERNAL',
 ];
+
+type Filled = 'tag' | 'changes';
+
+/** The routes by operation id. Unless a route says otherwise, it has this tag, and every method but GET changes. */
+export function routeTable<const Table extends Record<string, Omit<Route, Filled> & Partial<Pick<Route, Filled>>>>(
+  tag: string,
+  table: Table,
+): { readonly [Id in keyof Table]: Table[Id] & Pick<Route, Filled> } {
+  const routes = Object.entries(table).map(([id, route]) => [id, { tag, changes: route.method !== 'GET', ...route }]);
+  return Object.fromEntries(routes);
+}

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
 
@@ -44,13 +45,11 @@ const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of secrets, by operation id. */
-export const SECRET_ROUTES = {
+export const SECRET_ROUTES = routeTable('secrets', {
   listSecrets: {
     method: 'GET',
     path: '/v1/secrets',
-    tag: 'secrets',
     summary: 'List secrets, without their values',
-    changes: false,
     access: { action: 'read', resource: 'secret', verb: 'list', anywhere: true },
     query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
     answer: { type: 'json', schema: listSchema(secretViewSchema) },
@@ -59,9 +58,7 @@ export const SECRET_ROUTES = {
   getSecret: {
     method: 'GET',
     path: '/v1/secrets/:name',
-    tag: 'secrets',
     summary: 'Show one secret, without its value',
-    changes: false,
     access: { action: 'read', resource: 'secret', verb: 'get' },
     params,
     query: readQuerySchema,
@@ -71,9 +68,7 @@ export const SECRET_ROUTES = {
   revealSecret: {
     method: 'GET',
     path: '/v1/secrets/:name/value',
-    tag: 'secrets',
     summary: 'Read the value of a secret',
-    changes: false,
     access: { action: 'reveal', resource: 'secret', verb: 'reveal' },
     params,
     query: readQuerySchema,
@@ -86,9 +81,7 @@ export const SECRET_ROUTES = {
   setSecret: {
     method: 'PUT',
     path: '/v1/secrets/:name',
-    tag: 'secrets',
     summary: 'Create a secret, or give it a new value',
-    changes: true,
     access: { action: 'write', resource: 'secret', verb: 'set' },
     description: 'The same value makes no new version. A secret that hosts get as a file also needs `secret.deliver`.',
     params,
@@ -101,9 +94,7 @@ export const SECRET_ROUTES = {
   deleteSecret: {
     method: 'DELETE',
     path: '/v1/secrets/:name',
-    tag: 'secrets',
     summary: 'Delete a secret that no VM uses',
-    changes: true,
     access: { action: 'write', resource: 'secret', verb: 'delete' },
     params,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -112,9 +103,7 @@ export const SECRET_ROUTES = {
   deliverSecret: {
     method: 'PUT',
     path: '/v1/secrets/:name/hosts',
-    tag: 'secrets',
     summary: 'Choose the hosts that get a secret as a file',
-    changes: true,
     access: { action: 'govern', resource: 'secret', verb: 'deliver' },
     params,
     body: z.strictObject({ hosts: secretHostsSchema }),
@@ -124,7 +113,6 @@ export const SECRET_ROUTES = {
   drawRecoveryKey: {
     method: 'POST',
     path: '/v1/recovery-key/draw',
-    tag: 'secrets',
     summary: 'Generate an age key, without storing or using it',
     changes: false,
     access: { action: 'govern', resource: 'cluster', verb: 'seal' },
@@ -134,9 +122,7 @@ export const SECRET_ROUTES = {
   setRecoveryKey: {
     method: 'PUT',
     path: '/v1/recovery-key',
-    tag: 'secrets',
     summary: 'Set the age recipient that can open the secrets in backups',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'seal' },
     body: z.strictObject({ recipient: privateText, replace: z.boolean().default(false) }),
     answer: { type: 'json', schema: changeResponseSchema.extend({ notes }) },
@@ -145,13 +131,11 @@ export const SECRET_ROUTES = {
   unlockSecrets: {
     method: 'POST',
     path: '/v1/recovery-key/unlock',
-    tag: 'secrets',
     summary: 'Open locked secrets with the recovery key',
-    changes: true,
     access: { action: 'govern', resource: 'cluster', verb: 'unlock' },
     body: z.strictObject({ identity: privateText }),
     privateBody: 'the body must be JSON like {"identity": "AGE-SECRET-KEY-1..."}',
     answer: { type: 'json', schema: z.object({ unlocked: z.array(z.string()), locked: z.array(z.string()) }) },
     errors: [...CHANGE, 'N3X_CORRUPT'],
   },
-} as const;
+});

@@ -1,6 +1,7 @@
 /** Routes of the daemon itself, events and watches; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 import { eventListSchema, eventsQuerySchema, localStatusSchema, watchLineSchema, watchQuerySchema } from './schemas.ts';
 
@@ -25,13 +26,11 @@ const momentSchema = z.object({ index: z.int(), atMs: z.number() });
 export const METRICS_MEDIA_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 /** The routes by operation id. */
-export const SERVICE_ROUTES = {
+export const SERVICE_ROUTES = routeTable('service', {
   getVersion: {
     method: 'GET',
     path: '/v1/version',
-    tag: 'service',
     summary: 'Show the version of the daemon that answers',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'version', anywhere: true },
     answer: { type: 'json', schema: versionResponseSchema },
     errors: [],
@@ -39,9 +38,7 @@ export const SERVICE_ROUTES = {
   getHealth: {
     method: 'GET',
     path: '/v1/health',
-    tag: 'service',
     summary: 'Check that the daemon serves and knows a leader',
-    changes: false,
     access: { action: 'open', resource: 'cluster', verb: 'health' },
     answer: { type: 'json', schema: healthResponseSchema },
     errors: [],
@@ -49,10 +46,8 @@ export const SERVICE_ROUTES = {
   getLocal: {
     method: 'GET',
     path: '/v1/local',
-    tag: 'service',
     summary: 'Show the host that answers, as it sees itself',
     description: 'Answers immediately, even without a cluster or a quorum.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'version', anywhere: true },
     answer: { type: 'json', schema: localStatusSchema },
     errors: [],
@@ -60,11 +55,9 @@ export const SERVICE_ROUTES = {
   getMetrics: {
     method: 'GET',
     path: '/v1/metrics',
-    tag: 'service',
     summary: 'Show the metrics of one host, in the text format of Prometheus',
     description:
       'Without `host`, they describe the host that answers. A role in a project shows only the VMs of that project.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'metrics', anywhere: true },
     query: z.strictObject({ host: nameSchema.optional() }),
     answer: { type: 'text' },
@@ -75,7 +68,6 @@ export const SERVICE_ROUTES = {
     path: '/v1/events',
     tag: 'changes',
     summary: 'List the last `limit` events of the cluster, oldest first',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'events', anywhere: true },
     query: eventsQuerySchema,
     answer: { type: 'json', schema: eventListSchema },
@@ -87,7 +79,6 @@ export const SERVICE_ROUTES = {
     tag: 'changes',
     summary: 'Show how far back lists can go with `at` or `atMs`',
     description: 'Each host keeps its own history in memory. It begins again when n3xd starts or receives a snapshot.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
     answer: { type: 'json', schema: z.object({ oldest: momentSchema, newest: momentSchema }) },
     errors: ['N3X_NOT_INITIALISED'],
@@ -101,7 +92,6 @@ export const SERVICE_ROUTES = {
       'Sends one JSON document per line. Start a new watch from the `index` of the last line. The stream ends after a line ' +
       'of type `error`. N3X_COMPACTED: list again and watch from the index of that list. N3X_OVERLOADED: the reader was too ' +
       'slow and may continue from the last index it saw. N3X_NOT_INITIALISED: the host has left its cluster.',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
     query: watchQuerySchema,
     answer: { type: 'lines', schema: watchLineSchema },
@@ -110,11 +100,9 @@ export const SERVICE_ROUTES = {
   getOpenApi: {
     method: 'GET',
     path: '/openapi.json',
-    tag: 'service',
     summary: 'Download this API as an OpenAPI 3.1 document',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'version', anywhere: true },
     answer: { type: 'json', schema: z.record(z.string(), z.unknown()) },
     errors: [],
   },
-} as const;
+});

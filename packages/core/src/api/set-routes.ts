@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { powerSchema, vmPhaseSchema, vmSpecSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema, vmSetSchema } from '../model/vm-set.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
@@ -90,19 +91,17 @@ export type SetPlacementView = z.infer<typeof setPlacementSchema>;
 export const setChangeResponseSchema = z.object({ set: setViewSchema, changed: z.boolean(), index: z.int() });
 
 const setChange = { type: 'json', schema: setChangeResponseSchema } as const;
-const change = { changes: true, params: nameParams, answer: setChange, errors: [...CHANGE, 'N3X_NOT_FOUND'] } as const;
+const change = { params: nameParams, answer: setChange, errors: [...CHANGE, 'N3X_NOT_FOUND'] } as const;
 
 /** Body of a change whose only parameter is an optional generation check. */
 const conditional = z.strictObject({ ifGeneration });
 
 /** The routes by operation id. */
-export const SET_ROUTES = {
+export const SET_ROUTES = routeTable('vms', {
   listSets: {
     method: 'GET',
     path: '/v1/sets',
-    tag: 'vms',
     summary: 'List VM sets',
-    changes: false,
     access: { action: 'read', resource: 'vmset', verb: 'list', anywhere: true },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(setViewSchema) },
@@ -111,11 +110,9 @@ export const SET_ROUTES = {
   createSet: {
     method: 'POST',
     path: '/v1/sets',
-    tag: 'vms',
     summary: 'Create a set of VMs from one template',
     description:
       'Its VMs are named NAME-0, NAME-1 and so on. They are spread over hosts unless the template says otherwise.',
-    changes: true,
     access: { action: 'write', resource: 'vmset', verb: 'create' },
     body: setCreateRequestSchema,
     answer: { type: 'json', schema: setChangeResponseSchema, created: true },
@@ -124,9 +121,7 @@ export const SET_ROUTES = {
   getSet: {
     method: 'GET',
     path: '/v1/sets/:name',
-    tag: 'vms',
     summary: 'Show one set with its members',
-    changes: false,
     access: { action: 'read', resource: 'vmset', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -136,9 +131,7 @@ export const SET_ROUTES = {
   deleteSet: {
     method: 'DELETE',
     path: '/v1/sets/:name',
-    tag: 'vms',
     summary: 'Delete a set and its VMs',
-    changes: true,
     access: { action: 'write', resource: 'vmset', verb: 'delete' },
     params: nameParams,
     query: z.strictObject({ keepVolumes: z.enum(['true', 'false']).optional() }),
@@ -148,9 +141,7 @@ export const SET_ROUTES = {
   explainSet: {
     method: 'GET',
     path: '/v1/sets/:name/placement',
-    tag: 'vms',
     summary: 'Explain where the VMs of a set run, and why some have no host',
-    changes: false,
     access: { action: 'read', resource: 'vmset', verb: 'get' },
     params: nameParams,
     query: readQuerySchema,
@@ -160,7 +151,6 @@ export const SET_ROUTES = {
   planSet: {
     method: 'POST',
     path: '/v1/sets/plan',
-    tag: 'vms',
     summary: 'Show where the VMs of a new set would be placed',
     description: 'Accepts the same bodies as `POST /v1/sets`, places the VMs one after the other, and changes nothing.',
     changes: false,
@@ -173,7 +163,6 @@ export const SET_ROUTES = {
     access: { action: 'operate', resource: 'vmset', verb: 'start' },
     method: 'POST',
     path: '/v1/sets/:name/start',
-    tag: 'vms',
     summary: 'Start all VMs of a set at the same time',
     ...change,
     body: conditional,
@@ -182,7 +171,6 @@ export const SET_ROUTES = {
     access: { action: 'operate', resource: 'vmset', verb: 'stop' },
     method: 'POST',
     path: '/v1/sets/:name/stop',
-    tag: 'vms',
     summary: 'Shut down all VMs of a set at the same time and keep them stopped',
     description: 'VMs added later are created but not started until the set is started.',
     ...change,
@@ -192,7 +180,6 @@ export const SET_ROUTES = {
     access: { action: 'operate', resource: 'vmset', verb: 'restart' },
     method: 'POST',
     path: '/v1/sets/:name/restart',
-    tag: 'vms',
     summary: 'Restart the VMs of a set, a few at a time',
     description:
       'Like an update, it takes down at most `maxUnavailable` VMs at a time. Refused when the set is stopped.',
@@ -203,7 +190,6 @@ export const SET_ROUTES = {
     access: { action: 'write', resource: 'vmset', verb: 'scale' },
     method: 'POST',
     path: '/v1/sets/:name/scale',
-    tag: 'vms',
     summary: 'Set the number of VMs in a set',
     description: 'Scaling down deletes the VMs with the highest numbers.',
     ...change,
@@ -213,7 +199,6 @@ export const SET_ROUTES = {
     access: { action: 'write', resource: 'vmset', verb: 'update' },
     method: 'POST',
     path: '/v1/sets/:name/template',
-    tag: 'vms',
     summary: 'Change the template of a set',
     description:
       'Updates a few VMs at a time, with at most `maxUnavailable` down for it. A VM that does not get ready returns to its ' +
@@ -225,10 +210,9 @@ export const SET_ROUTES = {
     access: { action: 'write', resource: 'vmset', verb: 'rollback' },
     method: 'POST',
     path: '/v1/sets/:name/rollback',
-    tag: 'vms',
     summary: 'Roll a set back to an earlier template',
     description: 'Without `to`, returns to the last revision that all VMs were ready with. VMs follow as in an update.',
     ...change,
     body: z.strictObject({ to: z.int().min(1).optional(), ifGeneration }),
   },
-} as const;
+});

@@ -5,6 +5,7 @@ import { consistencySchema, snapshotPurposeSchema } from '../model/snapshot.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
 import { snapshotIdSchema } from '../model/volume.ts';
 import { replacedViewSchema } from './replica-schemas.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
@@ -80,13 +81,11 @@ const created = {
 const replaced = z.array(replacedViewSchema);
 
 /** The routes by operation id. */
-export const SNAPSHOT_ROUTES = {
+export const SNAPSHOT_ROUTES = routeTable('snapshots', {
   listSnapshots: {
     method: 'GET',
     path: '/v1/snapshots',
-    tag: 'snapshots',
     summary: 'List snapshots and replicas, the oldest first',
-    changes: false,
     access: { action: 'read', resource: 'snapshot', verb: 'list', anywhere: true },
     query: listQuerySchema.extend(among),
     answer: { type: 'json', schema: listSchema(snapshotViewSchema) },
@@ -95,10 +94,8 @@ export const SNAPSHOT_ROUTES = {
   getSnapshot: {
     method: 'GET',
     path: '/v1/snapshots/:ref',
-    tag: 'snapshots',
     summary: 'Show one snapshot, by id or by name',
     description: 'A name must be unique among the snapshots of `volume`, `vm` or `project`.',
-    changes: false,
     access: { action: 'read', resource: 'snapshot', verb: 'get', anywhere: true },
     params: snapshotParams,
     query: readQuerySchema.extend(among),
@@ -108,9 +105,7 @@ export const SNAPSHOT_ROUTES = {
   deleteSnapshot: {
     method: 'DELETE',
     path: '/v1/snapshots/:ref',
-    tag: 'snapshots',
     summary: 'Delete a snapshot, for all its volumes and on all hosts',
-    changes: true,
     access: { action: 'write', resource: 'snapshot', verb: 'delete', anywhere: true },
     params: snapshotParams,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -119,10 +114,8 @@ export const SNAPSHOT_ROUTES = {
   snapshotVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/snapshots',
-    tag: 'snapshots',
     summary: 'Take a snapshot of one volume',
     description: 'Answers once the request is durable. The snapshot is `pending` until its host has taken it.',
-    changes: true,
     access: { action: 'write', resource: 'snapshot', verb: 'create', anywhere: true },
     params: volumeParams,
     body: createBody,
@@ -132,10 +125,8 @@ export const SNAPSHOT_ROUTES = {
   snapshotVm: {
     method: 'POST',
     path: '/v1/vms/:name/snapshots',
-    tag: 'snapshots',
     summary: 'Take a snapshot of all volumes of a VM at one moment',
     description: 'Answers once the request is durable. The snapshot is `pending` until its host has taken it.',
-    changes: true,
     access: { action: 'write', resource: 'snapshot', verb: 'create' },
     params: vmParams,
     body: createBody,
@@ -145,12 +136,10 @@ export const SNAPSHOT_ROUTES = {
   restoreVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/restore',
-    tag: 'snapshots',
     summary: 'Restore a volume from a snapshot',
     description:
       'A new volume takes its place, and the old one stays as a volume without a VM. The VM must be stopped. With `as`, ' +
       'the new volume gets that name and no VM, and the old one does not change. The answer has the new volume.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'restore', anywhere: true },
     params: volumeParams,
     body: z.strictObject({ snapshot: snapshotRefSchema, as: nameSchema.optional() }),
@@ -160,12 +149,10 @@ export const SNAPSHOT_ROUTES = {
   restoreVm: {
     method: 'POST',
     path: '/v1/vms/:name/restore',
-    tag: 'snapshots',
     summary: 'Restore all volumes of a stopped VM from one snapshot',
     description:
       'The default is the newest snapshot of all its volumes that a user took. With `withBuild`, the VM also goes back to ' +
       'the build that it had then. The old volumes stay as volumes without a VM.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'restore' },
     params: vmParams,
     body: z.strictObject({ snapshot: snapshotRefSchema.optional(), withBuild: z.boolean().default(false) }),
@@ -175,13 +162,11 @@ export const SNAPSHOT_ROUTES = {
   failoverVm: {
     method: 'POST',
     path: '/v1/vms/:name/failover',
-    tag: 'snapshots',
     summary: 'Continue a VM on another host, with the data of its newest replica',
     description:
       "Refused while the VM may still run on its old host. Without `acceptLoss`, the replica must be within the VM's " +
       '`maxLossSeconds`. With `snapshot`, it is refused unless that is the newest replica. The old volumes stay as ' +
       'volumes without a VM.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'failover' },
     params: vmParams,
     body: z.strictObject({
@@ -201,4 +186,4 @@ export const SNAPSHOT_ROUTES = {
     },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 
 /** Most VMs whose consoles one bundle contains. */
 export const CONSOLES_MAX = 8;
@@ -30,13 +31,11 @@ export const supportPartSchema = z.object({
 export type SupportPart = z.infer<typeof supportPartSchema>;
 
 /** The routes by operation id. */
-export const SUPPORT_ROUTES = {
+export const SUPPORT_ROUTES = routeTable('hosts', {
   getSupportPart: {
     method: 'GET',
     path: '/v1/support',
-    tag: 'hosts',
     summary: 'Collect the checks, configuration and logs of one host for a support bundle',
-    changes: false,
     access: { action: 'govern', resource: 'host', verb: 'support' },
     query: z.strictObject({
       /** Default: the answering host. */
@@ -47,4 +46,4 @@ export const SUPPORT_ROUTES = {
     answer: { type: 'json', schema: supportPartSchema },
     errors: ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_VERSION', 'N3X_CONFLICT'],
   },
-} as const;
+});

@@ -1,5 +1,6 @@
 /** Routes of join tokens; `routes.ts` joins them with all others. */
 import { z } from 'zod';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import {
   changeResponseSchema,
@@ -15,13 +16,11 @@ const tokenParams = z.strictObject({
 });
 
 /** The routes by operation id. */
-export const TOKEN_ROUTES = {
+export const TOKEN_ROUTES = routeTable('tokens', {
   listTokens: {
     method: 'GET',
     path: '/v1/tokens',
-    tag: 'tokens',
     summary: 'List join tokens, without their secrets',
-    changes: false,
     access: { action: 'govern', resource: 'token', verb: 'list' },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(tokenViewSchema) },
@@ -30,10 +29,8 @@ export const TOKEN_ROUTES = {
   createToken: {
     method: 'POST',
     path: '/v1/tokens',
-    tag: 'tokens',
     summary: 'Create a join token',
     description: 'Only this response shows the token. The cluster keeps a hash of it.',
-    changes: true,
     access: { action: 'govern', resource: 'token', verb: 'create' },
     body: tokenCreateRequestSchema,
     answer: { type: 'json', schema: tokenCreateResponseSchema },
@@ -42,12 +39,10 @@ export const TOKEN_ROUTES = {
   revokeToken: {
     method: 'DELETE',
     path: '/v1/tokens/:id',
-    tag: 'tokens',
     summary: 'Revoke a join token',
-    changes: true,
     access: { action: 'govern', resource: 'token', verb: 'revoke' },
     params: tokenParams,
     answer: { type: 'json', schema: changeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
 import { POOLS_MAX } from '../model/pool.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 const amount = z.number().min(0);
@@ -74,15 +75,13 @@ export type Usage = z.infer<typeof usageSchema>;
 const errors: readonly ErrorCode[] = [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_CONFLICT'];
 
 /** The routes by operation id. */
-export const USAGE_ROUTES = {
+export const USAGE_ROUTES = routeTable('cluster', {
   getUsage: {
     method: 'GET',
     path: '/v1/usage',
-    tag: 'cluster',
     summary: 'Measure CPU, memory, disk and network use of all hosts and running VMs',
     description:
       'Each host has `waitMs` to answer. `unanswered` names the others. `pools` adds the free space of pools.',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: z.strictObject({
       project: projectNameSchema.optional(),
@@ -98,7 +97,6 @@ export const USAGE_ROUTES = {
     path: '/v1/hosts/:name/usage',
     tag: 'hosts',
     summary: 'Measure the usage of one host and its running VMs',
-    changes: false,
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: z.strictObject({ name: nameSchema }),
     answer: { type: 'json', schema: z.object({ host: hostUsageSchema, items: z.array(vmUsageSchema) }) },
@@ -110,10 +108,9 @@ export const USAGE_ROUTES = {
     tag: 'vms',
     summary: 'Measure the usage of one VM',
     description: '`usage` is null while the VM has no process.',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'get' },
     params: z.strictObject({ name: vmNameSchema }),
     answer: { type: 'json', schema: z.object({ usage: vmUsageSchema.nullable() }) },
     errors,
   },
-} as const;
+});

@@ -10,6 +10,7 @@ import {
   userNameSchema,
   userSchema,
 } from '../model/user.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
 import {
@@ -30,13 +31,11 @@ const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** The routes by operation id. */
-export const USER_ROUTES = {
+export const USER_ROUTES = routeTable('access', {
   whoami: {
     method: 'GET',
     path: '/v1/whoami',
-    tag: 'access',
     summary: 'Show the caller, and the hosts that answer over TLS',
-    changes: false,
     access: { action: 'self', resource: 'user', verb: 'whoami' },
     answer: { type: 'json', schema: whoamiSchema },
     errors: ['N3X_NOT_INITIALISED'],
@@ -44,11 +43,9 @@ export const USER_ROUTES = {
   login: {
     method: 'POST',
     path: '/v1/login',
-    tag: 'access',
     summary: 'Exchange an invitation for a key',
     description:
       'The bearer is the key in the invitation. The client creates the new secret and sends its hash. It may repeat the request with the same hash.',
-    changes: true,
     access: { action: 'self', resource: 'user', verb: 'login' },
     body: z.strictObject({ secretHash: secretHashSchema, device: deviceSchema.optional() }),
     answer: { type: 'json', schema: whoamiSchema },
@@ -57,9 +54,7 @@ export const USER_ROUTES = {
   logout: {
     method: 'POST',
     path: '/v1/logout',
-    tag: 'access',
     summary: 'Revoke the key of this request',
-    changes: true,
     access: { action: 'self', resource: 'user', verb: 'logout' },
     answer: { type: 'json', schema: changeResponseSchema },
     errors: CHANGE,
@@ -67,10 +62,8 @@ export const USER_ROUTES = {
   can: {
     method: 'GET',
     path: '/v1/can',
-    tag: 'access',
     summary: 'Check whether a principal may do an action',
     description: 'A question about another principal needs user.list in the project.',
-    changes: false,
     access: { action: 'self', resource: 'user', verb: 'can' },
     query: canQuerySchema,
     answer: { type: 'json', schema: canResponseSchema },
@@ -79,9 +72,7 @@ export const USER_ROUTES = {
   listRoles: {
     method: 'GET',
     path: '/v1/roles',
-    tag: 'access',
     summary: 'List the roles and actions',
-    changes: false,
     access: { action: 'read', resource: 'cluster', verb: 'version', anywhere: true },
     answer: { type: 'json', schema: rolesResponseSchema },
     errors: [],
@@ -89,9 +80,7 @@ export const USER_ROUTES = {
   listUsers: {
     method: 'GET',
     path: '/v1/users',
-    tag: 'access',
     summary: 'List users with their grants',
-    changes: false,
     access: { action: 'govern', resource: 'user', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(userSchema) },
@@ -100,9 +89,7 @@ export const USER_ROUTES = {
   getUser: {
     method: 'GET',
     path: '/v1/users/:name',
-    tag: 'access',
     summary: 'Show one user',
-    changes: false,
     access: { action: 'govern', resource: 'user', verb: 'get' },
     params: userParams,
     query: readQuerySchema,
@@ -112,9 +99,7 @@ export const USER_ROUTES = {
   createUser: {
     method: 'POST',
     path: '/v1/users',
-    tag: 'access',
     summary: 'Create a user without grants and keys',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'create' },
     body: userParams,
     answer: { type: 'json', schema: userChangeSchema, created: true },
@@ -123,9 +108,7 @@ export const USER_ROUTES = {
   inviteUser: {
     method: 'POST',
     path: '/v1/users/:name/invite',
-    tag: 'access',
     summary: 'Create an invitation, and the user if necessary',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'invite' },
     params: userParams,
     body: inviteRequestSchema,
@@ -135,9 +118,7 @@ export const USER_ROUTES = {
   setUser: {
     method: 'POST',
     path: '/v1/users/:name/settings',
-    tag: 'access',
     summary: 'Disable or enable a user',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'set' },
     params: userParams,
     body: z.strictObject({ disabled: z.boolean() }),
@@ -147,9 +128,7 @@ export const USER_ROUTES = {
   deleteUser: {
     method: 'DELETE',
     path: '/v1/users/:name',
-    tag: 'access',
     summary: 'Delete a user with all keys',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'delete' },
     params: userParams,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -158,9 +137,7 @@ export const USER_ROUTES = {
   grantRole: {
     method: 'POST',
     path: '/v1/users/:name/grant',
-    tag: 'access',
     summary: 'Give a role to a user',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'grant' },
     params: userParams,
     body: grantSchema,
@@ -170,9 +147,7 @@ export const USER_ROUTES = {
   revokeRole: {
     method: 'POST',
     path: '/v1/users/:name/revoke',
-    tag: 'access',
     summary: 'Take a role from a user',
-    changes: true,
     access: { action: 'govern', resource: 'user', verb: 'revoke' },
     params: userParams,
     body: grantSchema,
@@ -182,10 +157,8 @@ export const USER_ROUTES = {
   listKeys: {
     method: 'GET',
     path: '/v1/keys',
-    tag: 'access',
     summary: 'List keys, logins and invitations',
     description: 'Without user.get, callers see only their own keys.',
-    changes: false,
     access: { action: 'own', resource: 'key', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(keyViewSchema) },
@@ -194,9 +167,7 @@ export const USER_ROUTES = {
   createKey: {
     method: 'POST',
     path: '/v1/keys',
-    tag: 'access',
     summary: 'Create a key for a machine',
-    changes: true,
     access: { action: 'own', resource: 'key', verb: 'create', anywhere: true },
     body: keyCreateRequestSchema,
     answer: { type: 'json', schema: keyChangeSchema, created: true },
@@ -205,10 +176,8 @@ export const USER_ROUTES = {
   revokeKey: {
     method: 'DELETE',
     path: '/v1/keys/:name',
-    tag: 'access',
     summary: 'Revoke a key, by its id or name',
     description: 'Without user.set, callers can revoke only their own keys.',
-    changes: true,
     access: { action: 'own', resource: 'key', verb: 'revoke', anywhere: true },
     params: z.strictObject({ name: z.string().regex(/^[a-z0-9-]{1,63}$/, 'use the id or the name of the key') }),
     answer: { type: 'json', schema: changeResponseSchema },
@@ -217,9 +186,7 @@ export const USER_ROUTES = {
   listPolicies: {
     method: 'GET',
     path: '/v1/policies',
-    tag: 'access',
     summary: 'List policies',
-    changes: false,
     access: { action: 'govern', resource: 'policy', verb: 'list' },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(policySchema) },
@@ -228,9 +195,7 @@ export const USER_ROUTES = {
   getPolicy: {
     method: 'GET',
     path: '/v1/policies/:name',
-    tag: 'access',
     summary: 'Show one policy',
-    changes: false,
     access: { action: 'govern', resource: 'policy', verb: 'get' },
     params: policyParams,
     query: readQuerySchema,
@@ -240,10 +205,8 @@ export const USER_ROUTES = {
   setPolicy: {
     method: 'PUT',
     path: '/v1/policies/:name',
-    tag: 'access',
     summary: 'Create or replace a policy',
     description: 'With `check`, it only validates the text.',
-    changes: true,
     access: { action: 'govern', resource: 'policy', verb: 'set' },
     params: policyParams,
     body: z.strictObject({ text: policyTextSchema, check: z.boolean().default(false) }),
@@ -253,12 +216,10 @@ export const USER_ROUTES = {
   deletePolicy: {
     method: 'DELETE',
     path: '/v1/policies/:name',
-    tag: 'access',
     summary: 'Delete a policy',
-    changes: true,
     access: { action: 'govern', resource: 'policy', verb: 'delete' },
     params: policyParams,
     answer: { type: 'json', schema: changeResponseSchema },
     errors: EDIT,
   },
-} as const;
+});

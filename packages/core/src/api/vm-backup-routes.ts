@@ -5,6 +5,7 @@ import { backupScheduleSchema, scheduleSettingsSchema } from '../model/backup-sc
 import { backupTargetSchema, targetSettingsSchema } from '../model/backup-target.ts';
 import { nameSchema } from '../model/names.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
 import { ARCHIVE_MEDIA_TYPE, IMPORT_UPGRADE } from './vm-archive.ts';
@@ -54,16 +55,13 @@ const placed = { host: nameSchema.optional(), pool: nameSchema.optional(), start
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 const REPOSITORY = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
-const tag = 'backups';
 
 /** Routes of backups, by operation id. */
-export const VM_BACKUP_ROUTES = {
+export const VM_BACKUP_ROUTES = routeTable('backups', {
   listBackupTargets: {
     method: 'GET',
     path: '/v1/backup-targets',
-    tag,
     summary: 'List backup targets',
-    changes: false,
     access: { action: 'read', resource: 'backuptarget', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(targetViewSchema) },
@@ -72,9 +70,7 @@ export const VM_BACKUP_ROUTES = {
   addBackupTarget: {
     method: 'PUT',
     path: '/v1/backup-targets/:name',
-    tag,
     summary: 'Add a backup target',
-    changes: true,
     description: 'The host opens the repository with the key, and creates it if it is missing.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
     params: ofTarget,
@@ -85,8 +81,6 @@ export const VM_BACKUP_ROUTES = {
   removeBackupTarget: {
     method: 'DELETE',
     path: '/v1/backup-targets/:name',
-    tag,
-    changes: true,
     summary: 'Remove a backup target, and leave its repository as it is',
     access: { action: 'govern', resource: 'backuptarget', verb: 'remove' },
     params: ofTarget,
@@ -96,8 +90,6 @@ export const VM_BACKUP_ROUTES = {
   verifyBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/verify',
-    tag,
-    changes: true,
     summary: 'Start a job that reads and checks a whole repository',
     access: { action: 'govern', resource: 'backuptarget', verb: 'verify' },
     params: ofTarget,
@@ -107,9 +99,7 @@ export const VM_BACKUP_ROUTES = {
   listBackupSchedules: {
     method: 'GET',
     path: '/v1/backup-schedules',
-    tag,
     summary: 'List backup schedules',
-    changes: false,
     access: { action: 'read', resource: 'backupschedule', verb: 'list', anywhere: true },
     query: inProject,
     answer: { type: 'json', schema: listSchema(scheduleViewSchema) },
@@ -118,9 +108,7 @@ export const VM_BACKUP_ROUTES = {
   addBackupSchedule: {
     method: 'PUT',
     path: '/v1/backup-schedules/:name',
-    tag,
     summary: 'Add a backup schedule',
-    changes: true,
     access: { action: 'write', resource: 'backupschedule', verb: 'add' },
     params: named,
     body: scheduleSettingsSchema.partial({ target: true }),
@@ -133,8 +121,6 @@ export const VM_BACKUP_ROUTES = {
   removeBackupSchedule: {
     method: 'DELETE',
     path: '/v1/backup-schedules/:name',
-    tag,
-    changes: true,
     summary: 'Remove a backup schedule, and keep its backups',
     access: { action: 'write', resource: 'backupschedule', verb: 'remove' },
     params: named,
@@ -144,9 +130,7 @@ export const VM_BACKUP_ROUTES = {
   listBackups: {
     method: 'GET',
     path: '/v1/backups',
-    tag,
     summary: 'List the backups in the repositories',
-    changes: false,
     description: 'Backups of other clusters are for admins only. `problems` names the targets that could not be read.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject.extend({ vm: vmNameSchema.optional(), target }),
@@ -156,9 +140,7 @@ export const VM_BACKUP_ROUTES = {
   createBackup: {
     method: 'POST',
     path: '/v1/vms/:name/backups',
-    tag,
     summary: 'Start a backup of a VM',
-    changes: true,
     access: { action: 'operate', resource: 'backup', verb: 'create' },
     params: named,
     body: z.strictObject({ target, quiesce, full: z.boolean().default(false) }),
@@ -168,9 +150,7 @@ export const VM_BACKUP_ROUTES = {
   restoreBackup: {
     method: 'POST',
     path: '/v1/backups/restore',
-    tag,
     summary: 'Start to create a VM from a backup',
-    changes: true,
     description: 'It also needs everything that creating this VM needs.',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     body: chosen.extend({ as: vmNameSchema.optional(), ...placed }),
@@ -180,8 +160,6 @@ export const VM_BACKUP_ROUTES = {
   testBackup: {
     method: 'POST',
     path: '/v1/backups/test',
-    tag,
-    changes: true,
     summary: 'Start a job that boots a backup without a network',
     access: { action: 'write', resource: 'backup', verb: 'test', anywhere: true },
     body: chosen.extend({ host: placed.host, pool: placed.pool }),
@@ -191,8 +169,6 @@ export const VM_BACKUP_ROUTES = {
   verifyBackup: {
     method: 'POST',
     path: '/v1/backups/verify',
-    tag,
-    changes: true,
     summary: 'Start a job that checks a repository and reads one backup',
     access: { action: 'operate', resource: 'backup', verb: 'verify', anywhere: true },
     body: chosen,
@@ -202,8 +178,6 @@ export const VM_BACKUP_ROUTES = {
   deleteBackup: {
     method: 'POST',
     path: '/v1/backups/delete',
-    tag,
-    changes: true,
     summary: 'Start a job that deletes one backup',
     access: { action: 'write', resource: 'backup', verb: 'delete', anywhere: true },
     body: chosen.extend({ backup: z.string().regex(/^[0-9a-f]{8,64}$/, 'name the id of a backup, not its VM') }),
@@ -213,9 +187,7 @@ export const VM_BACKUP_ROUTES = {
   listBackupJobs: {
     method: 'GET',
     path: '/v1/backup-jobs',
-    tag,
     summary: 'List backup jobs, oldest first',
-    changes: false,
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject,
     answer: { type: 'json', schema: listSchema(jobViewSchema) },
@@ -224,9 +196,7 @@ export const VM_BACKUP_ROUTES = {
   getBackupJob: {
     method: 'GET',
     path: '/v1/backup-jobs/:name',
-    tag,
     summary: 'Show one backup job',
-    changes: false,
     access: { action: 'read', resource: 'backup', verb: 'get' },
     params: named,
     query: readQuerySchema,
@@ -236,9 +206,7 @@ export const VM_BACKUP_ROUTES = {
   cancelBackupJob: {
     method: 'POST',
     path: '/v1/backup-jobs/:name/cancel',
-    tag,
     summary: 'Cancel a backup job',
-    changes: true,
     access: { action: 'write', resource: 'backup', verb: 'cancel' },
     params: named,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -247,9 +215,7 @@ export const VM_BACKUP_ROUTES = {
   exportVm: {
     method: 'POST',
     path: '/v1/vms/:name/export',
-    tag,
     summary: 'Start an export of a VM',
-    changes: true,
     description: 'It takes a snapshot. Get the file of the job within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'export' },
     params: named,
@@ -260,9 +226,7 @@ export const VM_BACKUP_ROUTES = {
   getVmExport: {
     method: 'GET',
     path: '/v1/backup-jobs/:name/file',
-    tag,
     summary: 'Get the file of an export',
-    changes: false,
     access: { action: 'write', resource: 'backup', verb: 'download' },
     params: named,
     answer: { type: 'bytes', mediaType: ARCHIVE_MEDIA_TYPE },
@@ -271,9 +235,7 @@ export const VM_BACKUP_ROUTES = {
   importVm: {
     method: 'POST',
     path: '/v1/vms/:name/import',
-    tag,
     summary: 'Start to create a VM from a file',
-    changes: true,
     description: '`manifest` is the `vm.json` of the file. Send the whole file within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'import' },
     params: named,
@@ -284,13 +246,11 @@ export const VM_BACKUP_ROUTES = {
   openVmImport: {
     method: 'GET',
     path: '/v1/vms/:name/import',
-    tag,
     summary: 'Send the file of an import',
-    changes: false,
     description: `Needs the headers \`Connection: Upgrade\` and \`Upgrade: ${IMPORT_UPGRADE}\`. Send the file after the answer 101. The job has the result.`,
     access: { action: 'write', resource: 'vm', verb: 'import' },
     params: named,
     answer: { type: 'upgrade', protocol: IMPORT_UPGRADE },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
   },
-} as const;
+});

@@ -6,6 +6,7 @@ import { powerSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
 import { vmBriefListSchema } from './brief.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   CONSOLE_UPGRADE,
@@ -40,13 +41,11 @@ const vmChange = { type: 'json', schema: vmChangeResponseSchema } as const;
 const annotations = annotationRoutes('/v1/vms/:name/annotations', 'vms', 'a VM', 'vm', vmParams);
 
 /** The routes by operation id. */
-export const VM_ROUTES = {
+export const VM_ROUTES = routeTable('vms', {
   listVms: {
     method: 'GET',
     path: '/v1/vms',
-    tag: 'vms',
     summary: 'List all VMs, or the VMs of one project',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: vmListQuerySchema,
     answer: { type: 'json', schema: listSchema(vmViewSchema), brief: vmBriefListSchema },
@@ -55,12 +54,10 @@ export const VM_ROUTES = {
   createVm: {
     method: 'POST',
     path: '/v1/vms',
-    tag: 'vms',
     summary: 'Create a VM',
     description:
       'Answers once the request is durable. The VM is then placed, built and booted. 201 means a new VM, 200 that it exists ' +
       'with the same spec. A different spec is a conflict that names the fields.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'create' },
     body: vmCreateRequestSchema,
     answer: { type: 'json', schema: vmChangeResponseSchema, created: true },
@@ -69,9 +66,7 @@ export const VM_ROUTES = {
   getVm: {
     method: 'GET',
     path: '/v1/vms/:name',
-    tag: 'vms',
     summary: 'Show one VM',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'get' },
     params: vmParams,
     query: readQuerySchema,
@@ -81,12 +76,10 @@ export const VM_ROUTES = {
   putVm: {
     method: 'PUT',
     path: '/v1/vms/:name',
-    tag: 'vms',
     summary: 'Create a VM, or change its spec and power',
     description:
       'A new VM needs `vm.create` instead of `vm.update`. A change of power also needs `vm.start` or `vm.stop`. ' +
       'Without `power`, a new VM runs and an existing one stays as it is. The same request again changes nothing.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'update' },
     params: vmParams,
     body: vmCreateRequestSchema.partial({ name: true }).extend({ power: powerSchema.optional() }),
@@ -96,9 +89,7 @@ export const VM_ROUTES = {
   startVm: {
     method: 'POST',
     path: '/v1/vms/:name/start',
-    tag: 'vms',
     summary: 'Start a VM',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'start' },
     params: vmParams,
     query: changeQuerySchema,
@@ -108,9 +99,7 @@ export const VM_ROUTES = {
   stopVm: {
     method: 'POST',
     path: '/v1/vms/:name/stop',
-    tag: 'vms',
     summary: 'Shut down a VM and keep it stopped',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'stop' },
     params: vmParams,
     query: changeQuerySchema,
@@ -120,9 +109,7 @@ export const VM_ROUTES = {
   restartVm: {
     method: 'POST',
     path: '/v1/vms/:name/restart',
-    tag: 'vms',
     summary: 'Restart a VM',
-    changes: true,
     access: { action: 'operate', resource: 'vm', verb: 'restart' },
     params: vmParams,
     query: changeQuerySchema,
@@ -134,10 +121,8 @@ export const VM_ROUTES = {
   getVmLogs: {
     method: 'GET',
     path: '/v1/vms/:name/logs',
-    tag: 'vms',
     summary: 'Read the console log or build log of a VM from its host',
     description: 'With `follow`, the answer ends when the VM leaves its host. Ask again to read on from the next host.',
-    changes: false,
     access: { action: 'read', resource: 'vm', verb: 'logs' },
     params: vmParams,
     query: logsQuerySchema,
@@ -147,12 +132,10 @@ export const VM_ROUTES = {
   openVmConsole: {
     method: 'GET',
     path: '/v1/vms/:name/console',
-    tag: 'vms',
     summary: 'Open the console of a VM as a stream of raw bytes',
     description:
       'Needs the headers `Connection: Upgrade` and `Upgrade: n3x-console`. After the answer 101 the connection carries ' +
       "console output to the client and the client's input to the console, as raw bytes.",
-    changes: false,
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },
@@ -161,16 +144,14 @@ export const VM_ROUTES = {
   openVmTunnel: {
     method: 'GET',
     path: '/v1/vms/:name/tunnel',
-    tag: 'vms',
     summary: "Open a connection to a TCP port of a VM's guest",
     description:
       'Needs the headers `Connection: Upgrade` and `Upgrade: n3x-tunnel`. After the answer 101 the connection leads to the ' +
       "port, 22 by default. The VM's host reaches it by vsock, a forwarded port, the guest's address or the user network.",
-    changes: false,
     access: { action: 'operate', resource: 'vm', verb: 'tunnel' },
     params: vmParams,
     query: tunnelQuerySchema,
     answer: { type: 'upgrade', protocol: TUNNEL_UPGRADE },
     errors: [...ON_HOST, 'N3X_STORAGE'],
   },
-} as const;
+});

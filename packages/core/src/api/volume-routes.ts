@@ -8,6 +8,7 @@ import { volumeSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { fileSystemSchema, volumeSizeSchema } from '../model/volume.ts';
 import { replacedViewSchema, replicasViewSchema } from './replica-schemas.ts';
+import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import {
   changeQuerySchema,
@@ -112,13 +113,11 @@ export const volumeChangeResponseSchema = z.object({
 });
 
 /** The routes by operation id. */
-export const VOLUME_ROUTES = {
+export const VOLUME_ROUTES = routeTable('volumes', {
   listVolumes: {
     method: 'GET',
     path: '/v1/volumes',
-    tag: 'volumes',
     summary: 'List all volumes, with and without a VM',
-    changes: false,
     access: { action: 'read', resource: 'volume', verb: 'list', anywhere: true },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(volumeViewSchema) },
@@ -127,9 +126,7 @@ export const VOLUME_ROUTES = {
   getVolume: {
     method: 'GET',
     path: '/v1/volumes/:ref',
-    tag: 'volumes',
     summary: 'Show one volume, by uid, by VM.NAME, by VM-NAME or by a unique name',
-    changes: false,
     access: { action: 'read', resource: 'volume', verb: 'get', anywhere: true },
     params: refParams,
     query: readQuerySchema,
@@ -139,10 +136,8 @@ export const VOLUME_ROUTES = {
   deleteVolume: {
     method: 'DELETE',
     path: '/v1/volumes/:ref',
-    tag: 'volumes',
     summary: 'Delete a volume without a VM, and its data',
     description: 'Answers once the request is durable. The host that has the volume then removes it.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'delete', anywhere: true },
     params: refParams,
     answer: { type: 'json', schema: changeResponseSchema },
@@ -151,12 +146,10 @@ export const VOLUME_ROUTES = {
   attachVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/attach',
-    tag: 'volumes',
     summary: 'Attach a volume without a VM to an existing VM',
     description:
       'The volume keeps its name unless `name` is given. `mountPoint` says where to mount it. The VM must be stopped and on ' +
       'the host that has the volume.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'attach', anywhere: true },
     params: refParams,
     query: changeQuerySchema,
@@ -171,10 +164,8 @@ export const VOLUME_ROUTES = {
   detachVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/detach',
-    tag: 'volumes',
     summary: 'Detach a volume from its VM and keep its data',
     description: 'The volume stays on its host without a VM. Refused unless the VM is stopped.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'detach', anywhere: true },
     params: refParams,
     query: changeQuerySchema,
@@ -184,10 +175,8 @@ export const VOLUME_ROUTES = {
   createVolume: {
     method: 'POST',
     path: '/v1/vms/:name/volumes',
-    tag: 'volumes',
     summary: 'Add a new, empty volume to an existing VM',
     description: 'The host creates it before the VM starts. Refused unless the VM is stopped.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'create' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
@@ -198,12 +187,10 @@ export const VOLUME_ROUTES = {
   moveVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/move',
-    tag: 'volumes',
     summary: 'Move a volume without a VM to another host',
     description:
       'Answers once the request is durable. The new host copies the volume and takes it over when the copy is complete; the ' +
       'old copy is then deleted. A volume with a VM moves with its VM.',
-    changes: true,
     access: { action: 'operate', resource: 'volume', verb: 'move', anywhere: true },
     params: refParams,
     body: z.strictObject({ host: nameSchema }),
@@ -213,10 +200,8 @@ export const VOLUME_ROUTES = {
   cancelVolumeMove: {
     method: 'POST',
     path: '/v1/volumes/:ref/move/cancel',
-    tag: 'volumes',
     summary: 'Cancel the move of a volume',
     description: 'The volume stays where it is. Changes nothing when the move has ended.',
-    changes: true,
     access: { action: 'operate', resource: 'volume', verb: 'move', anywhere: true },
     params: refParams,
     answer: { type: 'json', schema: volumeChangeResponseSchema },
@@ -225,10 +210,8 @@ export const VOLUME_ROUTES = {
   growVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/grow',
-    tag: 'volumes',
     summary: 'Make a volume larger',
     description: '`sizeMib` is the new size. A volume never shrinks.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'grow', anywhere: true },
     params: refParams,
     body: z.strictObject({ sizeMib: volumeSizeSchema }),
@@ -238,10 +221,8 @@ export const VOLUME_ROUTES = {
   setVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/settings',
-    tag: 'volumes',
     summary: 'Change the replicas or the scheduled snapshots of a volume',
     description: 'Only the named settings change. Null restores the default.',
-    changes: true,
     access: { action: 'write', resource: 'volume', verb: 'set', anywhere: true },
     params: refParams,
     body: protectionChangesSchema.refine((changes) => Object.keys(changes).length > 0, 'name at least one setting'),
@@ -256,7 +237,6 @@ export const VOLUME_ROUTES = {
     description:
       'Answers once the request is durable. The VM is gone when its host has removed it. Its volumes are deleted too, except ' +
       'those marked to be kept. With `keepVolumes` all of them stay, as volumes without a VM.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'delete' },
     params: z.strictObject({ name: vmNameSchema }),
     query: vmDeleteQuerySchema,
@@ -271,7 +251,6 @@ export const VOLUME_ROUTES = {
     description:
       'For a VM whose data is lost, or is on a host that will not come back. Replaces all volumes, or only those in ' +
       '`volumes`. The old ones stay where they are, as volumes without a VM. Refused while the VM runs or may be running.',
-    changes: true,
     access: { action: 'write', resource: 'vm', verb: 'wipe' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
@@ -279,4 +258,4 @@ export const VOLUME_ROUTES = {
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
-} as const;
+});
