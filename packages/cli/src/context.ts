@@ -1,11 +1,13 @@
 /** What every command works with: the client, the deadlines, the output. */
+import type { RouteResult } from '@n3x/core/api/routes';
 import { parseDuration } from './arguments/duration.ts';
 import type { PathBase } from './arguments/flake-reference.ts';
 import { DEFAULT_PROJECT, readProject } from './arguments/project-name.ts';
 import { UsageError } from './arguments/usage-error.ts';
-import { ApiClient } from './client/api-client.ts';
+import { ApiClient, type CallOptions } from './client/api-client.ts';
 import { Deadline } from './client/deadline.ts';
 import type { Dialer } from './client/dialer.ts';
+import type { ClientOperation } from './client/operations.ts';
 import { dialerOf } from './contexts/addresses.ts';
 import type { Remote, SavedContext } from './contexts/schema.ts';
 import { chooseTarget, type Target } from './contexts/target.ts';
@@ -113,6 +115,11 @@ export class Context {
     }
     this.#client = target.type === 'local' ? this.#open(target.sockets, target.key) : this.clientFor(target.remote);
     return this.#client;
+  }
+
+  /** Calls an operation as {@link ApiClient.call} does. The default deadline is that of a request. */
+  call<Id extends ClientOperation>(operation: Id, options: Partial<CallOptions<Id>> = {}): Promise<RouteResult<Id>> {
+    return this.client.call(operation, { deadline: this.requestDeadline(), ...options });
   }
 
   /** A client for any remote cluster. It ends with the command. */

@@ -10,12 +10,7 @@ async function annotate(
 ): Promise<void> {
   context.refuseStale();
   const set = parseAnnotations(texts);
-  const answer = await context.client.call(operation, {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: {},
-    body: { set },
-  });
+  const answer = await context.call(operation, { params: { name }, body: { set } });
   const { changed, index } = answer;
   const line = `${noun} ${name}: ${changed ? 'annotated' : 'unchanged'}\n`;
   await context.show({ name, changed, index }, { names: [name], text: () => line });

@@ -59,7 +59,7 @@ export async function events(context: Context, _args: readonly string[], given: 
   };
   // The index of an answer is needed to follow, also when none of the past is wanted.
   const query = { ...context.consistency, limit: Math.max(1, count), ...filter };
-  const list = await context.client.call('listEvents', { deadline: context.requestDeadline(), query });
+  const list = await context.call('listEvents', { query });
   const items = count === 0 ? [] : list.items.filter(({ atMs }) => sinceMs === undefined || atMs >= sinceMs);
   const answer = { ...list, items };
   if (options.follow !== true) {
@@ -97,7 +97,7 @@ async function follow(context: Context, options: EventsOptions, list: RouteResul
       if (signal.aborted) break;
       context.note('n3xctl: some events are missing here');
       const query = { consistency: 'stale' as const, limit: 1 };
-      from = (await context.client.call('listEvents', { deadline: context.requestDeadline(), query })).index;
+      from = (await context.call('listEvents', { query })).index;
     }
   } finally {
     limit?.stop();

@@ -13,7 +13,7 @@ export async function version(context: Context): Promise<void> {
   let server: string | null = null;
   let why = '';
   try {
-    server = (await context.client.call('getVersion', { deadline: context.requestDeadline() })).version;
+    server = (await context.call('getVersion')).version;
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
     why = error.message;

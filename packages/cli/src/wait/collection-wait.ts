@@ -49,10 +49,7 @@ export async function waitForCollection(
   const read = { deadline, signal: context.terminal.interrupted, query: { consistency: 'linearizable' } } as const;
   let standing = `collection ${plan.collection}`;
   const look = async (): Promise<true | undefined> => {
-    const [vms, sets] = await Promise.all([
-      context.client.call('listVms', read),
-      context.client.call('listSets', read),
-    ]);
+    const [vms, sets] = await Promise.all([context.call('listVms', read), context.call('listSets', read)]);
     const byName = new Map([...vms.items, ...sets.items].map((one) => [`${one.kind} ${one.name}`, one]));
     const waiting = wanted.flatMap((planned) => {
       const what = `${planned.kind} ${planned.name}`;

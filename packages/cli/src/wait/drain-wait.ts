@@ -21,12 +21,7 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
   const names = new Set<string>();
   let stuckSince: number | undefined;
   const look = async (): Promise<DrainView | undefined> => {
-    const view = await context.client.call('getDrain', {
-      deadline,
-      signal: context.terminal.interrupted,
-      params: { name },
-      query: {},
-    });
+    const view = await context.call('getDrain', { deadline, signal: context.terminal.interrupted, params: { name } });
     last = view;
     firstIndex ??= view.index;
     for (const vm of view.vms) names.add(vm.name);

@@ -28,7 +28,7 @@ async function ask(
   const signal = context.terminal.interrupted;
   if (whole.passed || signal.aborted) return undefined;
   try {
-    return await context.client.call('getHostProgress', { deadline, signal, params: { name }, query });
+    return await context.call('getHostProgress', { deadline, signal, params: { name }, query });
   } catch (error) {
     if (isPassing(error)) return deadline === whole ? undefined : { state: 'working', message: error.message };
     if (!isUnknownRoute(error)) throw error;
@@ -47,7 +47,7 @@ export async function waitForHosts(
   names?: readonly string[],
 ): Promise<void> {
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
-  const all = async () => (await context.client.call('listHosts', { deadline })).items.map(({ name }) => name);
+  const all = async () => (await context.call('listHosts', { deadline })).items.map(({ name }) => name);
   const open = new Map<string, HostProgress>(
     (names ?? (await all())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
   );

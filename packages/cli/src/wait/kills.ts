@@ -15,7 +15,7 @@ export async function tellKills(context: Context, names: ReadonlySet<string>, in
   const [name, ...others] = names;
   if (name === undefined || context.structured) return;
   try {
-    const { items } = await context.client.call('listEvents', {
+    const { items } = await context.call('listEvents', {
       deadline: new Deadline(EVENTS_MS),
       query: { kind: 'vm', limit: EVENTS_MAX, ...(others.length === 0 ? { name } : {}) },
     });

@@ -24,12 +24,7 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last = before;
   const look = async (): Promise<VmView | undefined> => {
-    const vm = await context.client.call('getVm', {
-      deadline,
-      signal: context.terminal.interrupted,
-      params: { name },
-      query: {},
-    });
+    const vm = await context.call('getVm', { deadline, signal: context.terminal.interrupted, params: { name } });
     last = vm;
     if (vm.uid !== before.uid || vm.deleting) {
       throw new CommandFailure(ERROR_CODES.conflict, `vm ${name} was deleted by someone else`);

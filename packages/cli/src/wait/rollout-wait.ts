@@ -53,12 +53,7 @@ export async function followRollout(
       index: _index,
       stale: _stale,
       ...now
-    } = await context.client.call('getRollout', {
-      deadline: context.requestDeadline(),
-      signal: context.terminal.interrupted,
-      params: { name },
-      query: {},
-    });
+    } = await context.call('getRollout', { signal: context.terminal.interrupted, params: { name } });
     const before = last;
     last = now;
     if (before !== undefined && before.createdIndex !== now.createdIndex) {

@@ -31,7 +31,7 @@ export async function waitForSet(context: Context, wanted: SetView, deadline: De
   const { name } = wanted;
   let last = wanted;
   const look = async (): Promise<SetView | undefined> => {
-    last = await context.client.call('getSet', {
+    last = await context.call('getSet', {
       deadline,
       signal: context.terminal.interrupted,
       params: { name },
@@ -61,7 +61,7 @@ export async function waitForSetGone(context: Context, set: SetView, index: numb
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const look = async (): Promise<true | undefined> => {
     try {
-      const { members } = await context.client.call('getSet', {
+      const { members } = await context.call('getSet', {
         deadline,
         signal: context.terminal.interrupted,
         params: { name },

@@ -15,7 +15,7 @@ export function waitForSnapshot(context: Context, asked: SnapshotView, deadline:
   const standing = () => ({ what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` });
   return follow(context, deadline, standing, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: id }, query: {} };
-    const snapshot = await context.client.call('getSnapshot', request);
+    const snapshot = await context.call('getSnapshot', request);
     if (snapshot.failure === null) return snapshot.state === 'pending' ? undefined : snapshot;
     const message = `${snapshotTitle(snapshot)} failed: ${printable(snapshot.failure)}`;
     throw new CommandFailure(ERROR_CODES.driver, message, { details: { id } });
@@ -35,7 +35,7 @@ export function waitForImage(
   const standing = () => ({ what: `volume ${uid} to be ${DONE[work]}`, show });
   return follow(context, deadline, standing, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
-    const volume = await context.client.call('getVolume', request);
+    const volume = await context.call('getVolume', request);
     const open = volume[work];
     if (open === undefined) return volume;
     const problem = open.problem ?? (volume.reachable ? null : `host ${volume.host} is unreachable`);

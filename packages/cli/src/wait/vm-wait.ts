@@ -132,7 +132,7 @@ class VmFollower {
     const { name } = this.#wait.vm;
     let verdict: Verdict;
     try {
-      const vm = await this.#context.client.call('getVm', {
+      const vm = await this.#context.call('getVm', {
         deadline: deadline.passed ? new Deadline(1) : deadline,
         signal: this.#context.terminal.interrupted,
         params: { name },
@@ -180,7 +180,7 @@ class VmFollower {
     const asked = this.#baseline.revision?.generation;
     if (asked === undefined || this.#last.revision?.restores === undefined) return undefined;
     try {
-      const { items } = await this.#context.client.call('getVmHistory', {
+      const { items } = await this.#context.call('getVmHistory', {
         deadline: new Deadline(LOG_MS),
         params: { name: this.#wait.vm.name },
         query: {},

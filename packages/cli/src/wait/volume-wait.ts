@@ -15,12 +15,7 @@ export async function waitForVolume(context: Context, volume: VolumeView, deadli
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last = volume;
   const look = async (): Promise<VolumeView | undefined> => {
-    last = await context.client.call('getVolume', {
-      deadline,
-      signal: context.terminal.interrupted,
-      params: { ref: uid },
-      query: {},
-    });
+    last = await context.call('getVolume', { deadline, signal: context.terminal.interrupted, params: { ref: uid } });
     progress.update(`volume ${uid}: ${copiedText(last)}`);
     if (last.move?.to === to) return undefined;
     if (last.host === to) return last;

@@ -31,7 +31,7 @@ function remarks({ host, gaps, problems, unreached }: AuditVerdict): string[] {
 export async function verify(context: Context): Promise<void> {
   // A pinned call gets all the time in one attempt, which a large log needs.
   const limits = { deadline: context.deadline(WAIT_TIMEOUT_MS), pinned: true, signal: context.terminal.interrupted };
-  const given = await context.client.call('verifyAudit', limits);
+  const given = await context.call('verifyAudit', limits);
   const answer = parseHarmless<typeof given>(JSON.stringify(given));
   const { hosts } = answer;
   const failed = hosts.filter(({ problems }) => problems.length > 0).map(({ host }) => host);

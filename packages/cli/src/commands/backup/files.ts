@@ -174,7 +174,7 @@ export async function importVm(context: Context, [file = '']: readonly string[],
   const { client, terminal } = context;
   const params = { name: vmNameIn(context.project, flags.as ?? nameInProject(manifest.name)) };
   const body = { manifest, host: flags.to, pool: flags.pool, start: flags.start };
-  const { job: started, notes } = await client.call('importVm', { deadline: context.requestDeadline(), params, body });
+  const { job: started, notes } = await context.call('importVm', { params, body });
   context.warn(notes);
   const signal = terminal.interrupted;
   const progress = startProgress(terminal.stderr, context.hidesProgress);

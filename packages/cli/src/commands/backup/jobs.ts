@@ -33,10 +33,7 @@ export async function waitForJob(context: Context, first: JobView): Promise<JobV
     const job = await poll(context, {
       deadline: context.deadline(JOB_MS),
       look: async () => {
-        const now = await context.client.call('getBackupJob', {
-          deadline: context.requestDeadline(),
-          params: { name },
-        });
+        const now = await context.call('getBackupJob', { params: { name } });
         progress.update(`${jobSubject(now)}: ${progressText(now)}`);
         return now.endedAtMs === undefined ? undefined : now;
       },
@@ -57,7 +54,7 @@ export async function list(
   flags: { readonly allProjects?: true },
 ): Promise<void> {
   const query = projectQuery(context, flags);
-  const answer = await context.client.call('listBackupJobs', { deadline: context.requestDeadline(), query });
+  const answer = await context.call('listBackupJobs', { query });
   await showList(context, answer, { name: ({ name }) => name, table: jobTable });
 }
 
@@ -66,8 +63,8 @@ export async function cancel(context: Context, [given = '']: readonly string[], 
   context.refuseStale();
   const name = vmNameIn(context.project, given);
   const request = { deadline: context.requestDeadline(), params: { name } };
-  const job = wait ? await context.client.call('getBackupJob', request) : undefined;
-  const answer = await context.client.call('cancelBackupJob', request);
+  const job = wait ? await context.call('getBackupJob', request) : undefined;
+  const answer = await context.call('cancelBackupJob', request);
   if (job !== undefined) await waitForHosts(context, { kind: 'backup', object: name }, [job.host]);
   const text = () => `job ${name}: ${answer.changed ? 'cancelled' : 'had ended already'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });

@@ -20,7 +20,7 @@ export async function addTarget(
   flags: TargetFlags,
 ): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('addBackupTarget', {
+  const answer = await context.call('addBackupTarget', {
     ...patiently(context),
     params: { name },
     body: { repository, ...flags },
@@ -38,20 +38,14 @@ export async function addTarget(
 
 /** `backup target list`. */
 export async function listTargets(context: Context): Promise<void> {
-  const answer = await context.client.call('listBackupTargets', {
-    deadline: context.requestDeadline(),
-    query: context.consistency,
-  });
+  const answer = await context.call('listBackupTargets', { query: context.consistency });
   await showList(context, answer, { name: ({ name }) => name, table: targetTable });
 }
 
 /** `backup target delete NAME`. */
 export async function removeTarget(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('removeBackupTarget', {
-    deadline: context.requestDeadline(),
-    params: { name },
-  });
+  const answer = await context.call('removeBackupTarget', { params: { name } });
   await context.show(
     { name, ...answer },
     { names: [name], text: () => `backup target ${name}: removed; its repository stays\n` },
@@ -87,11 +81,7 @@ export async function addSchedule(
   const { target, quiesce, timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC' } = flags;
   const select = parseLabels('--select', flags.select?.flatMap((pairs) => pairs.split(',')) ?? []);
   const body = { target, select, at: readTimes(flags.at), timeZone, keep: keep.retention, quiesce };
-  const answer = await context.client.call('addBackupSchedule', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('addBackupSchedule', { params: { name }, body });
   const { vms, nextAtMs } = answer.schedule;
   const text = () =>
     `backup schedule ${name}: ${answer.changed ? 'added' : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
@@ -107,7 +97,7 @@ export async function listSchedules(
   flags: { readonly allProjects?: true },
 ): Promise<void> {
   const query = projectQuery(context, flags);
-  const answer = await context.client.call('listBackupSchedules', { deadline: context.requestDeadline(), query });
+  const answer = await context.call('listBackupSchedules', { query });
   await showList(context, answer, { name: ({ name }) => name, table: scheduleTable });
 }
 
@@ -115,10 +105,7 @@ export async function listSchedules(
 export async function removeSchedule(context: Context, [given = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);
-  const answer = await context.client.call('removeBackupSchedule', {
-    deadline: context.requestDeadline(),
-    params: { name },
-  });
+  const answer = await context.call('removeBackupSchedule', { params: { name } });
   await context.show(
     { name, ...answer },
     { names: [name], text: () => `backup schedule ${name}: removed; its backups stay\n` },

@@ -38,9 +38,7 @@ function chosen(context: Context, [backup = '']: readonly string[], { target }: 
 /** `backup create VM`. */
 export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
-  return run(context, flags, () =>
-    context.client.call('createBackup', { deadline: context.requestDeadline(), params: { name }, body }),
-  );
+  return run(context, flags, () => context.call('createBackup', { params: { name }, body }));
 }
 
 /** `backup list [VM]`. It shows what it has found, and fails if a target could not be read. */
@@ -49,7 +47,7 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
     ...(vm === undefined ? projectQuery(context, flags) : { ...context.consistency, vm }),
     target: flags.target,
   };
-  const answer = await context.client.call('listBackups', { ...patiently(context), query });
+  const answer = await context.call('listBackups', { ...patiently(context), query });
   await showList(context, answer, { name: ({ id }) => id.slice(0, 8), table: backupTable });
   if (answer.problems.length > 0)
     throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
@@ -61,13 +59,13 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
 export function restore(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
   const body = { ...chosen(context, args, flags), as, host: flags.to, pool: flags.pool, start: flags.start };
-  return run(context, flags, () => context.client.call('restoreBackup', { ...patiently(context), body }));
+  return run(context, flags, () => context.call('restoreBackup', { ...patiently(context), body }));
 }
 
 /** `backup test BACKUP`. */
 export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const body = { ...chosen(context, args, flags), host: flags.to, pool: flags.pool };
-  return run(context, flags, () => context.client.call('testBackup', { ...patiently(context), body }));
+  return run(context, flags, () => context.call('testBackup', { ...patiently(context), body }));
 }
 
 /** `backup verify [BACKUP]`. */
@@ -93,6 +91,6 @@ export async function remove(context: Context, args: readonly string[], flags: F
   // Scripts of earlier releases have no --yes here.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
   return run(context, flags, () =>
-    context.client.call('deleteBackup', { ...patiently(context), body: chosen(context, args, flags) }),
+    context.call('deleteBackup', { ...patiently(context), body: chosen(context, args, flags) }),
   );
 }

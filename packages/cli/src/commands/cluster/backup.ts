@@ -111,8 +111,7 @@ export async function receive(
 }
 
 /** `cluster backup FILE`. The file is there whole or not at all; a `-` writes to standard output. */
-export async function backup(context: Context, args: readonly string[]): Promise<void> {
-  const [name = ''] = args;
+export async function backup(context: Context, [name = '']: readonly string[]): Promise<void> {
   if (name === '-') {
     const { stdout } = context.terminal;
     await receive(context, 'standard output', async (bytes) => {
@@ -147,8 +146,7 @@ export async function backup(context: Context, args: readonly string[]): Promise
 }
 
 /** `cluster verify-backup FILE`. Needs no n3xd. A `-` reads from standard input. */
-export async function verifyBackup(context: Context, args: readonly string[]): Promise<void> {
-  const [name = ''] = args;
+export async function verifyBackup(context: Context, [name = '']: readonly string[]): Promise<void> {
   const reader = new BackupReader({ name });
   let bytes = 0;
   try {

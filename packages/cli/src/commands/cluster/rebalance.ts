@@ -17,8 +17,7 @@ export async function rebalance(
   const isDry = options.dryRun === true;
   if (!isDry) context.refuseStale();
   const max = options.max === undefined ? undefined : parseWholeNumber('--max', options.max, 1, PLAN_MAX);
-  const plan = await context.client.call('planRebalance', {
-    deadline: context.requestDeadline(),
+  const plan = await context.call('planRebalance', {
     query: { ...context.consistency, ...(max === undefined ? {} : { max: String(max) }) },
   });
   const names = plan.moves.map(({ name }) => name);
@@ -26,13 +25,10 @@ export async function rebalance(
     return await context.show({ plan }, { names, text: () => planText(plan), mark: plan });
   }
   const moves = plan.moves.map(({ name, uid, epoch, targetId }) => ({ name, uid, epoch, targetId }));
-  const answer = await context.client.call('rebalanceCluster', {
-    deadline: context.requestDeadline(),
-    body: { moves },
-  });
+  const answer = await context.call('rebalanceCluster', { body: { moves } });
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   for (const { name, epoch } of options.wait ? moves : []) {
-    const vm = await context.client.call('getVm', { deadline, params: { name }, query: {} });
+    const vm = await context.call('getVm', { deadline, params: { name } });
     // A VM that was left out has no move. Another one may have reached its new host already.
     if (vm.assignment === null || (vm.assignment.epoch === epoch && vm.moving === undefined)) continue;
     await waitForMove(context, { ...vm, assignment: { ...vm.assignment, epoch } }, deadline);

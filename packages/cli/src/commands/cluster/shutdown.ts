@@ -32,8 +32,7 @@ export async function shutdown(
   context.refuseStale();
   // A power failure may have taken the quorum already.
   const query = { consistency: 'stale' } as const;
-  const deadline = context.requestDeadline();
-  const { cluster, hosts, local } = await context.client.call('getCluster', { deadline, query });
+  const { cluster, hosts, local } = await context.call('getCluster', { query });
   const ready = await check(context, hosts);
   const names = ready.map(({ host }) => host.name);
   const unreachable = hosts.map(({ name }) => name).filter((name) => !names.includes(name));
@@ -66,7 +65,7 @@ async function check(context: Context, hosts: readonly HostView[]): Promise<Read
     const { name, reachable, trouble } = host;
     if (!reachable && trouble === undefined) return [];
     try {
-      const { bootId, problem } = await context.client.call('getHostPower', { deadline, params: { name } });
+      const { bootId, problem } = await context.call('getHostPower', { deadline, params: { name } });
       if (problem === null) return [{ host, bootId }];
       throw new CommandFailure(ERROR_CODES.refused, `nothing was changed: host ${name} ${printable(problem)}`);
     } catch (error) {
@@ -82,7 +81,7 @@ async function powerOff(context: Context, { host: { name }, bootId }: Ready): Pr
   // Each order has its own time, so that a short --timeout cannot end the shutdown halfway.
   const request = { deadline: new Deadline(REQUEST_TIMEOUT_MS), params: { name }, body: { bootId }, pinned: true };
   try {
-    await context.client.call('powerOffHost', request);
+    await context.call('powerOffHost', request);
     return [];
   } catch (error) {
     return [`${name} (${printable(describeError(error))})`];
@@ -93,7 +92,7 @@ async function waitForSilence(context: Context): Promise<void> {
   const standing = () => ({ what: 'the guests to shut down', show: 'n3xctl vm list --stale' });
   await follow(context, context.deadline(WAIT_TIMEOUT_MS), standing, async () => {
     try {
-      await context.client.call('getLocal', { deadline: new Deadline(SILENCE_MS) });
+      await context.call('getLocal', { deadline: new Deadline(SILENCE_MS) });
       return undefined;
     } catch (error) {
       if (error instanceof ConnectionError) return true;

@@ -21,7 +21,7 @@ export async function updateSources(
     const ref = options[role];
     if (ref !== undefined) body[role] = parseWholeFlake(`--${role}`, ref, context.pathBase);
   }
-  const answer = await context.client.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
+  const answer = await context.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
   const text = (): string => {
     const lines = SOURCE_ROLES.flatMap((role) => {
       const [before, now] = [answer.before[role], answer.sources[role]];

@@ -25,8 +25,7 @@ export async function init(
   options: { readonly name: string },
 ): Promise<void> {
   context.refuseStale();
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('initCluster', { deadline, body: { name: options.name }, pinned: true });
+  const answer = await context.call('initCluster', { body: { name: options.name }, pinned: true });
   await showMembership(context, 'created', answer);
 }
 
@@ -58,9 +57,8 @@ export async function join(
 ): Promise<void> {
   context.refuseStale();
   const token = await readJoinToken(context, args[0] ?? '');
-  const deadline = context.requestDeadline();
   const body = options.abandon === true ? { token, abandon: true } : { token };
-  const answer = await context.client.call('joinCluster', { deadline, body, pinned: true });
+  const answer = await context.call('joinCluster', { body, pinned: true });
   await showMembership(context, 'joined', answer);
 }
 
@@ -83,7 +81,7 @@ const LOCAL_MS = 2_000;
 /** Throws the error. If the quorum is missing, its hint says what the VMs of the answering host do. */
 async function explainNoQuorum(context: Context, error: unknown): Promise<never> {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum) throw error;
-  const asked = context.client.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
+  const asked = context.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
   // Without an answer, the first error says enough.
   const meanwhile = await asked.then(withoutQuorumText, () => undefined);
   if (meanwhile === undefined) throw error;
@@ -110,7 +108,7 @@ export async function status(context: Context): Promise<void> {
 export async function set(context: Context, args: readonly string[]): Promise<void> {
   context.refuseStale();
   const body = parseClusterSettings(args);
-  const answer = await context.client.call('setCluster', { deadline: context.requestDeadline(), body });
+  const answer = await context.call('setCluster', { body });
   await context.show(answer, { names: [], text: () => `cluster: ${answer.changed ? 'set' : 'unchanged'}\n` });
 }
 
@@ -131,10 +129,8 @@ export async function leave(
       'n3xctl cluster leave HOST, or choose an n3xd with --socket',
     );
   }
-  const awaited =
-    wait && (host ?? (await context.client.call('getLocal', { deadline: context.requestDeadline() })).name);
-  const answer = await context.client.call('leaveCluster', {
-    deadline: context.requestDeadline(),
+  const awaited = wait && (host ?? (await context.call('getLocal')).name);
+  const answer = await context.call('leaveCluster', {
     body: host === undefined ? {} : { host },
     pinned: host === undefined,
   });

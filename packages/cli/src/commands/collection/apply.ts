@@ -31,7 +31,7 @@ async function makePlan(context: Context, options: DiffOptions) {
     params: { name: files.collection },
     body: { objects: files.objects, prune: options.prune === true, take: options.take === true },
   };
-  const plan = await context.client.call('planCollection', { ...request, deadline: context.requestDeadline() });
+  const plan = await context.call('planCollection', request);
   const [foreign, ...more] = plan.objects.filter(({ action, notes }) => action === 'none' && notes.length > 0);
   if (foreign !== undefined) {
     const which = more.length === 0 ? 'is' : `and ${more.length} more are`;
@@ -99,9 +99,8 @@ export async function apply(context: Context, _args: readonly string[], options:
     throw new N3xError(ERROR_CODES.conflict, message);
   }
   if (options.yes !== true && options.plan === undefined) await confirm(context, plan, files);
-  const deadline = context.requestDeadline();
   const body = { ...request.body, plan: plan.id };
-  const answer = await context.client.call('applyCollection', { ...request, body, deadline });
+  const answer = await context.call('applyCollection', { ...request, body });
   await context.show({ plan, ...answer }, { names: differing(plan), text: () => `${planSummary(plan, true)}\n` });
   if (options.wait === true) {
     await waitForCollection(context, plan, answer.index, new Deadline(context.timeoutMs ?? WAIT_TIMEOUT_MS));

@@ -44,11 +44,7 @@ export async function exportObjects(
   const only = options.collection === undefined ? undefined : collectionFlag(context, options.collection);
   // A collection can reach into other projects. A file with only a part of it would prune the rest.
   const project = only === undefined ? context.chosenProject : undefined;
-  const read = (project?: string) =>
-    context.client.call('exportObjects', {
-      deadline: context.requestDeadline(),
-      query: { ...context.consistency, project },
-    });
+  const read = (project?: string) => context.call('exportObjects', { query: { ...context.consistency, project } });
   const answer = await read(project);
   const known = [...new Set(answer.items.flatMap(({ collection }) => collection ?? []))];
   if (only !== undefined && !known.includes(only)) {

@@ -7,7 +7,7 @@ import { renderFields } from '../../output/table.ts';
 
 /** `whoami`. */
 export async function whoami(context: Context): Promise<void> {
-  const me = await context.client.call('whoami', { deadline: context.requestDeadline() });
+  const me = await context.call('whoami');
   const { key, cluster } = me;
   const fields = renderFields([
     ['Principal', me.principal],
@@ -24,7 +24,7 @@ export async function whoami(context: Context): Promise<void> {
 
 /** `context ca`. The output is PEM, whatever `-o` says. */
 export async function ca(context: Context): Promise<void> {
-  const { endpoints } = (await context.client.call('whoami', { deadline: context.requestDeadline() })).cluster;
+  const { endpoints } = (await context.call('whoami')).cluster;
   const certificates = endpoints.map((one) => one.certificates.trim()).filter(Boolean);
   if (certificates.length > 0) return context.write(`${certificates.join('\n')}\n`);
   const why =

@@ -25,7 +25,7 @@ function limits({ timeoutMs, terminal }: Context) {
 
 async function examineHost(context: Context, name: string, isOneOfMany: boolean): Promise<Examination> {
   try {
-    return await context.client.call('examineHost', { ...limits(context), params: { name } });
+    return await context.call('examineHost', { ...limits(context), params: { name } });
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
     if (isUnknownRoute(error)) {
@@ -66,9 +66,9 @@ async function examine(context: Context, host: string | undefined, flags: Flags)
     if (flags.all === true) context.warn(['n3xd does not answer, so only this host was checked']);
     return [withSilence(found, daemon)];
   }
-  if (token !== undefined) return [await context.client.call('examineJoin', { ...limits(context), body: { token } })];
+  if (token !== undefined) return [await context.call('examineJoin', { ...limits(context), body: { token } })];
   if (flags.all !== true || daemon.appliedIndex === 0) return [await examineHost(context, host ?? daemon.name, false)];
-  const { items } = await context.client.call('listHosts', { ...limits(context), query: { consistency: 'stale' } });
+  const { items } = await context.call('listHosts', { ...limits(context), query: { consistency: 'stale' } });
   return await eachHost(
     items.map(({ name }) => name),
     (name) => examineHost(context, name, true),

@@ -37,7 +37,7 @@ export async function reachDaemon(context: Context, named: string | undefined): 
   const sockets = context.localSockets;
   try {
     const deadline = sockets === undefined ? context.requestDeadline() : context.deadline(ALIVE_MS);
-    return await context.client.call('getLocal', { deadline, signal: context.terminal.interrupted });
+    return await context.call('getLocal', { deadline, signal: context.terminal.interrupted });
   } catch (error) {
     const isSilent = error instanceof ConnectionError || (error instanceof N3xError && error.code === 'N3X_TIMEOUT');
     if (!isSilent || sockets === undefined) throw error;

@@ -98,7 +98,7 @@ export class GuestPorts {
 
   /** Checks that the guest runs. A guest can end without a word to ssh, so a new boot always gets a new login. */
   async #prepare(): Promise<void> {
-    const vm = await this.#context.client.call('getVm', {
+    const vm = await this.#context.call('getVm', {
       deadline: new Deadline(OPEN_MS),
       signal: this.#closed.signal,
       params: { name: this.#name },

@@ -173,6 +173,6 @@ export async function portForward(
 async function throwIfForbidden(context: Context, name: string): Promise<void> {
   if (!context.client.hasKey) return;
   const query = { action: 'vm.tunnel', name };
-  const { allowed, message } = await context.client.call('can', { deadline: context.requestDeadline(), query });
+  const { allowed, message } = await context.call('can', { query });
   if (!allowed) throw new N3xError(ERROR_CODES.forbidden, message);
 }

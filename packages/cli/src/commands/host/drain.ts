@@ -35,8 +35,7 @@ async function empty(context: Context, name: string, mode: DrainMode, options: D
   const deadlineSeconds = deadlineOf(options.deadline);
   const parallel =
     options.parallel === undefined ? undefined : parseWholeNumber('--parallel', options.parallel, 1, PARALLEL_MAX);
-  const answer = await context.client.call('drainHost', {
-    deadline: context.requestDeadline(),
+  const answer = await context.call('drainHost', {
     params: { name },
     body: {
       mode,
@@ -46,11 +45,7 @@ async function empty(context: Context, name: string, mode: DrainMode, options: D
     },
   });
   if (options.wait === false) {
-    const view = await context.client.call('getDrain', {
-      deadline: context.requestDeadline(),
-      params: { name },
-      query: {},
-    });
+    const view = await context.call('getDrain', { params: { name } });
     const done = answer.changed ? (mode === 'drain' ? 'drain begun' : 'evacuation begun') : 'unchanged';
     const text = () => `host ${name}: ${done} (${drainLine(view)})\n${drainTable(view, context.paint)}`;
     return await context.show({ ...view, changed: answer.changed }, { names: [name], text });
@@ -74,10 +69,9 @@ export function evacuate(context: Context, args: readonly string[], options: Dra
 }
 
 /** `host undrain NAME`. */
-export async function undrain(context: Context, args: readonly string[]): Promise<void> {
+export async function undrain(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
-  const answer = await context.client.call('undrainHost', { deadline: context.requestDeadline(), params: { name } });
+  const answer = await context.call('undrainHost', { params: { name } });
   const text = () => `host ${name}: ${answer.changed ? 'undrained' : 'unchanged'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });
 }

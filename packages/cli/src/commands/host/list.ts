@@ -8,11 +8,7 @@ import { readingVerbs } from '../listing.ts';
 /** The VMs that are left on a host which is drained, each with where it goes or why it stays. */
 async function drained(context: Context, { name, drain, vms }: HostView): Promise<string> {
   if (drain === undefined || vms === 0) return '';
-  const view = await context.client.call('getDrain', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: {},
-  });
+  const view = await context.call('getDrain', { params: { name } });
   return view.vms.length === 0 ? '' : `\n${drainTable(view, context.paint)}`;
 }
 

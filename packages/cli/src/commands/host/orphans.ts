@@ -90,21 +90,20 @@ function leftTable(hosts: readonly HostOrphans[]): string {
 async function look(context: Context, host: string): Promise<HostOrphans> {
   const deadline = context.deadline(LOOK_TIMEOUT_MS);
   const params = { name: host };
-  const orphans = await context.client.call('listOrphans', { deadline, params });
-  const unmanaged = await context.client.call('listFound', { deadline, params });
+  const orphans = await context.call('listOrphans', { deadline, params });
+  const unmanaged = await context.call('listFound', { deadline, params });
   return { host, orphans: orphans.items, unmanaged: unmanaged.items, left: orphans.left ?? [] };
 }
 
 /** `host orphans [NAME]`: of one host, or of all that are reachable. */
-export async function orphans(context: Context, args: readonly string[]): Promise<void> {
+export async function orphans(context: Context, [name]: readonly string[]): Promise<void> {
   context.refuseStale();
-  const [name] = args;
   const hosts: HostOrphans[] = [];
   if (name !== undefined) {
     hosts.push(await look(context, name));
   } else {
     const query = context.consistency;
-    const all = await context.client.call('listHosts', { deadline: context.requestDeadline(), query });
+    const all = await context.call('listHosts', { query });
     for (const host of all.items) {
       if (host.reachable) hosts.push(await look(context, host.name));
       else context.note(`host ${host.name} is unreachable and was not searched`);
@@ -129,7 +128,7 @@ async function cleanLeft(
   const list = what.map((one) => `${printable(one)}\n`).join('');
   if (dryRun === true) return context.show({ host: name, wouldClean: what }, { names: [...what], text: () => list });
   await agree(context, `${list}These are deleted with their data.`, name, yes === true);
-  const answer = await context.client.call('cleanOrphans', {
+  const answer = await context.call('cleanOrphans', {
     ...{ deadline: context.deadline(CLEAN_TIMEOUT_MS), params: { name }, body: { all: false, left: [...what] } },
   });
   for (const { orphan, message } of answer.failed) context.note(`${orphan.what}: not deleted: ${message}`);
@@ -143,7 +142,7 @@ export async function clean(context: Context, args: readonly string[], options: 
   const [name = '', ...what] = args;
   if (what.length > 0) return cleanLeft(context, name, what, options);
   const all = options.force === true;
-  const found = await context.client.call('listOrphans', {
+  const found = await context.call('listOrphans', {
     deadline: context.deadline(LOOK_TIMEOUT_MS),
     params: { name },
   });
@@ -157,7 +156,7 @@ export async function clean(context: Context, args: readonly string[], options: 
     return context.show({ host: name, wouldClean: goes }, { names: goes.map(({ what }) => what), text });
   }
   await agree(context, `${table(goes)}These are deleted with their contents.`, name, options.yes === true);
-  const answer = await context.client.call('cleanOrphans', {
+  const answer = await context.call('cleanOrphans', {
     deadline: context.deadline(CLEAN_TIMEOUT_MS),
     params: { name },
     body: { all },

@@ -37,9 +37,7 @@ export async function reboot(context: Context, args: readonly string[], options:
   if (obstacle !== null && !force) {
     throw new CommandFailure(ERROR_CODES.refused, `${obstacle}; try again later, or add --force`);
   }
-  const isHere =
-    context.localSockets !== undefined &&
-    (await client.call('getLocal', { deadline: context.requestDeadline() })).name === name;
+  const isHere = context.localSockets !== undefined && (await context.call('getLocal')).name === name;
   if (options.drain && isHere) {
     throw new UsageError(`this command would end with ${name}, and could not undrain it: run this on another host`);
   }
@@ -58,8 +56,8 @@ export async function reboot(context: Context, args: readonly string[], options:
 /** Empties the host. Returns whether it took VMs before, and so should take them again. */
 async function drain(context: Context, name: string): Promise<boolean> {
   const request = () => ({ deadline: context.requestDeadline(), params: { name } });
-  const { cordonedSinceMs } = await context.client.call('getHost', { ...request(), query: {} });
-  await context.client.call('drainHost', { ...request(), body: {} });
+  const { cordonedSinceMs } = await context.call('getHost', { ...request() });
+  await context.call('drainHost', { ...request(), body: {} });
   const wasOpen = cordonedSinceMs === undefined;
   if (wasOpen) context.tell(`if this command ends early, ${name} gets no VMs until "n3xctl host undrain ${name}"`);
   await waitForDrain(context, name, context.deadline(WAIT_TIMEOUT_MS));
@@ -68,7 +66,7 @@ async function drain(context: Context, name: string): Promise<boolean> {
 
 /** What happens to the VMs that should run on the host. */
 async function fatesOf(context: Context, name: string): Promise<string[]> {
-  const { items } = await context.client.call('listVms', { deadline: context.requestDeadline(), query });
+  const { items } = await context.call('listVms', { query });
   const vms = items.filter(({ hostName, power }) => hostName === name && power === 'running');
   // A mirror has every write, and a replica has not.
   const waits = ({ failover, volumes = [] }: (typeof vms)[number]) =>
@@ -91,9 +89,9 @@ async function waitForBoot(context: Context, name: string, formerBootId: string)
   const standing = () => ({ what: `host ${name} ${step}`, show: `n3xctl host show ${name}` });
   await follow(context, deadline, standing, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
-    const { reachable, shutdownIndex } = await context.client.call('getHost', { ...request, query: {} });
+    const { reachable, shutdownIndex } = await context.call('getHost', { ...request });
     if (!reachable) step = 'to come back';
     if (!reachable || shutdownIndex !== undefined) return undefined;
-    return (await context.client.call('getHostPower', request)).bootId === formerBootId ? undefined : true;
+    return (await context.call('getHostPower', request)).bootId === formerBootId ? undefined : true;
   });
 }

@@ -9,13 +9,12 @@ const WAIT_MS = 60_000;
 /** `host rekey NAME [--no-wait]`. */
 export async function rekey(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const params = { name };
-  const asked = await context.client.call('rekeyHost', { deadline: context.requestDeadline(), params });
+  const asked = await context.call('rekeyHost', { params });
   if (options.wait === false) {
     await context.show({ name, ...asked }, { names: [name], text: () => `host ${name}: asked to replace its keys\n` });
     return;
@@ -26,7 +25,7 @@ export async function rekey(
   const peerId = await poll(context, {
     deadline,
     look: async () => {
-      const host = await context.client.call('getHost', { deadline, params, query: {} });
+      const host = await context.call('getHost', { deadline, params });
       pins = host.facts?.api?.pins ?? [];
       why = host.reachable ? 'its journal has the reason' : 'it is unreachable';
       return host.peerId === asked.formerPeerId ? undefined : host.peerId;

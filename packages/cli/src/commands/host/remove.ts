@@ -14,22 +14,17 @@ const SHOWN_VMS = 8;
 /** `host delete NAME [--force] [--compromised] [--yes]`. */
 export async function remove(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly force?: true; readonly compromised?: true; readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   if (options.compromised === true) {
     await removeCompromised(context, name, options.yes === true);
     return options.wait ? await waitUntilGone(context, 'host', name) : undefined;
   }
   const force = options.force === true;
   if (options.yes !== true) await agree(context, await warning(context, name, force), name, false);
-  const answer = await context.client.call('removeHost', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: force ? { force: 'true' } : {},
-  });
+  const answer = await context.call('removeHost', { params: { name }, query: force ? { force: 'true' } : {} });
   if (options.wait) await waitUntilGone(context, 'host', name);
   const lost = answer.vms === 0 ? '' : `, and ${answer.vms} VM${answer.vms === 1 ? '' : 's'} lost with it`;
   const text = () => `host ${name}: removed${lost}\n${exposedLine(answer.exposedSecrets)}`;
@@ -39,14 +34,13 @@ export async function remove(
 /** What will be gone, from the cluster's own records. Refuses here already what the cluster would refuse. */
 async function warning(context: Context, name: string, force: boolean): Promise<string> {
   const query = { consistency: 'linearizable' } as const;
-  const deadline = context.requestDeadline();
-  const host = await context.client.call('getHost', { deadline, params: { name }, query });
+  const host = await context.call('getHost', { params: { name }, query });
   if (host.reachable && host.membership !== 'lost' && !force) {
     throw new CommandFailure(ERROR_CODES.refused, `host ${name} is up, and "host delete" is for lost hosts`, {
       hint: `n3xctl cluster leave ${name}, or --force to remove it anyway`,
     });
   }
-  const { items } = await context.client.call('listVms', { deadline: context.requestDeadline(), query });
+  const { items } = await context.call('listVms', { query });
   const vms = items.filter((vm) => vm.hostName === name).map((vm) => vm.name);
   const seen = host.reachable
     ? 'It is up'

@@ -12,7 +12,7 @@ export async function runAlone(
   options: { readonly yes?: true },
 ): Promise<void> {
   context.refuseStale();
-  const local = await context.client.call('getLocal', { deadline: context.requestDeadline(), pinned: true });
+  const local = await context.call('getLocal', { pinned: true });
   requireLoneHost(local);
   const { name } = local;
   const risk =
@@ -20,7 +20,7 @@ export async function runAlone(
   const warning = `This lets the VMs of host ${name} run without a quorum. ${risk} ${ENDS}`;
   await agree(context, warning, name, options.yes === true);
   const request = { deadline: context.requestDeadline(), body: { name }, pinned: true };
-  const answer = await context.client.call('runAlone', request);
+  const answer = await context.call('runAlone', request);
   const text = () => `host ${name}: ${answer.changed ? 'runs alone now' : 'runs alone already'}. ${ENDS}\n`;
   await context.show(answer, { names: [name], text });
 }

@@ -7,19 +7,17 @@ import type { Context } from '../../context.ts';
 /** `host set NAME [--role ROLE] [--zone ZONE] [--label KEY=VALUE|KEY-]...`. */
 export async function set(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly role?: HostRole; readonly zone?: string; readonly label?: readonly string[] },
 ): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const { role, zone } = options;
   const texts = [...(options.label ?? []), ...(zone === undefined ? [] : [zone === '' ? 'zone-' : `zone=${zone}`])];
   const labels = parseAnnotations(texts, '--label', 'label');
   if (role === undefined && texts.length === 0) {
     throw new UsageError('nothing to set: give --role, --zone or --label');
   }
-  const answer = await context.client.call('setHost', {
-    deadline: context.requestDeadline(),
+  const answer = await context.call('setHost', {
     params: { name },
     body: { ...(role === undefined ? {} : { role }), ...(texts.length === 0 ? {} : { labels }) },
   });
@@ -29,8 +27,7 @@ export async function set(
 
 async function setCordoned(context: Context, name: string, cordoned: boolean): Promise<void> {
   context.refuseStale();
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('setHost', { deadline, params: { name }, body: { cordoned } });
+  const answer = await context.call('setHost', { params: { name }, body: { cordoned } });
   const done = cordoned ? 'cordoned' : 'uncordoned';
   const text = () => `host ${name}: ${answer.changed ? done : 'unchanged'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });

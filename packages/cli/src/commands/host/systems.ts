@@ -30,7 +30,7 @@ function flakeOf(context: Context, { flake }: FlakeOption): { flake?: string } {
 export async function generations(context: Context, args: readonly string[]): Promise<void> {
   context.refuseStale();
   const params = { name: args[0] ?? '' };
-  const answer = await context.client.call('listGenerations', { deadline: context.requestDeadline(), params });
+  const answer = await context.call('listGenerations', { params });
   const names = answer.items.map(({ generation }) => String(generation));
   const isWide = context.options.output === 'wide';
   await context.show(answer, { names, text: () => generationTable(answer, context.paint, isWide) });
@@ -50,7 +50,7 @@ export async function diff(context: Context, args: readonly string[], options: F
     ...(to === undefined ? {} : { to: String(to) }),
   };
   const deadline = from === undefined ? context.deadline(BUILD_MS) : context.requestDeadline();
-  const answer = await context.client.call('compareSystems', { deadline, params: { name }, query });
+  const answer = await context.call('compareSystems', { deadline, params: { name }, query });
   await context.show(answer, { names: [...answer.units, ...answer.packages], text: () => differencesText(answer) });
 }
 
@@ -60,7 +60,7 @@ export type DriftRow = HostDrift | { readonly host: string; readonly problem: st
 async function look(context: Context, name: string, query: FlakeOption): Promise<DriftRow> {
   try {
     const deadline = context.deadline(EVALUATION_MS);
-    return await context.client.call('getHostDrift', { deadline, params: { name }, query });
+    return await context.call('getHostDrift', { deadline, params: { name }, query });
   } catch (error) {
     if (!(error instanceof N3xError) || error.code === 'N3X_NO_QUORUM') throw error;
     return { host: name, problem: error.message };
@@ -70,7 +70,7 @@ async function look(context: Context, name: string, query: FlakeOption): Promise
 /** The named hosts, or all that run NixOS. */
 async function hostsOf(context: Context, names: readonly string[]): Promise<(string | DriftRow)[]> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const { items } = await context.client.call('listHosts', read);
+  const { items } = await context.call('listHosts', read);
   const all = items.filter(({ facts }) => facts?.features.includes('nixos') === true).map(({ name }) => name);
   const isAway = new Set(items.filter(({ reachable }) => !reachable).map(({ name }) => name));
   const wanted = names.length === 0 ? all : names;

@@ -21,7 +21,7 @@ export async function create(
   const grant = grantOf(context, flags.role, flags);
   const { text: token, secretHash } = keySecret();
   const body = { name, secretHash, grant, ttlSeconds: parseLifetime(flags.ttl, KEY_DAYS_MAX) };
-  const answer = await context.client.call('createKey', { deadline: context.requestDeadline(), body });
+  const answer = await context.call('createKey', { body });
   await context.show({ token, ...answer }, { names: [token], text: () => `${token}\n` });
   const until = formatTime(answer.key.expiresAtMs);
   context.warn([`key ${name} is ${grantText(grant)} until ${until}, and is shown only now`, ...answer.notes]);
@@ -34,10 +34,7 @@ export async function create(
 
 /** `key list`. */
 export async function list(context: Context): Promise<void> {
-  const answer = await context.client.call('listKeys', {
-    deadline: context.requestDeadline(),
-    query: context.consistency,
-  });
+  const answer = await context.call('listKeys', { query: context.consistency });
   await showList(context, answer, { name: ({ id }) => id, table: keyTable });
 }
 
@@ -51,6 +48,6 @@ function idOrName(text: string): string {
 export async function revoke(context: Context, [text = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const name = idOrName(text);
-  const answer = await context.client.call('revokeKey', { deadline: context.requestDeadline(), params: { name } });
+  const answer = await context.call('revokeKey', { params: { name } });
   await context.show({ name, ...answer }, { names: [name], text: () => `key ${name}: revoked\n` });
 }

@@ -93,7 +93,7 @@ export async function claim(
         ticket === undefined ? context.requestDeadline() : new Deadline(Math.max(limit.remainingMs(), LAST_ASK_MS));
       // Each attempt of a waiting client must renew its place in the queue, or take a new one if the place has expired.
       const repeats = ticket !== undefined;
-      const call = context.client.call('acquireLock', { deadline, params: { name }, body, repeats });
+      const call = context.call('acquireLock', { deadline, params: { name }, body, repeats });
       const answer = await unlessAborted(call, signal);
       if (answer === undefined) break;
       if (answer.claim.token !== null) return { answer, token: answer.claim.token, sentAtMs };
@@ -144,7 +144,7 @@ async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 async function withdraw(context: Context, name: string, holder: string, ticket: number): Promise<void> {
   try {
     const options = { deadline: new Deadline(WITHDRAW_MS), params: { name }, body: { holder, token: ticket } };
-    await context.client.call('releaseLock', options);
+    await context.call('releaseLock', options);
   } catch (error) {
     if (!(error instanceof N3xError) && !(error instanceof ConnectionError)) throw error;
   }
@@ -153,5 +153,5 @@ async function withdraw(context: Context, name: string, holder: string, ticket: 
 /** Gives a claim back. Rejects as the API does. */
 export async function release(context: Context, name: string, holder: string, token: number): Promise<void> {
   const deadline = context.deadline(REQUEST_TIMEOUT_MS);
-  await context.client.call('releaseLock', { deadline, params: { name }, body: { holder, token } });
+  await context.call('releaseLock', { deadline, params: { name }, body: { holder, token } });
 }

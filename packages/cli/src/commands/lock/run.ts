@@ -38,9 +38,8 @@ function sessionClock(): () => number {
 }
 
 /** `lock run NAME -- COMMAND...`. */
-export async function run(context: Context, args: readonly string[], flags: ClaimFlags): Promise<void> {
+export async function run(context: Context, [name = '', ...argv]: readonly string[], flags: ClaimFlags): Promise<void> {
   context.refuseStale();
-  const [name = '', ...argv] = args;
   if (argv.length === 0)
     throw new UsageError('the command to run is missing: n3xctl lock run LOCK -- COMMAND [ARGUMENT...]');
   const holder = flags.holder ?? `${defaultHolder()}:${process.pid}:${randomBytes(4).toString('hex')}`;
@@ -172,7 +171,7 @@ class LockRun {
     try {
       const deadline = new Deadline(Math.max(1, this.#endMs - sentAtMs));
       const options = { deadline, params: { name }, body: { holder, token: this.#token } };
-      const { claim } = await this.#context.client.call('renewLock', options);
+      const { claim } = await this.#context.call('renewLock', options);
       this.#endMs = sentAtMs + claim.holdMs;
       this.#renewAtMs = sentAtMs + ttlMs / 3;
     } catch (error) {
@@ -195,7 +194,7 @@ class LockRun {
     const { name, holder, ttlMs } = this.#request;
     try {
       const options = { deadline: new Deadline(withinMs), params: { name }, body: { holder, token: this.#token } };
-      await this.#context.client.call('releaseLock', options);
+      await this.#context.call('releaseLock', options);
     } catch (error) {
       if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#isGone(error);
       else if (error instanceof N3xError || error instanceof ConnectionError) {

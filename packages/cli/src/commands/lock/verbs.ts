@@ -30,9 +30,8 @@ function showClaim(context: Context, name: string, answer: RouteResult<'acquireL
 }
 
 /** `lock acquire NAME`. Quietly it prints the token and nothing else. */
-export async function acquire(context: Context, args: readonly string[], flags: ClaimFlags): Promise<void> {
+export async function acquire(context: Context, [name = '']: readonly string[], flags: ClaimFlags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const request = readClaim(name, flags.holder ?? defaultHolder(), flags);
   const { answer } = await claim(context, request, () => performance.now(), context.terminal.interrupted);
   await showClaim(context, name, answer, `held by ${request.holder}`);
@@ -49,19 +48,16 @@ function readToken(text: string): number {
 }
 
 /** `lock renew NAME --token N`. */
-export async function renew(context: Context, args: readonly string[], flags: TokenFlags): Promise<void> {
+export async function renew(context: Context, [name = '']: readonly string[], flags: TokenFlags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const body = { holder: flags.holder ?? defaultHolder(), token: readToken(flags.token) };
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('renewLock', { deadline, params: { name }, body });
+  const answer = await context.call('renewLock', { params: { name }, body });
   await showClaim(context, name, answer, 'renewed');
 }
 
 /** `lock release NAME --token N`. */
-export async function release(context: Context, args: readonly string[], flags: TokenFlags): Promise<void> {
+export async function release(context: Context, [name = '']: readonly string[], flags: TokenFlags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const holder = flags.holder ?? defaultHolder();
   const token = readToken(flags.token);
   await giveBack(context, name, holder, token);
@@ -76,20 +72,15 @@ export interface BreakFlags {
 }
 
 /** `lock break NAME --reason R`. */
-export async function breakLock(context: Context, args: readonly string[], flags: BreakFlags): Promise<void> {
+export async function breakLock(context: Context, [name = '']: readonly string[], flags: BreakFlags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   if (flags.reason.trim() === '') throw new UsageError('--reason: give a reason for the event history');
   const body = {
     reason: flags.reason,
     ...(flags.holder === undefined ? {} : { holder: flags.holder }),
     ...(flags.token === undefined ? {} : { token: readToken(flags.token) }),
   };
-  const answer = await context.client.call('breakLock', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('breakLock', { params: { name }, body });
   const text = () => `lock ${name}: the claim of ${answer.holder} was broken\n`;
   await context.show({ name, ...answer }, { names: [name], text });
 }

@@ -25,11 +25,7 @@ async function change(
 }
 
 function read(context: Context, name: string) {
-  return context.client.call('getNetwork', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: context.consistency,
-  });
+  return context.call('getNetwork', { params: { name }, query: context.consistency });
 }
 
 /** `network acl list NETWORK`. */

@@ -14,11 +14,7 @@ export async function waitForNetwork(
 
 /** Changes a network, and with `--wait` waits for the hosts. */
 export async function setNetwork(context: Context, name: string, body: NetworkChanges, { wait }: WaitFlag) {
-  const answer = await context.client.call('setNetwork', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('setNetwork', { params: { name }, body });
   if (wait) await waitForNetwork(context, answer.network);
   return answer;
 }

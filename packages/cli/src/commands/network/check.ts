@@ -12,17 +12,16 @@ const PARALLEL = 8;
 const TROUBLE = 1;
 
 /** Runs the verb. */
-export async function check(context: Context, args: readonly string[]): Promise<void> {
+export async function check(context: Context, [network = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const network = args[0] ?? '';
-  await context.client.call('getNetwork', { deadline: context.requestDeadline(), params: { name: network } });
-  const { items: hosts } = await context.client.call('listHosts', { deadline: context.requestDeadline() });
+  await context.call('getNetwork', { params: { name: network } });
+  const { items: hosts } = await context.call('listHosts');
   const deadline = context.deadline(CHECK_MS * Math.max(1, Math.ceil(hosts.length / PARALLEL)));
   const look = async ({ name, reachable, facts }: (typeof hosts)[number]): Promise<NetworkCheck> => {
     const failed = (problem: string) => ({ host: name, items: [], problems: [problem], notes: [] });
     if (!reachable) return failed('unreachable');
     try {
-      const found = await context.client.call('checkNetwork', { deadline, params: { name, network } });
+      const found = await context.call('checkNetwork', { deadline, params: { name, network } });
       return { ...found, problems: [facts?.firewall ?? [], facts?.shaping ?? [], found.problems].flat() };
     } catch (error) {
       if (!(error instanceof N3xError) || ['N3X_NO_QUORUM', 'N3X_REFUSED'].includes(error.code)) throw error;

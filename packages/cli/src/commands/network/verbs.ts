@@ -19,20 +19,18 @@ export const { list, show } = readingVerbs({
 });
 
 /** `network create NAME --ipv4 SUBNET ...`. */
-export async function create(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+export async function create(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const body = await networkRequest(name, flags);
-  const answer = await context.client.call('createNetwork', { deadline: context.requestDeadline(), body });
+  const answer = await context.call('createNetwork', { body });
   if (flags.wait) await waitForNetwork(context, answer.network);
   const text = () => `network ${name}: ${answer.changed ? 'created' : 'unchanged'}\n`;
   await context.show(answer, { names: [name], text });
 }
 
 /** `network set NAME [--gateway IP] [--dns IP] [--exclude RANGE] [--hold DURATION]`. */
-export async function set(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+export async function set(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const answer = await setNetwork(context, name, await networkChanges(flags), flags);
   const acl = flags.allow === undefined ? '' : `; it is ${defaultText(answer.network.spec)}`;
   const text = () => `network ${name}: ${answer.changed ? 'set' : 'unchanged'}${acl}\n`;
@@ -40,12 +38,11 @@ export async function set(context: Context, args: readonly string[], flags: Flag
 }
 
 /** `network delete NAME`. */
-export async function remove(context: Context, args: readonly string[], { wait }: WaitFlag): Promise<void> {
+export async function remove(context: Context, [name = '']: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const request = { deadline: context.requestDeadline(), params: { name } };
-  const before = wait ? await context.client.call('getNetwork', request) : undefined;
-  const answer = await context.client.call('deleteNetwork', request);
+  const before = wait ? await context.call('getNetwork', request) : undefined;
+  const answer = await context.call('deleteNetwork', request);
   if (before !== undefined) await waitForNetwork(context, before);
   await context.show({ name, ...answer }, { names: [name], text: () => `network ${name}: deleted\n` });
 }

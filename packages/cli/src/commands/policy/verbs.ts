@@ -29,11 +29,7 @@ export const { list, show } = readingVerbs<Policy, Policy>({
 
 async function send(context: Context, name: string, file: string, check: boolean) {
   const body = { text: await readInput(context.terminal, file), check };
-  const answer = await context.client.call('setPolicy', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('setPolicy', { params: { name }, body });
   context.warn(answer.notes);
   return answer;
 }
@@ -41,7 +37,7 @@ async function send(context: Context, name: string, file: string, check: boolean
 /** `policy create NAME FILE`. */
 export async function create(context: Context, args: readonly string[]): Promise<void> {
   context.refuseStale();
-  await refuseExisting(context, 'policy', args[0] ?? '', (read) => context.client.call('getPolicy', read));
+  await refuseExisting(context, 'policy', args[0] ?? '', (read) => context.call('getPolicy', read));
   await set(context, args);
 }
 
@@ -63,13 +59,13 @@ export async function check(context: Context, [file = '']: readonly string[]): P
 /** `policy delete NAME`. */
 export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('deletePolicy', { deadline: context.requestDeadline(), params: { name } });
+  const answer = await context.call('deletePolicy', { params: { name } });
   await context.show({ name, ...answer }, { names: [name], text: () => `policy ${name}: deleted\n` });
 }
 
 /** `policy schema`. */
 export async function schema(context: Context): Promise<void> {
-  const { cedar } = await context.client.call('listRoles', { deadline: context.requestDeadline() });
+  const { cedar } = await context.call('listRoles');
   if (context.structured) await context.showStructured(cedar);
   else context.write(`${cedar.schema.trimEnd()}\n`);
 }

@@ -19,7 +19,7 @@ export const { list, show } = readingVerbs({
 export async function create(context: Context, [name = '', ...texts]: readonly string[]): Promise<void> {
   context.refuseStale();
   const body = { name, ...parseNewProject(texts) };
-  const answer = await context.client.call('createProject', { deadline: context.requestDeadline(), body });
+  const answer = await context.call('createProject', { body });
   const text = () => projectLine(answer.project, answer.changed ? 'created' : 'unchanged');
   await context.show(answer, { names: [name], text });
 }
@@ -36,8 +36,7 @@ export async function set(
   if (texts.length === 0 && !hasApprovals)
     throw new UsageError("missing required argument 'setting': give KEY=VALUE, --source or --network");
   const body = { ...parseProjectSettings(texts), ...approvals };
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('setProject', { deadline, params: { name }, query: {}, body });
+  const answer = await context.call('setProject', { params: { name }, body });
   const text = () =>
     projectLine(answer.project, answer.changed ? 'set' : 'unchanged') +
     (hasApprovals ? approvalsText(answer.project) : '');
@@ -49,10 +48,8 @@ export async function set(
 }
 
 /** `project delete NAME`. */
-export async function remove(context: Context, args: readonly string[]): Promise<void> {
+export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('deleteProject', { deadline, params: { name }, query: {} });
+  const answer = await context.call('deleteProject', { params: { name } });
   await context.show({ name, ...answer }, { names: [name], text: () => `project ${name}: deleted\n` });
 }

@@ -15,7 +15,7 @@ export async function rolloutName(
 ): Promise<string> {
   if (name !== undefined) return name;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const { items } = await context.client.call('listRollouts', read);
+  const { items } = await context.call('listRollouts', read);
   const found = items.filter(fits);
   const [only] = found.length === 0 && orLast ? items.slice(-1) : found;
   if (only === undefined) {

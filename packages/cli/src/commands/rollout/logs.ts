@@ -24,9 +24,9 @@ export interface LogsOptions {
 /** The last rollout with this host. Throws `UsageError` if no rollout had it. */
 async function lastWith(context: Context, host: string): Promise<string> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const { items } = await context.client.call('listRollouts', read);
+  const { items } = await context.call('listRollouts', read);
   for (const { name } of items.toReversed()) {
-    const { hosts } = await context.client.call('getRollout', { ...read, params: { name } });
+    const { hosts } = await context.call('getRollout', { ...read, params: { name } });
     if (hosts.some((one) => one.host === host)) return name;
   }
   throw new UsageError(`no rollout had host ${host}`, '`n3xctl rollout list` lists the rollouts');
@@ -101,7 +101,7 @@ class LogReader {
     const { name, host } = this.#params;
     try {
       const read = { deadline: this.#context.deadline(OPEN_MS), query: { consistency: 'stale' as const } };
-      const { hosts, state } = await this.#context.client.call('getRollout', { ...read, params: { name } });
+      const { hosts, state } = await this.#context.call('getRollout', { ...read, params: { name } });
       return (state === 'done' || state === 'aborted') && hosts.some((one) => one.host === host && !one.reachable);
     } catch (error) {
       if (mayPass(error)) return false;

@@ -9,7 +9,7 @@ import { rolloutName } from './find.ts';
 /** `rollout list`. */
 export async function history(context: Context): Promise<void> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  await showList(context, await context.client.call('listRollouts', read), {
+  await showList(context, await context.call('listRollouts', read), {
     name: ({ name }) => name,
     table: rolloutTable,
   });
@@ -25,7 +25,7 @@ export async function status(
   const name = await rolloutName(context, args[0], { orLast: true });
   if (options.follow === true) return await watch(context, name);
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const rollout = await context.client.call('getRollout', { ...read, params: { name } });
+  const rollout = await context.call('getRollout', { ...read, params: { name } });
   const text = () => rolloutDetails(rollout, context.paint, Date.now(), context.options.output === 'wide');
   await context.show(rollout, { names: [name], text, mark: rollout });
 }

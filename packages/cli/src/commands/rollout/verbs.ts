@@ -21,7 +21,7 @@ export interface StartOptions extends RolloutFlags, Wait {}
 
 function create(context: Context, hosts: readonly string[], flags: RolloutFlags, plan: boolean): Promise<Change> {
   const body = { ...rolloutRequest(hosts, flags, context.pathBase), plan };
-  return context.client.call('createRollout', { deadline: context.requestDeadline(), body });
+  return context.call('createRollout', { body });
 }
 
 async function showChange(context: Context, { rollout, changed, index }: Change, done: string): Promise<void> {
@@ -45,7 +45,7 @@ export async function plan(context: Context, args: readonly string[], { wait, ..
   const isIdle = planned.hosts.every(({ step }) => step === 'unchanged' || step === 'failed' || step === 'skipped');
   const canStart = planned.state !== 'planned' || !isIdle;
   if (!canStart) {
-    await context.client.call('abortRollout', { deadline: context.requestDeadline(), params: { name }, body: {} });
+    await context.call('abortRollout', { params: { name }, body: {} });
   }
   const isWide = context.options.output === 'wide';
   const text = () => planText(planned, canStart, context.paint, Date.now(), isWide);
@@ -87,7 +87,7 @@ async function startPlanned(context: Context, args: readonly string[], flags: Ro
   const isPlan = { fits: ({ state }: { state: string }) => state === 'planned', what: 'planned' };
   const name = await rolloutName(context, given, isPlan);
   try {
-    return await context.client.call('startRollout', { deadline: context.requestDeadline(), params: { name } });
+    return await context.call('startRollout', { params: { name } });
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
     // The name may belong to a host.
@@ -101,7 +101,7 @@ export async function pause(context: Context, args: readonly string[]): Promise<
   context.refuseStale();
   const name = await rolloutName(context, args[0]);
   const options = { deadline: context.requestDeadline(), params: { name } };
-  await showChange(context, await context.client.call('pauseRollout', options), 'paused');
+  await showChange(context, await context.call('pauseRollout', options), 'paused');
 }
 
 /** `rollout resume [ROLLOUT] [--wait]`. */
@@ -109,7 +109,7 @@ export async function resume(context: Context, args: readonly string[], { wait }
   context.refuseStale();
   const name = await rolloutName(context, args[0]);
   const options = { deadline: context.requestDeadline(), params: { name } };
-  await showEnd(context, await context.client.call('resumeRollout', options), wait === true, 'resumed');
+  await showEnd(context, await context.call('resumeRollout', options), wait === true, 'resumed');
 }
 
 /** `rollout abort [ROLLOUT] [--rollback] [--wait]`. */
@@ -121,7 +121,6 @@ export async function abort(
   context.refuseStale();
   const name = await rolloutName(context, args[0]);
   const rollback = options.rollback === true;
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('abortRollout', { deadline, params: { name }, body: { rollback } });
+  const answer = await context.call('abortRollout', { params: { name }, body: { rollback } });
   await showEnd(context, answer, options.wait === true, rollback ? 'aborted, its hosts go back' : 'aborted');
 }

@@ -33,11 +33,11 @@ async function waitForUsers(context: Context, name: string): Promise<void> {
   const { request, whole: deadline } = waitDeadlines(context, true);
   const read = (name: string) => ({ deadline: request, params: { name }, query: {} });
   const users = new Map<string, VmView | SetView>();
-  for (const user of (await context.client.call('getSecret', read(name))).vms) {
-    const vm = await context.client.call('getVm', read(user));
+  for (const user of (await context.call('getSecret', read(name))).vms) {
+    const vm = await context.call('getVm', read(user));
     if (vm.power !== 'running' || vm.deleting || vm.assignment === null) continue;
     const set = vm.memberOf?.set;
-    if (!users.has(set ?? user)) users.set(set ?? user, set ? await context.client.call('getSet', read(set)) : vm);
+    if (!users.has(set ?? user)) users.set(set ?? user, set ? await context.call('getSet', read(set)) : vm);
   }
   for (const user of users.values()) {
     await (user.kind === 'vm'
@@ -60,14 +60,9 @@ function storing(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
       : await readPrivate(context.terminal, file, `Value of ${name}`);
     const problem = sizeProblem(name, value.length);
     if (problem !== undefined) throw new UsageError(problem);
-    if (verb === 'create')
-      await refuseExisting(context, 'secret', name, (read) => context.client.call('getSecret', read));
+    if (verb === 'create') await refuseExisting(context, 'secret', name, (read) => context.call('getSecret', read));
     const body = { value: value.toString('base64'), encoding: 'base64', rotate: verb === 'rotate', follow } as const;
-    const answer = await context.client.call('setSecret', {
-      deadline: context.requestDeadline(),
-      params: { name },
-      body,
-    });
+    const answer = await context.call('setSecret', { params: { name }, body });
     const { changed, version, restarts } = answer;
     if (wait && restarts > 0) await waitForUsers(context, name);
     const [one, several] = wait ? ['VM restarted', 'VMs restarted'] : ['VM restarts', 'VMs restart'];
@@ -96,7 +91,7 @@ export const { show } = readingVerbs({
 
 function secretsOf(context: Context, isOfAll: boolean) {
   const query = { ...context.consistency, ...(isOfAll ? {} : { project: context.project }) };
-  return context.client.call('listSecrets', { deadline: context.requestDeadline(), query });
+  return context.call('listSecrets', { query });
 }
 
 /** `secret list`. */
@@ -123,7 +118,7 @@ export async function exposed(context: Context): Promise<void> {
 /** `secret get NAME`. */
 export async function get(context: Context, [name = '']: readonly string[]): Promise<void> {
   const read = { deadline: context.requestDeadline(), params: { name }, query: context.consistency };
-  const answer = await context.client.call('revealSecret', read);
+  const answer = await context.call('revealSecret', read);
   if (context.structured) return await context.showStructured(answer);
   const value = Buffer.from(answer.value, 'base64');
   const { stdout } = context.terminal;
@@ -143,11 +138,7 @@ export async function deliver(
   if ([named.length > 0, all, none].filter(Boolean).length !== 1)
     throw new UsageError('give either hosts, or --all, or --none');
   const hosts = all ? 'all' : named;
-  const answer = await context.client.call('deliverSecret', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body: { hosts },
-  });
+  const answer = await context.call('deliverSecret', { params: { name }, body: { hosts } });
   if (wait) await waitForHosts(context, { kind: 'secret', object: name });
   const text = () => `secret ${name}: goes to ${hostsText(hosts) || 'no host'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });
@@ -156,7 +147,7 @@ export async function deliver(
 /** `secret delete NAME`. */
 export async function remove(context: Context, [name = '']: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('deleteSecret', { deadline: context.requestDeadline(), params: { name } });
+  const answer = await context.call('deleteSecret', { params: { name } });
   if (wait) await waitForHosts(context, { kind: 'secret', object: name });
   await context.show({ name, ...answer }, { names: [name], text: () => `secret ${name}: deleted\n` });
 }
@@ -171,9 +162,9 @@ export async function recoveryKey(
   const deadline = context.requestDeadline();
   const { identity, recipient } =
     flags.recipient === undefined
-      ? await context.client.call('drawRecoveryKey', { deadline })
+      ? await context.call('drawRecoveryKey', { deadline })
       : { identity: undefined, recipient: flags.recipient };
-  const answer = await context.client.call('setRecoveryKey', {
+  const answer = await context.call('setRecoveryKey', {
     deadline,
     body: { recipient, replace: flags.force === true },
   });
@@ -199,10 +190,7 @@ export async function unlock(
 ): Promise<void> {
   context.refuseStale();
   const identity = (await readPrivate(context.terminal, file, 'Recovery key')).toString();
-  const answer = await context.client.call('unlockSecrets', {
-    deadline: context.requestDeadline(),
-    body: { identity },
-  });
+  const answer = await context.call('unlockSecrets', { body: { identity } });
   const lines = [
     ...answer.unlocked.map((name) => `secret ${name}: unlocked\n`),
     ...answer.locked.map((name) => `secret ${name}: still locked\n`),

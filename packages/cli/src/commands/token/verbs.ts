@@ -24,7 +24,7 @@ export async function create(
     throw new UsageError(`--ttl: "${options.ttl}" is out of range: 10s to 7d`);
   }
   const body = { ttlSeconds, ...(options.role === undefined ? {} : { role: options.role }) };
-  const answer = await context.client.call('createToken', { deadline: context.requestDeadline(), body });
+  const answer = await context.call('createToken', { body });
   await context.show(answer, { names: [answer.token], text: () => `${answer.token}\n` });
   if (!context.structured && !context.quiet) {
     context.note(
@@ -57,18 +57,14 @@ function tokenTable(tokens: readonly TokenView[], paint: Paint, nowMs: number, w
 
 /** `token list`. */
 export async function list(context: Context): Promise<void> {
-  const answer = await context.client.call('listTokens', {
-    deadline: context.requestDeadline(),
-    query: context.consistency,
-  });
+  const answer = await context.call('listTokens', { query: context.consistency });
   await showList(context, answer, { name: (token) => token.id, table: tokenTable });
 }
 
 /** `token revoke ID`. */
-export async function revoke(context: Context, args: readonly string[]): Promise<void> {
+export async function revoke(context: Context, [id = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const id = args[0] ?? '';
-  const answer = await context.client.call('revokeToken', { deadline: context.requestDeadline(), params: { id } });
+  const answer = await context.call('revokeToken', { params: { id } });
   const text = () => `token ${id}: ${answer.changed ? 'revoked' : 'unchanged'}\n`;
   await context.show({ id, ...answer }, { names: [id], text });
 }

@@ -41,7 +41,7 @@ export async function top(context: Context, names: readonly string[], options: T
     waitMs: timeoutMs === undefined ? undefined : Math.round(Math.min(60_000, Math.max(1000, timeoutMs / 2))),
   };
   const measure = async (signal: AbortSignal): Promise<Usage> => {
-    const usage = await context.client.call('getUsage', {
+    const usage = await context.call('getUsage', {
       deadline: new Deadline(timeoutMs ?? REQUEST_TIMEOUT_MS),
       query,
       signal,

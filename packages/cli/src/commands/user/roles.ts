@@ -11,7 +11,7 @@ import { showUserChange } from './verbs.ts';
 
 /** `role list`. */
 export async function list(context: Context): Promise<void> {
-  const { roles: items } = await context.client.call('listRoles', { deadline: context.requestDeadline() });
+  const { roles: items } = await context.call('listRoles');
   const columns: Column<(typeof items)[number]>[] = [
     { head: 'NAME', cell: ({ name }) => name },
     { head: 'SUMMARY', cell: ({ summary }) => summary },
@@ -24,7 +24,7 @@ export async function list(context: Context): Promise<void> {
 
 /** `role show ROLE`. */
 export async function show(context: Context, [name = '']: readonly string[]): Promise<void> {
-  const { roles } = await context.client.call('listRoles', { deadline: context.requestDeadline() });
+  const { roles } = await context.call('listRoles');
   const role = roles.find((one) => one.name === name);
   if (role === undefined) throw new N3xError(ERROR_CODES.notFound, `there is no role ${name}: see "n3xctl role list"`);
   const actions = role.actions.toSorted().map((action) => `  ${action}\n`);
@@ -43,11 +43,7 @@ export async function grant(
 ): Promise<void> {
   context.refuseStale();
   const body = grantOf(context, role, flags);
-  const answer = await context.client.call('grantRole', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('grantRole', { params: { name }, body });
   await showUserChange(context, name, answer, `now ${grantText(body)}`, `unchanged, already ${grantText(body)}`);
 }
 
@@ -59,11 +55,7 @@ export async function revoke(
 ): Promise<void> {
   context.refuseStale();
   const body = grantOf(context, role, flags);
-  const answer = await context.client.call('revokeRole', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('revokeRole', { params: { name }, body });
   await showUserChange(context, name, answer, `no longer ${grantText(body)}`, `unchanged, was not ${grantText(body)}`);
 }
 
@@ -81,7 +73,7 @@ export async function can(
   const project = namedProject(context, flags) ?? (flags.cluster === true ? undefined : context.project);
   const name = object !== undefined && /^(vm|vmset|secret)\./.test(action) ? vmNameIn(context.project, object) : object;
   const query = { principal, action, name, project, ip: flags.ip };
-  const answer = await context.client.call('can', { deadline: context.requestDeadline(), query });
+  const answer = await context.call('can', { query });
   await context.show(answer, { names: [], text: () => `${answer.allowed ? 'yes' : 'no'}: ${answer.message}\n` });
   if (!answer.allowed) throw new ExitWith(EXIT_CODES.failed);
 }

@@ -20,7 +20,7 @@ export const { list, show } = readingVerbs({
   table: userTable,
   details: userDetails,
   below: async (context, { name }) => {
-    const { items } = await context.client.call('listKeys', { deadline: context.requestDeadline() });
+    const { items } = await context.call('listKeys');
     const keys = items.filter(({ user }) => user === name);
     return keys.length === 0 ? '' : `\n${keyTable(keys, context.paint, Date.now(), false)}`;
   },
@@ -39,11 +39,7 @@ export async function invite(
   const grant = flags.role === undefined ? undefined : grantOf(context, flags.role, flags);
   const { secret, secretHash } = keySecret();
   const body = { secretHash, grant, ttlSeconds: parseLifetime(flags.ttl, INVITATION_DAYS_MAX) };
-  const answer = await context.client.call('inviteUser', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('inviteUser', { params: { name }, body });
   const { id: cluster, endpoints } = answer.cluster;
   const invitation = encodeInvitation({ secret, cluster, user: name, endpoints });
   await context.show({ invitation, grant, ...answer }, { names: [invitation], text: () => `${invitation}\n` });
@@ -67,14 +63,14 @@ export async function showUserChange(
 /** `user create NAME`. */
 export async function create(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('createUser', { deadline: context.requestDeadline(), body: { name } });
+  const answer = await context.call('createUser', { body: { name } });
   await showUserChange(context, name, answer, 'created, without a role');
 }
 
 async function setDisabled(context: Context, name: string, disabled: boolean): Promise<void> {
   context.refuseStale();
   const request = { deadline: context.requestDeadline(), params: { name }, body: { disabled } };
-  await showUserChange(context, name, await context.client.call('setUser', request), disabled ? 'disabled' : 'enabled');
+  await showUserChange(context, name, await context.call('setUser', request), disabled ? 'disabled' : 'enabled');
 }
 
 /** `user disable NAME`. */
@@ -90,6 +86,6 @@ export function enable(context: Context, [name = '']: readonly string[]): Promis
 /** `user delete NAME`. */
 export async function remove(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const answer = await context.client.call('deleteUser', { deadline: context.requestDeadline(), params: { name } });
+  const answer = await context.call('deleteUser', { params: { name } });
   await showUserChange(context, name, answer, 'deleted, with all keys');
 }

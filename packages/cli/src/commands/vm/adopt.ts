@@ -16,19 +16,18 @@ export interface AdoptOptions {
 const ADOPT_TIMEOUT_MS = 120_000;
 
 /** `vm adopt NAME|--all [--host HOST] [--failover MODE]`. */
-export async function adopt(context: Context, args: readonly string[], options: AdoptOptions): Promise<void> {
+export async function adopt(context: Context, [name]: readonly string[], options: AdoptOptions): Promise<void> {
   context.refuseStale();
-  const [name] = args;
   if ((name === undefined) === (options.all !== true)) {
     throw new UsageError('name a microVM, or adopt all with --all');
   }
   if (options.host === undefined && context.client.via === 'tls') {
     throw new UsageError('any host may answer a remote command: name the host with --host');
   }
-  const host = options.host ?? (await context.client.call('getLocal', { deadline: context.requestDeadline() })).name;
+  const host = options.host ?? (await context.call('getLocal')).name;
   const failover = options.failover === undefined ? {} : { failover: options.failover };
   const adoptOne = (vm: string): Promise<VmChangeResponse> =>
-    context.client.call('adoptVm', {
+    context.call('adoptVm', {
       deadline: context.deadline(ADOPT_TIMEOUT_MS),
       params: { name: host },
       body: { vm, ...failover },
@@ -38,10 +37,7 @@ export async function adopt(context: Context, args: readonly string[], options: 
     const done = answer.changed ? `adopted on ${host}` : 'unchanged';
     return context.show(answer, { names: [name], text: () => vmLine(answer.vm, done) });
   }
-  const found = await context.client.call('listFound', {
-    deadline: context.requestDeadline(),
-    params: { name: host },
-  });
+  const found = await context.call('listFound', { params: { name: host } });
   const adopted: VmChangeResponse[] = [];
   // Another cluster may still want what it made: that is taken over by name only.
   const mayTake = ({ adoptable, leftBy }: FoundVmView): boolean => adoptable && leftBy === undefined;
@@ -63,14 +59,9 @@ export async function adopt(context: Context, args: readonly string[], options: 
 }
 
 /** `vm release NAME`. */
-export async function release(context: Context, args: readonly string[]): Promise<void> {
+export async function release(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
-  const answer = await context.client.call('releaseVm', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: {},
-  });
+  const answer = await context.call('releaseVm', { params: { name } });
   await context.show(
     { name, ...answer },
     { names: [name], text: () => `vm ${name}: released; its process keeps running\n` },

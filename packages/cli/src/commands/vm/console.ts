@@ -18,8 +18,7 @@ type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
  * `vm console NAME`. On a terminal every key goes to the guest, Ctrl-C too; Ctrl-] detaches. Other input is sent
  * as it is, and its end leaves the console open, because a guest answers later than it is asked.
  */
-export async function attach(context: Context, args: readonly string[]): Promise<void> {
-  const name = args[0] ?? '';
+export async function attach(context: Context, [name = '']: readonly string[]): Promise<void> {
   const { stdin, interrupted } = context.terminal;
   const limit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
   const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);

@@ -34,7 +34,7 @@ export async function create(context: Context, args: readonly string[], options:
   const findVolume = async (text: string) => {
     const ref = await volumeRef(context, text);
     const query = { consistency: 'linearizable' } as const;
-    return context.client.call('getVolume', { deadline: context.requestDeadline(), params: { ref }, query });
+    return context.call('getVolume', { params: { ref }, query });
   };
   const request = await vmRequest(name, options, context.pathBase, findVolume, () => callerKeys(env));
   const { source } = request.spec;
@@ -49,7 +49,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
     throw new UsageError('--max-unavailable and --on-failure are for sets: give --replicas too');
   }
   if (options.dryRun === true) {
-    const placement = await context.client.call('planVm', { deadline: context.requestDeadline(), body: request });
+    const placement = await context.call('planVm', { body: request });
     const text = () =>
       `${placementText(placement, context.paint, Date.now(), context.options.output === 'wide')}\nnothing was changed\n`;
     tellNotes(context, placement.notes);
@@ -57,7 +57,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
   }
   const deadlines = waitDeadlines(context, options.wait === true);
   const ask = (spec: VmCreateRequest['spec']) =>
-    context.client.call('createVm', { deadline: deadlines.request, body: { ...request, spec } });
+    context.call('createVm', { deadline: deadlines.request, body: { ...request, spec } });
   const answer = await asked(context, request, options, deadlines.request, ask);
   tellNotes(context, answer.notes);
   const vm =
@@ -131,14 +131,14 @@ async function createSet(
   });
   if (options.dryRun === true) {
     const asked = body(request.spec);
-    const placement = await context.client.call('planSet', { deadline: context.requestDeadline(), body: asked });
+    const placement = await context.call('planSet', { body: asked });
     const { setPlacementText } = await import('../../output/set-placement-text.ts');
     const text = () => `${setPlacementText(placement, context.paint)}\nnothing was changed\n`;
     return await context.show({ request: asked, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
   const ask = (template: VmCreateRequest['spec']): Promise<{ set: SetView; changed: boolean; index: number }> =>
-    context.client.call('createSet', { deadline: deadlines.request, body: body(template) });
+    context.call('createSet', { deadline: deadlines.request, body: body(template) });
   const answer = await asked(context, request, options, deadlines.request, ask);
   const { source } = answer.set.template;
   const files = source.kind === 'inline' && !keepsAllFiles(source) ? [`each of its VMs: ${filesText(source)}`] : [];

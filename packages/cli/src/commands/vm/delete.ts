@@ -68,8 +68,8 @@ export async function remove(context: Context, args: readonly string[], options:
     const one = await find(name);
     const request = { deadline: deadlines.request, params: { name }, query };
     const { changed, index } = await ('vm' in one
-      ? context.client.call('deleteVm', request)
-      : context.client.call('deleteSet', request));
+      ? context.call('deleteVm', request)
+      : context.call('deleteSet', request));
     return async () => {
       if (waits && 'vm' in one)
         await waitForVm(context, { goal: 'gone', vm: { ...one.vm, modifiedIndex: index }, deadline: deadlines.whole });

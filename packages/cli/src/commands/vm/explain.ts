@@ -16,18 +16,17 @@ async function explainEither(
 ): Promise<{ readonly vm: PlacementView } | { readonly set: SetPlacementView }> {
   const request = { deadline, params: { name } };
   return await either(
-    () => context.client.call('explainVm', { ...request, query: { ...context.consistency, asOf } }),
-    () => context.client.call('explainSet', { ...request, query: context.consistency }),
+    () => context.call('explainVm', { ...request, query: { ...context.consistency, asOf } }),
+    () => context.call('explainSet', { ...request, query: context.consistency }),
   );
 }
 
 /** `vm explain NAME [--as-of now|decision]`: of a VM or of all of a set. */
 export async function explain(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly asOf: PlacementView['asOf'] },
 ): Promise<void> {
-  const name = args[0] ?? '';
   const deadline = context.requestDeadline();
   const found = await explainEither(context, name, options.asOf, deadline);
   if ('set' in found) {

@@ -31,13 +31,13 @@ export async function failover(context: Context, [name = '']: readonly string[],
   if ('set' in found) throw isSet(name);
   const request = { deadline, params: { name } };
   const body = { acceptLoss: flags.acceptLoss === true, ...(flags.to === undefined ? {} : { host: flags.to }) };
-  const answer = await context.client.call('failoverVm', { ...request, body }).catch((error: unknown) => {
+  const answer = await context.call('failoverVm', { ...request, body }).catch((error: unknown) => {
     throw withReplica(found.vm, error);
   });
   const { snapshot, lossMs, replaced } = answer;
   // The removal of a host stops its VMs. The replica tells whether the guest ran before that.
   const starts = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
-  const moved = starts ? (await context.client.call('startVm', { ...request, query: {} })).vm : answer.vm;
+  const moved = starts ? (await context.call('startVm', { ...request })).vm : answer.vm;
   const waits = flags.wait === true && moved.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'running', vm: moved, deadline: whole }) : moved;
   const nowMs = Date.now();

@@ -3,8 +3,7 @@ import { historyTable } from '../../output/history-text.ts';
 import { findEither } from './vm-or-set.ts';
 
 /** `vm history NAME`. */
-export async function history(context: Context, args: readonly string[]): Promise<void> {
-  const name = args[0] ?? '';
+export async function history(context: Context, [name = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
   const found = await findEither(context, name, deadline);
   const wide = context.options.output === 'wide';
@@ -14,6 +13,6 @@ export async function history(context: Context, args: readonly string[]): Promis
     const value = { name, items: set.revisions, current: set.current };
     return await context.show(value, { names: [name], text: () => setHistoryTable(set, Date.now(), wide) });
   }
-  const answer = await context.client.call('getVmHistory', { deadline, params: { name }, query: context.consistency });
+  const answer = await context.call('getVmHistory', { deadline, params: { name }, query: context.consistency });
   await context.show(answer, { names: [name], text: () => historyTable(answer.items, Date.now(), wide), mark: answer });
 }

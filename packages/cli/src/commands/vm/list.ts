@@ -11,8 +11,7 @@ export async function list(
 ): Promise<void> {
   const { project } = context;
   const moment = momentOf(options);
-  const answer = await context.client.call('listVms', {
-    deadline: context.requestDeadline(),
+  const answer = await context.call('listVms', {
     query: { ...context.consistency, ...moment, ...(options.allProjects === true ? {} : { project }) },
   });
   await showList(context, answer, { name: (vm) => vm.name, table: vmTable }, moment);

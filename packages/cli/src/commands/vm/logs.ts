@@ -22,8 +22,7 @@ export interface LogsOptions {
 }
 
 /** `vm logs NAME`. Output is the log itself, byte for byte, whatever `-o` says; on a terminal only text and colours of it. */
-export async function logs(context: Context, args: readonly string[], options: LogsOptions): Promise<void> {
-  const name = args[0] ?? '';
+export async function logs(context: Context, [name = '']: readonly string[], options: LogsOptions): Promise<void> {
   const lines = parseWholeNumber('--lines', options.lines, 0, LINES_MAX);
   const follow = options.follow === true;
   const { interrupted } = context.terminal;

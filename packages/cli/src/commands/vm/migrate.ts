@@ -7,11 +7,7 @@ import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 /** `vm migrate NAME --cancel [--wait]`. */
 async function cancel(context: Context, name: string, waits: boolean): Promise<void> {
   const deadlines = waitDeadlines(context, waits);
-  const answer = await context.client.call('cancelMigration', {
-    deadline: deadlines.request,
-    params: { name },
-    query: {},
-  });
+  const answer = await context.call('cancelMigration', { deadline: deadlines.request, params: { name } });
   // It may have stopped already, and is then started where it was.
   const vm =
     waits && answer.vm.power === 'running'
@@ -24,17 +20,15 @@ async function cancel(context: Context, name: string, waits: boolean): Promise<v
 /** `vm migrate NAME [--to HOST] [--wait]`, or `--cancel` to take it back. */
 export async function migrate(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly to?: string; readonly cancel?: true; readonly together?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   if (options.cancel === true) return await cancel(context, name, options.wait === true);
   const deadlines = waitDeadlines(context, options.wait === true);
-  const answer = await context.client.call('migrateVm', {
+  const answer = await context.call('migrateVm', {
     deadline: deadlines.request,
     params: { name },
-    query: {},
     body: {
       ...(options.to === undefined ? {} : { host: options.to }),
       ...(options.together === true ? { together: true } : {}),

@@ -28,8 +28,8 @@ async function changeEither(
 ): Promise<{ readonly vm: RouteResult<'startVm'> } | { readonly set: RouteResult<'startSet'> }> {
   const request = { deadline, params: { name } };
   return await either(
-    () => context.client.call(`${verb}Vm`, { ...request, query: {} }),
-    () => context.client.call(`${verb}Set`, { ...request, body: {} }),
+    () => context.call(`${verb}Vm`, { ...request }),
+    () => context.call(`${verb}Set`, { ...request, body: {} }),
   );
 }
 

@@ -11,21 +11,18 @@ export interface RecreateFlags extends ConsentFlags {
 }
 
 /** `vm recreate-volumes NAME`. */
-export async function recreate(context: Context, args: readonly string[], flags: RecreateFlags): Promise<void> {
+export async function recreate(context: Context, [name = '']: readonly string[], flags: RecreateFlags): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   const names = flags.volume === undefined ? undefined : [...flags.volume];
   const query = { consistency: 'linearizable' } as const;
-  const { items } = await context.client.call('listVolumes', { deadline: context.requestDeadline(), query });
+  const { items } = await context.call('listVolumes', { query });
   const own = items.filter((volume) => volume.vm === name && volume.state !== 'planned');
   const left = own.filter((volume) => names === undefined || names.includes(volume.name));
   const what = left.map((volume) => `${volume.name} (on ${volume.host ?? 'no host'}, epoch ${volume.writer})`);
   const warning = `VM ${name} will start over without its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
   await agree(context, warning, name, flags.yes === true);
-  const answer = await context.client.call('recreateVolumes', {
-    deadline: context.requestDeadline(),
+  const answer = await context.call('recreateVolumes', {
     params: { name },
-    query: {},
     body: names === undefined ? {} : { volumes: names },
   });
   const vm = await bootedIf(context, flags.wait, answer.vm);

@@ -8,11 +8,10 @@ import { findEither, showSet, showVm } from './vm-or-set.ts';
 /** `vm rollback NAME`. */
 export async function rollback(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: RestoreVmFlags & { readonly to?: string; readonly wait?: boolean; readonly withData?: true },
 ): Promise<void> {
   context.refuseStale();
-  const name = args[0] ?? '';
   if (options.withData === true) return await (await import('../volume/restore.ts')).restoreVm(context, name, options);
   if (options.snapshot !== undefined || options.keepBuild === true) {
     throw new UsageError('--snapshot and --keep-build go with --with-data');
@@ -23,7 +22,7 @@ export async function rollback(
   const found = await findEither(context, name, deadlines.request);
   const request = { deadline: deadlines.request, params: { name }, body };
   if ('set' in found) {
-    return await showSet(context, await context.client.call('rollbackSet', request), until, 'rollback');
+    return await showSet(context, await context.call('rollbackSet', request), until, 'rollback');
   }
-  await showVm(context, await context.client.call('rollbackVm', { ...request, query: {} }), until, 'rollback');
+  await showVm(context, await context.call('rollbackVm', { ...request }), until, 'rollback');
 }

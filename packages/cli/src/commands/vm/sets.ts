@@ -16,10 +16,7 @@ export function parseReplicas(text: string): number {
 
 /** `vm sets list`. */
 export async function sets(context: Context): Promise<void> {
-  const answer = await context.client.call('listSets', {
-    deadline: context.requestDeadline(),
-    query: context.consistency,
-  });
+  const answer = await context.call('listSets', { query: context.consistency });
   await showList(context, answer, { name: ({ name }) => name, table: setTable });
 }
 

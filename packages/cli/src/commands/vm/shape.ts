@@ -11,7 +11,7 @@ export async function shape(
 ): Promise<void> {
   context.refuseStale();
   const body = { shape: shapeOf(profile) };
-  const answer = await context.client.call('shapeVm', { deadline: context.requestDeadline(), params: { name }, body });
+  const answer = await context.call('shapeVm', { params: { name }, body });
   const { hostName } = answer.vm;
   if (wait && hostName !== null) await waitForHosts(context, { kind: 'vm', object: name }, [hostName]);
   const text = () => `vm ${name}: ${shapedText(answer.vm.shape) ?? 'follows its networks'}\n`;

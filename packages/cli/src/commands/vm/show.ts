@@ -11,15 +11,12 @@ async function showSet(context: Context, set: SetView, mark?: StaleMark): Promis
 }
 
 /** `vm show NAME`: a VM or a set. */
-export async function show(context: Context, args: readonly string[]): Promise<void> {
-  const name = args[0] ?? '';
+export async function show(context: Context, [name = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
   const query = context.consistency;
   if (context.options.stale === true) {
-    const vms = await context.client.call('listVms', { deadline, query });
-    const sets = vms.items.some((vm) => vm.name === name)
-      ? null
-      : await context.client.call('listSets', { deadline, query });
+    const vms = await context.call('listVms', { deadline, query });
+    const sets = vms.items.some((vm) => vm.name === name) ? null : await context.call('listSets', { deadline, query });
     if (sets?.items.some((set) => set.name === name) === true) {
       const { item, mark } = findStale('set', name, sets);
       return await showSet(context, item, mark);

@@ -10,8 +10,7 @@ const OPEN_MS = 12_000;
  * `vm tunnel NAME [PORT]`: standard input and output are a connection to a TCP port of the guest, as ssh wants it of a
  * `ProxyCommand`. The end of the input is passed on; the command ends when the guest does.
  */
-export async function tunnel(context: Context, args: readonly string[]): Promise<void> {
-  const [name = '', port = SSH_PORT] = args;
+export async function tunnel(context: Context, [name = '', port = SSH_PORT]: readonly string[]): Promise<void> {
   const { stdin, stdout, interrupted } = context.terminal;
   const { stream } = await context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, {
     params: { name },

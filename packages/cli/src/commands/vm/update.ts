@@ -76,18 +76,13 @@ async function change(
     try {
       if ('set' in found) {
         const body = { template: spec, rebuild, ...limits, ifGeneration: before.generation };
-        const answer = await context.client.call('updateSet', { deadline: deadlines.request, params: { name }, body });
+        const answer = await context.call('updateSet', { deadline: deadlines.request, params: { name }, body });
         tell();
         return await showSet(context, answer, waits ? deadlines.whole : undefined, 'update');
       }
       if (Object.keys(limits).length > 0) throw notASet(name);
       const body = { spec, rebuild, ifGeneration: before.generation };
-      const answer = await context.client.call('updateVm', {
-        deadline: deadlines.request,
-        params: { name },
-        query: {},
-        body,
-      });
+      const answer = await context.call('updateVm', { deadline: deadlines.request, params: { name }, body });
       tell(answer.notes);
       return await showVm(context, answer, waits ? deadlines.whole : undefined, 'update');
     } catch (error) {
@@ -110,10 +105,9 @@ export async function update(context: Context, args: readonly string[], options:
 /** `vm edit NAME`: once, since a text that somebody wrote must not be put over a change that they have not seen. */
 export async function edit(
   context: Context,
-  args: readonly string[],
+  [name = '']: readonly string[],
   options: { readonly wait?: boolean },
 ): Promise<void> {
-  const name = args[0] ?? '';
   const { editSpec } = await import('./edit-spec.ts');
   const make = (before: VmView['spec']): unknown => editSpec(context.terminal, name, before);
   await change(context, { name, rebuild: false, waits: options.wait === true, flags: {}, make }, 1);

@@ -35,8 +35,8 @@ export async function findEither(
 ): Promise<{ readonly vm: VmView } | { readonly set: SetView }> {
   const read = { deadline, params: { name }, query: context.consistency };
   return await either(
-    () => context.client.call('getVm', read),
-    () => context.client.call('getSet', read),
+    () => context.call('getVm', read),
+    () => context.call('getSet', read),
   );
 }
 

@@ -24,10 +24,8 @@ export async function attach(context: Context, args: readonly string[], flags: A
   context.refuseStale();
   const [ref = '', vm = ''] = args;
   const mountPoint = flags.mount === undefined ? undefined : parseMountPoint('--mount', flags.mount);
-  const answer = await context.client.call('attachVolume', {
-    deadline: context.requestDeadline(),
+  const answer = await context.call('attachVolume', {
     params: { ref },
-    query: {},
     body: {
       vm,
       ...(flags.name === undefined ? {} : { name: flags.name }),
@@ -41,11 +39,9 @@ export async function attach(context: Context, args: readonly string[], flags: A
 }
 
 /** `volume detach VOLUME`. */
-export async function detach(context: Context, args: readonly string[]): Promise<void> {
+export async function detach(context: Context, [ref = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const ref = args[0] ?? '';
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('detachVolume', { deadline, params: { ref }, query: {} });
+  const answer = await context.call('detachVolume', { params: { ref } });
   const { volume } = answer;
   const done =
     volume === null || volume.state === 'deleting'
@@ -55,9 +51,8 @@ export async function detach(context: Context, args: readonly string[]): Promise
 }
 
 /** `volume create VM NAME:SIZE`. */
-export async function create(context: Context, args: readonly string[]): Promise<void> {
+export async function create(context: Context, [name = '', text = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const [name = '', text = ''] = args;
   const { from, sizeMib, ...asked } = parseVolume(text, 'volume create');
   if (from !== undefined) {
     throw new UsageError(
@@ -66,12 +61,7 @@ export async function create(context: Context, args: readonly string[]): Promise
     );
   }
   if (sizeMib === undefined) throw new UsageError(`volume create: ${asked.name} needs a size`);
-  const answer = await context.client.call('createVolume', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: {},
-    body: { ...asked, sizeMib },
-  });
+  const answer = await context.call('createVolume', { params: { name }, body: { ...asked, sizeMib } });
   context.warn(smallDiskNotes([{ ...asked, sizeMib }]));
   await show(context, asked.name, answer, `created as ${asked.name} of VM ${name}`);
 }

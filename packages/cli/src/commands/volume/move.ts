@@ -18,12 +18,10 @@ async function show(context: Context, answer: RouteResult<'moveVolume'>, ref: st
 }
 
 /** `volume move VOLUME --to HOST [--wait]`, or `--cancel` to take it back. */
-export async function move(context: Context, args: readonly string[], flags: MoveFlags): Promise<void> {
+export async function move(context: Context, [ref = '']: readonly string[], flags: MoveFlags): Promise<void> {
   context.refuseStale();
-  const ref = args[0] ?? '';
   if (flags.cancel === true) {
-    const deadline = context.requestDeadline();
-    const answer = await context.client.call('cancelVolumeMove', { deadline, params: { ref } });
+    const answer = await context.call('cancelVolumeMove', { params: { ref } });
     const done = answer.changed ? 'move cancelled' : 'unchanged, it is not moving';
     return await show(context, answer, ref, `${done}; it stays on ${answer.volume?.host ?? 'no host'}`);
   }
@@ -32,7 +30,7 @@ export async function move(context: Context, args: readonly string[], flags: Mov
     throw new UsageError('name the new host with --to', 'or cancel a move with --cancel');
   }
   const deadlines = waitDeadlines(context, flags.wait === true);
-  const answer = await context.client.call('moveVolume', {
+  const answer = await context.call('moveVolume', {
     deadline: deadlines.request,
     params: { ref },
     body: { host: to },

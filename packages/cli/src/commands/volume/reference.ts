@@ -33,7 +33,7 @@ export async function volumeRef(context: Context, text: string): Promise<string>
   const project = context.chosenProject;
   if (project === undefined || isVolumeUid(ref)) return ref;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const { items } = await context.client.call('listVolumes', read);
+  const { items } = await context.call('listVolumes', read);
   const own = volumeAmong(
     ref,
     items.filter((volume) => projectOfVolume(volume) === project),

@@ -28,7 +28,7 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
       `for all of them: n3xctl vm rollback ${vm} --with-data --snapshot ${name}`,
     );
   }
-  const { items } = await context.client.call('listVolumes', { deadline: context.requestDeadline(), query: {} });
+  const { items } = await context.call('listVolumes');
   return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
 }
 
@@ -40,7 +40,7 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const { snapshot, volume: named } = await findSnapshot(context, args);
   const ref = named ?? (await onlyVolume(context, snapshot));
   const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
-  const answer = await context.client.call('restoreVolume', { deadline: deadlines.request, params: { ref }, body });
+  const answer = await context.call('restoreVolume', { deadline: deadlines.request, params: { ref }, body });
   const made = answer.volume;
   const volume = waits && made !== null ? await waitForImage(context, 'restoring', made.uid, deadlines.whole) : made;
   const uid = volume?.uid ?? ref;
@@ -65,9 +65,9 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
     withBuild: flags.keepBuild !== true,
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
   };
-  const answer = await context.client.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
+  const answer = await context.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
   for (const { uid } of answer.vm.volumes ?? []) await waitForImage(context, 'restoring', uid, deadlines.whole);
-  const vm = await context.client.call('getVm', { deadline: deadlines.whole, params: { name }, query: {} });
+  const vm = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);
   await context.show({ ...answer, vm }, { names: [name], text });
   for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);

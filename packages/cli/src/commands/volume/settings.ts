@@ -25,10 +25,10 @@ export async function grow(
   const mib = parseSize('size', size.replace(/^\+/, ''));
   const waits = flags.wait !== false;
   const { request: deadline, whole } = waitDeadlines(context, waits);
-  const before = await context.client.call('getVolume', { deadline, params: { ref: named }, query: {} });
+  const before = await context.call('getVolume', { deadline, params: { ref: named } });
   const { uid } = before;
   const sizeMib = size.startsWith('+') ? before.sizeMib + mib : mib;
-  const answer = await context.client.call('growVolume', { deadline, params: { ref: uid }, body: { sizeMib } });
+  const answer = await context.call('growVolume', { deadline, params: { ref: uid }, body: { sizeMib } });
   const volume = waits ? await waitForImage(context, 'growing', uid, whole) : answer.volume;
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
@@ -42,7 +42,7 @@ export async function grow(
 export async function set(context: Context, [ref = '', ...settings]: readonly string[]): Promise<void> {
   context.refuseStale();
   const body = parseProtection(settings);
-  const answer = await context.client.call('setVolume', { deadline: context.requestDeadline(), params: { ref }, body });
+  const answer = await context.call('setVolume', { params: { ref }, body });
   const { volume, changed } = answer;
   const uid = volume?.uid ?? ref;
   const problem = volume?.replicas?.everySeconds ? volume.replicas.problem : null;
@@ -58,7 +58,7 @@ export async function set(context: Context, [ref = '', ...settings]: readonly st
 async function measuredHosts(context: Context, host: string | undefined): Promise<HostUsage[]> {
   const query = { pools: true, waitMs: POOL_WAIT_MS, ...(host === undefined ? {} : { host }) };
   try {
-    return (await context.client.call('getUsage', { deadline: context.requestDeadline(), query })).hosts;
+    return (await context.call('getUsage', { query })).hosts;
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
     context.note(`note: the free space is not known: ${error.message}`);
@@ -73,10 +73,9 @@ export async function pools(
   flags: { readonly host?: string },
 ): Promise<void> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
-  const answer = await context.client.call('listHosts', read);
+  const answer = await context.call('listHosts', read);
   const { host: name } = flags;
-  const hosts =
-    name === undefined ? answer.items : [await context.client.call('getHost', { ...read, params: { name } })];
+  const hosts = name === undefined ? answer.items : [await context.call('getHost', { ...read, params: { name } })];
   const measured = context.quiet ? [] : await measuredHosts(context, name);
   const items = hosts.flatMap((host) => {
     const rooms = measured.find((one) => one.name === host.name)?.pools;

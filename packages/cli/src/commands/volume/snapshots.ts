@@ -44,15 +44,13 @@ async function take(context: Context, name: string | undefined, flags: CreateFla
 
 /** `volume snapshot create VOLUME [NAME]`. */
 export function create(context: Context, [ref = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
-  return take(context, name, flags, (request) =>
-    context.client.call('snapshotVolume', { ...request, params: { ref } }),
-  );
+  return take(context, name, flags, (request) => context.call('snapshotVolume', { ...request, params: { ref } }));
 }
 
 /** `vm snapshot VM [NAME]`. */
 export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
   return take(context, name, flags, (request) =>
-    context.client.call('snapshotVm', { ...request, params: { name: vm } }).catch(async (error: unknown) => {
+    context.call('snapshotVm', { ...request, params: { name: vm } }).catch(async (error: unknown) => {
       await refuseSet(context, vm, error);
       const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
       if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
@@ -77,7 +75,7 @@ export async function list(context: Context, [volume]: readonly string[], flags:
   const project = flags.allProjects === true || (volume ?? vm) !== undefined ? undefined : context.chosenProject;
   const read = async (): Promise<RouteResult<'listSnapshots'>> => {
     const query = { ...context.consistency, volume, vm, project };
-    const answer = await context.client.call('listSnapshots', { deadline: context.requestDeadline(), query });
+    const answer = await context.call('listSnapshots', { query });
     const items = answer.items.filter(
       ({ purpose }) => flags.all === true || purpose === 'user' || purpose === 'schedule',
     );
@@ -108,10 +106,10 @@ export async function findSnapshot(
   const request = { deadline: context.requestDeadline(), params: { ref } };
   try {
     const query = { ...context.consistency, volume, project };
-    return { snapshot: await context.client.call('getSnapshot', { ...request, query }), volume };
+    return { snapshot: await context.call('getSnapshot', { ...request, query }), volume };
   } catch (error) {
     if (second !== undefined || !(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-    const asVolume = context.client.call('getVolume', { ...request, query: context.consistency });
+    const asVolume = context.call('getVolume', { ...request, query: context.consistency });
     throw await asVolume.then(lacksSnapshot, () => error);
   }
 }
@@ -130,10 +128,7 @@ export async function remove(context: Context, args: readonly string[], flags: C
   const { id, name } = snapshot;
   const title = snapshotTitle(snapshot);
   if (context.terminal.stdin.isTTY === true) await agree(context, `Deleting ${title}.`, name, flags.yes === true);
-  const answer = await context.client.call('deleteSnapshot', {
-    deadline: context.requestDeadline(),
-    params: { ref: id },
-  });
+  const answer = await context.call('deleteSnapshot', { params: { ref: id } });
   const hosts = snapshot.hosts.flatMap(({ host, state }) => (state === 'removed' ? [] : [host]));
   if (flags.wait) await waitForHosts(context, { kind: 'snapshot', object: id }, hosts);
   await context.show(

@@ -14,8 +14,7 @@ export async function list(
   _args: readonly string[],
   flags: { readonly allProjects?: true },
 ): Promise<void> {
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('listVolumes', { deadline, query: context.consistency });
+  const answer = await context.call('listVolumes', { query: context.consistency });
   const project = flags.allProjects === true ? undefined : context.chosenProject;
   const items = answer.items.filter((volume) => project === undefined || projectOfVolume(volume) === project);
   await showList(
@@ -31,19 +30,18 @@ export async function list(
 }
 
 /** `volume show VOLUME`. */
-export async function show(context: Context, args: readonly string[]): Promise<void> {
-  const ref = args[0] ?? '';
+export async function show(context: Context, [ref = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
   const query = context.consistency;
   if (context.options.stale === true) {
-    const answer = await context.client.call('listVolumes', { deadline, query });
+    const answer = await context.call('listVolumes', { deadline, query });
     const found = volumeAmong(ref, answer.items);
     const named = found === undefined ? [] : [{ volume: found, name: ref }];
     const { item, mark } = findStale('volume', ref, { ...answer, items: named });
     const text = () => volumeDetails(item.volume, context.paint, Date.now());
     return context.show({ ...item.volume, ...mark }, { names: [item.volume.uid], text, mark });
   }
-  const volume = await context.client.call('getVolume', { deadline, params: { ref }, query });
+  const volume = await context.call('getVolume', { deadline, params: { ref }, query });
   await context.show(volume, { names: [volume.uid], text: () => volumeDetails(volume, context.paint, Date.now()) });
 }
 
@@ -62,21 +60,15 @@ function dataText(volume: VolumeView): string {
 /** `volume delete VOLUME`. */
 export async function remove(
   context: Context,
-  args: readonly string[],
+  [ref = '']: readonly string[],
   flags: ConsentFlags & { readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const ref = args[0] ?? '';
   const query = { consistency: 'linearizable' } as const;
-  const volume = await context.client.call('getVolume', {
-    deadline: context.requestDeadline(),
-    params: { ref },
-    query,
-  });
+  const volume = await context.call('getVolume', { params: { ref }, query });
   const { uid } = volume;
   if (volume.vm === null) await agree(context, `Deleting ${dataText(volume)}.`, uid, flags.yes === true);
-  const deadline = context.requestDeadline();
-  const answer = await context.client.call('deleteVolume', { deadline, params: { ref: uid } });
+  const answer = await context.call('deleteVolume', { params: { ref: uid } });
   if (flags.wait) await waitUntilGone(context, 'volume', uid);
   const text = () => `volume ${uid}: ${flags.wait ? 'deleted' : answer.changed ? 'delete requested' : 'unchanged'}\n`;
   await context.show({ uid, ...answer }, { names: [uid], text });

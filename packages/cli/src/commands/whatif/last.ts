@@ -11,7 +11,7 @@ const EVENTS = 4096;
 /** `whatif last [HOST]`. */
 export async function last(context: Context, [name]: readonly string[]): Promise<void> {
   const query = { ...context.consistency, limit: EVENTS };
-  const list = await context.client.call('listEvents', { deadline: context.requestDeadline(), query });
+  const list = await context.call('listEvents', { query });
   const notes = list.items
     .filter(({ reason }) => reason === 'ForecastHeld' || reason === 'ForecastMissed')
     .map(({ about, reason, message, index, atMs }) => ({

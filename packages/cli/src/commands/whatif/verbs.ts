@@ -36,17 +36,12 @@ function limitsOf(runs = '50', time = '10s'): Limits {
 
 /** Throws if there is no such host, with the nearest name. */
 async function checkHost(context: Context, name: string): Promise<void> {
-  const { reachable } = await context.client.call('getHost', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    query: context.consistency,
-  });
+  const { reachable } = await context.call('getHost', { params: { name }, query: context.consistency });
   if (!reachable) context.tell(`host ${name} is already unreachable: "n3xctl whatif last" shows what happened`);
 }
 
 async function fromScheduler(context: Context, name: string, event: HostEvent): Promise<WhatifAnswer> {
-  const { summary, verdict, vms, tight, assumed, index, atMs } = await context.client.call('getHostForecast', {
-    deadline: context.requestDeadline(),
+  const { summary, verdict, vms, tight, assumed, index, atMs } = await context.call('getHostForecast', {
     params: { name },
     query: { ...context.consistency, event },
   });
