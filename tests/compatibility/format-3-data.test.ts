@@ -12,7 +12,7 @@ const cluster = await Cluster.create(2);
 t.teardown(() => cluster.destroy());
 
 async function names(host: Host, kind: string, ...flags: string[]): Promise<string[]> {
-  const { items } = await host.json<{ items: { name: string }[] }>([kind, 'list', ...flags]);
+  const items = await host.items<{ name: string }>([kind, 'list', ...flags]);
   return items.map(({ name }) => name).sort();
 }
 

@@ -25,7 +25,7 @@ async function goesOn(t: Test, host: Host): Promise<void> {
   await host.start();
   await until('the format has risen', 60_000, async () => (await ctl('events')).stdout.includes('CommandFormatRaised'));
   for (const [line, names] of Object.entries(LISTS)) {
-    const { items } = await host.json<{ items: { name: string }[] }>(line.split(' '));
+    const items = await host.items<{ name: string }>(line.split(' '));
     t.same(items.map(({ name }) => name).sort(), names, line);
   }
   t.equal(/ci .*viewer/.test((await ctl('key list')).stdout), host === old, 'only a restore ends the keys');

@@ -23,7 +23,7 @@ async function goesOn(t: Test, host: Host): Promise<void> {
   await host.start();
   await until('the format has risen', 60_000, async () => (await ctl('events')).stdout.includes('CommandFormatRaised'));
   for (const [line, names] of Object.entries(LISTS)) {
-    const { items } = await host.json<{ items: { name: string }[] }>(line.split(' '));
+    const items = await host.items<{ name: string }>(line.split(' '));
     t.same(items.map(({ name }) => name).sort(), names, line);
   }
   t.match((await ctl('vm show shop.web')).stdout, /Collection: +all/);

@@ -19,7 +19,7 @@ t.teardown(() => cluster.destroy());
 const [host, bare] = [cluster.host(0), cluster.host(1)];
 
 async function names(asked: Host, kind: string): Promise<string[]> {
-  const { items } = await asked.json<{ items: { name: string }[] }>([kind, 'list']);
+  const items = await asked.items<{ name: string }>([kind, 'list']);
   return items.map(({ name }) => name).sort();
 }
 
@@ -38,7 +38,7 @@ t.test('a data directory of the released build goes on', async (t) => {
   await until('it leads', 30_000, async () => (await host.ctl(['vm', 'list'])).code === 0);
   await hasAll(t, host);
   await until('commands of the new format are in force', 30_000, async () => {
-    const { items } = await host.json<{ items: { reason: string }[] }>(['events']);
+    const items = await host.items<{ reason: string }>(['events']);
     return items.some(({ reason }) => reason === 'CommandFormatRaised');
   });
   await hasAll(t, host);

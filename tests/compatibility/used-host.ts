@@ -29,7 +29,7 @@ export async function unpackUsedHost(directory: string): Promise<Written> {
 
 /** The digests of the volumes that a VM has now. */
 export async function digestsOf(host: Host, vm: string): Promise<Digests> {
-  const { items } = await host.json<{ items: { uid: string; name: string; vm?: string }[] }>(['volume', 'list']);
+  const items = await host.items<{ uid: string; name: string; vm?: string }>(['volume', 'list']);
   const digests: Record<string, string> = {};
   for (const { uid, name } of items.filter((volume) => volume.vm === vm)) {
     digests[name] = hash('sha256', await readFile(join(host.stateDirectory, '.volumes', uid, 'volume.img')));

@@ -8,23 +8,15 @@ import { processesIn, processOf } from './processes.ts';
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
 
-interface VmView {
-  phase: string;
-  hostName: string | null;
-  spec: { failover?: string; vcpu: number; source: { kind: string; ref: string; attribute: string } };
-  status: { pid?: number; reason: string; message: string };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2] = [cluster.host(0), cluster.host(1)];
-const show = (name: string): Promise<VmView> => n1.json<VmView>(['vm', 'show', name]);
 const ref = await cluster.helloFlake();
 const flake = `${ref}#hello`;
 
 async function running(): Promise<number> {
   return until('hello runs', BOOT_MS, async () => {
-    const vm = await show('hello');
+    const vm = await n1.vm('hello');
     return vm.phase === 'running' && (vm.status.pid ?? false);
   });
 }
@@ -37,7 +29,7 @@ await t.test('a VM is handed back as it runs, and its host keeps all of it', asy
   const before = await processOf(pid);
   const released = await n1.ctl(['vm', 'release', 'hello'], { timeoutMs: 60_000 });
   t.equal(released.code, 0, released.stderr);
-  t.same((await n1.json<{ items: unknown[] }>(['vm', 'list'])).items, []);
+  t.same(await n1.items(['vm', 'list']), []);
   t.same(await processOf(pid), before, 'the same process');
   const files = await readdir(join(n2.stateDirectory, 'hello'));
   t.ok(files.includes('flake') && files.includes('current') && !files.includes('n3x.json'), files.join(' '));
@@ -68,7 +60,7 @@ await t.test('what is on a host is adopted without a restart', async (t) => {
   t.match(adopted.stdout, /vm hello: adopted on n2/);
   t.equal(await running(), pid, 'its process is the same as before');
   t.same(await processOf(pid), before);
-  t.match(await show('hello'), {
+  t.match(await n1.vm('hello'), {
     hostName: 'n2',
     spec: { failover: 'stay', vcpu: 1, source: { kind: 'flake', ref, attribute: 'hello' } },
   });

@@ -52,9 +52,7 @@ async function createKey(role: string): Promise<{ id: string; headers: Headers }
 }
 
 async function audit(host: Host, ...flags: string[]): Promise<AuditLine[]> {
-  return (await host.json<{ items: AuditLine[] }>(['audit', '--since', '1h', ...flags])).items.filter(
-    ({ type }) => type !== 'gap',
-  );
+  return (await host.items<AuditLine>(['audit', '--since', '1h', ...flags])).filter(({ type }) => type !== 'gap');
 }
 
 async function files(host: Host): Promise<string[]> {
@@ -190,7 +188,7 @@ await t.test('a recovered cluster keeps its history', async (t) => {
   await n1.json(['token', 'revoke', revoked.id]);
   await t.rejects(n2.json(['cluster', 'join', revoked.token]));
   t.match(await audit(n1, '--refused', '--action', 'host.join'), { length: 1, 0: { type: 'access', object: 'n2' } });
-  const { token } = await n1.json<{ token: string }>(['token', 'create']);
+  const token = await n1.token();
   await n2.json(['cluster', 'join', token]);
   await create(n2, 'recovered');
   const { stdout } = await n1.call(['audit', 'verify']);

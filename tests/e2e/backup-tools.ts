@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { open, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Host, until } from './cluster.ts';
+import { type Host, outputOf, until } from './cluster.ts';
 
 /** Time limit in ms of anything that boots a guest or runs restic, on a busy machine. */
 export const SLOW_MS = 400_000;
@@ -13,10 +13,8 @@ export function ctl(host: Host, line: string): ReturnType<Host['call']> {
 }
 
 /** Runs a command that must succeed, and returns its output. */
-export async function ok(host: Host, line: string): Promise<string> {
-  const { code, stdout, stderr } = await ctl(host, line);
-  if (code !== 0) throw new Error(`${line}: ${stderr}`);
-  return stdout;
+export function ok(host: Host, line: string): Promise<string> {
+  return outputOf(line, ctl(host, line));
 }
 
 /** The items of a list. */
@@ -29,11 +27,7 @@ export const GUEST_FLAGS = '--memory 128M --net user --ready-timeout 400s --fail
 
 /** Waits until a VM runs, and returns what its guest has printed. */
 export async function consoleOf(host: Host, name: string): Promise<string> {
-  await until(
-    `${name} runs`,
-    SLOW_MS,
-    async () => (await host.json<{ phase: string }>(['vm', 'show', name])).phase === 'running',
-  );
+  await until(`${name} runs`, SLOW_MS, async () => (await host.vm(name)).phase === 'running');
   return await ok(host, `vm logs ${name} --lines 1000`);
 }
 

@@ -75,7 +75,7 @@ t.test(`${OPERATIONS} creates and deletes under kills, seed ${SEED}`, { timeout:
   known.set('first', true);
   for (const host of cluster.hosts) {
     await until(`${host.name} has applied it`, 60_000, async () => {
-      const { items } = await host.json<{ items: { uid: string }[] }>(['vm', 'list', '--stale']);
+      const items = await host.items<{ uid: string }>(['vm', 'list', '--stale']);
       return items.some((vm) => vm.uid === first.uid);
     });
   }

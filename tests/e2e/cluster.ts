@@ -3,6 +3,7 @@
  * `destroy` ends every process, even after a failure.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,9 +12,10 @@ import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { signalProcess } from '@n3x/agent/base/exec';
+import { MemoryFolder } from '@n3x/agent/secrets/memory-folder';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { run as runCli } from '@n3x/cli/program';
-import type { HostView } from '@n3x/core/api/schemas';
+import type { HostView, VmView } from '@n3x/core/api/schemas';
 import { processesIn } from './processes.ts';
 import { Session } from './session.ts';
 import { Ended, until } from './until.ts';
@@ -35,28 +37,23 @@ export interface Run {
 }
 
 /** Runs a command until it ends or times out. */
-export function run(
+export async function run(
   command: string,
   args: readonly string[],
   options: { timeoutMs?: number; env?: Record<string, string> } = {},
 ): Promise<Run> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { env: { ...process.env, ...options.env }, stdio: ['ignore', 'pipe', 'pipe'] });
-    let stdout = '';
-    let stderr = '';
-    child.stdout.on('data', (chunk) => {
-      stdout += chunk;
-    });
-    child.stderr.on('data', (chunk) => {
-      stderr += chunk;
-    });
-    const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs ?? 60_000);
-    child.on('error', reject);
-    child.on('close', (code) => {
-      clearTimeout(timer);
-      resolve({ code: code ?? -1, stdout, stderr });
-    });
-  });
+  const child = spawn(command, args, { env: { ...process.env, ...options.env }, stdio: ['ignore', 'pipe', 'pipe'] });
+  const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs ?? 60_000);
+  const ended = once(child, 'close').finally(() => clearTimeout(timer));
+  const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+  return { code: child.exitCode ?? -1, stdout, stderr };
+}
+
+/** The output of a command that must succeed. Throws with its error message otherwise. */
+export async function outputOf(command: string, running: Promise<Run>): Promise<string> {
+  const { code, stdout, stderr } = await running;
+  if (code !== 0) throw new Error(`${command}: exit ${code}: ${stderr}`);
+  return stdout;
 }
 
 /** Runs n3xd until it ends, for commands that do not start the daemon. */
@@ -205,6 +202,11 @@ format = "json"
     return run(process.execPath, [N3XCTL, '--socket', this.socket, ...args], options);
   }
 
+  /** Runs n3xctl against this host, and returns its output. Throws when it fails. */
+  ok(args: readonly string[], options: { timeoutMs?: number } = {}): Promise<string> {
+    return outputOf(`n3xctl ${args.join(' ')}`, this.ctl(args, options));
+  }
+
   /** Starts an n3xctl command that runs until it is told to end. */
   session(args: readonly string[]): Session {
     return new Session(process.execPath, [N3XCTL, '--socket', this.socket, ...args]);
@@ -227,9 +229,27 @@ format = "json"
 
   /** The JSON output of n3xctl. Throws with its error message when it fails. */
   async json<T>(args: readonly string[], options: { timeoutMs?: number } = {}): Promise<T> {
-    const result = await this.call([...args, '-o', 'json'], options);
-    if (result.code !== 0) throw new Error(`n3xctl ${args.join(' ')}: exit ${result.code}: ${result.stderr}`);
-    return JSON.parse(result.stdout) as T;
+    return JSON.parse(await outputOf(`n3xctl ${args.join(' ')}`, this.call([...args, '-o', 'json'], options))) as T;
+  }
+
+  /** The items of a list. */
+  async items<T>(args: readonly string[]): Promise<T[]> {
+    return (await this.json<{ items: T[] }>(args)).items;
+  }
+
+  /** The hosts of its cluster. */
+  hosts(): Promise<HostView[]> {
+    return this.items(['host', 'list']);
+  }
+
+  /** A VM of its cluster. */
+  vm(name: string): Promise<VmView> {
+    return this.json(['vm', 'show', name]);
+  }
+
+  /** A new token for joining its cluster. */
+  async token(...flags: string[]): Promise<string> {
+    return (await this.json<{ token: string }>(['token', 'create', ...flags])).token;
   }
 }
 
@@ -284,7 +304,7 @@ export class Cluster {
     const first = this.host(0);
     await first.json(['cluster', 'init']);
     for (const host of this.hosts.slice(1)) {
-      const { token } = await first.json<{ token: string }>(['token', 'create']);
+      const token = await first.token();
       await host.json(['cluster', 'join', token]);
     }
     await this.#everyHost('votes', 30_000, ({ membership }) => membership === 'voter');
@@ -302,7 +322,7 @@ export class Cluster {
   /** Waits until all hosts are reachable, have reported their facts, and pass a test. */
   async #everyHost(what: string, timeoutMs: number, passes: (host: HostView) => boolean): Promise<void> {
     await until(`every host ${what}`, timeoutMs, async () => {
-      const { items } = await this.host(0).json<{ items: HostView[] }>(['host', 'list']);
+      const items = await this.host(0).hosts();
       return (
         items.length === this.hosts.length &&
         items.every((host) => host.reachable && host.facts !== undefined && passes(host))
@@ -344,6 +364,10 @@ export class Cluster {
       for (const pid of left) signalProcess(pid, 'SIGKILL');
       return left.length === 0;
     });
+    // The secrets of running VMs are in shared memory, outside the directory.
+    for (const { directory } of this.hosts) {
+      for (const name of ['secrets', 'vm-secrets']) await new MemoryFolder(join(directory, name)).keepOnly(() => false);
+    }
     await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }

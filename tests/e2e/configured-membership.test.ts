@@ -23,8 +23,7 @@ const up = async (asked: Host): Promise<string[]> => {
 const says = (host: Host, words: RegExp) =>
   until(`${host.name} says ${words}`, WAIT_MS, async () => words.test(await host.log()));
 /** Puts a new token where the host looks for it. */
-const invite = async (host: Host): Promise<void> =>
-  writeFile(tokenFile(host), `${(await n1.json<{ token: string }>(['token', 'create'])).token}\n`);
+const invite = async (host: Host): Promise<void> => writeFile(tokenFile(host), `${await n1.token()}\n`);
 
 await t.test('the cluster is made once all others are known to belong to none', async (t) => {
   await n1.configure(`[cluster]\ninit = true\nname = "home"\nothers = ${others}\n`);

@@ -2,22 +2,13 @@
 import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { VmView } from '@n3x/core/api/schemas';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
-
-interface VmView {
-  phase: string;
-  hostName: string | null;
-  status: { reason: string; message: string };
-}
-interface VolumeView {
-  uid: string;
-  host: string | null;
-  writer: number;
-}
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
@@ -26,14 +17,9 @@ for (const host of cluster.hosts) await host.configure('[volumes]\ncopy_mib_per_
 await cluster.form();
 const any = cluster.host(0);
 
-/** Runs a command that has to succeed. */
-async function ok(args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await any.ctl(args, { timeoutMs: BOOT_MS });
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return stdout;
-}
+const ok = (args: readonly string[]) => any.ok(args, { timeoutMs: BOOT_MS });
 
-const vm = (): Promise<VmView> => any.json<VmView>(['vm', 'show', 'db']);
+const vm = (): Promise<VmView> => any.vm('db');
 const runningOn = (host: string): Promise<unknown> =>
   until(`db runs on ${host}`, BOOT_MS, async () => {
     const { phase, hostName: at } = await vm();
@@ -72,7 +58,7 @@ t.test('a VM migrates with its volume, and what it was copied from goes once it 
   await ok(['vm', 'migrate', 'db', '--to', to, '--timeout', '150s']);
   await runningOn(to);
   t.equal(await boots(), '2', 'the guest finds what it wrote');
-  const { items } = await any.json<{ items: VolumeView[] }>(['volume', 'list']);
+  const items = await any.items<VolumeView>(['volume', 'list']);
   t.match(items, [{ host: to }]);
   const uid = items[0]?.uid ?? '';
   t.ok(await hasVolume(to, uid));
@@ -111,7 +97,7 @@ t.test(
   async (t) => {
     const from = (await vm()).hostName ?? '';
     await ok(['vm', 'delete', 'db', '--keep-volumes', '--wait', '--timeout', '60s']);
-    const { items } = await any.json<{ items: VolumeView[] }>(['volume', 'list']);
+    const items = await any.items<VolumeView>(['volume', 'list']);
     t.match(items, [{ host: from }]);
     const uid = items[0]?.uid ?? '';
     const before = await digest(from, uid);

@@ -1,24 +1,13 @@
 /** VMs that move between real daemons: a drain through the death of a leader, migrations, what stays, a plan. */
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import type { HostView, VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 import { commandOf, processesIn } from './processes.ts';
 
 /** Time that a busy machine may take over what needs several builds and starts of processes, in ms. */
 const MOVES_MS = 160_000;
-
-interface VmSeen {
-  readonly name: string;
-  readonly hostName: string | null;
-  readonly phase: string;
-  readonly movingTo?: string;
-}
-
-interface HostSeen {
-  readonly vms: number;
-  readonly drain?: { readonly outcome?: string; readonly message?: string };
-}
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
@@ -46,7 +35,7 @@ function alive(): Host {
   return host;
 }
 
-const list = async (): Promise<readonly VmSeen[]> => (await alive().json<{ items: VmSeen[] }>(['vm', 'list'])).items;
+const list = async (): Promise<readonly VmView[]> => await alive().items<VmView>(['vm', 'list']);
 
 /** Names of the VMs of which a hypervisor runs on a host. */
 async function running(host: Host): Promise<string[]> {
@@ -126,7 +115,7 @@ await t.test('a drain goes on when the leader dies, and says what stays', async 
   const drained = await n2.ctl(['host', 'drain', 'n1', '--parallel', '1'], { timeoutMs: 60_000 });
   t.equal(drained.code, 0, drained.stderr);
   t.match(drained.stdout, /^host n1: drained \(4 VMs moved\)/);
-  t.match(await n2.json<HostSeen>(['host', 'show', 'n1']), { vms: 0, drain: { outcome: 'drained' } });
+  t.match(await n2.json<HostView>(['host', 'show', 'n1']), { vms: 0, drain: { outcome: 'drained' } });
   const events = await n2.ctl(['events', '--kind', 'host', '--name', 'n1']);
   t.match(events.stdout, /Draining[\s\S]*DrainStuck[\s\S]*1 VM stays: pinned[\s\S]*Drained/);
 });
@@ -140,19 +129,15 @@ await t.test('a VM is migrated to where a user wants it', async (t) => {
   t.equal(moved.code, 0, moved.stderr);
   t.match(moved.stdout, /^vm web-1: moved \(running on n1\)\n/);
   await runThere(n1, ['web-1']);
-  const away = await n2.json<{ vm: VmSeen }>(['vm', 'migrate', 'web-1']);
+  const away = await n2.json<{ vm: VmView }>(['vm', 'migrate', 'web-1']);
   t.match(away.vm.movingTo, /^n[23]$/, 'without a name it goes to the best');
   await until('it has gone', MOVES_MS, async () => (await running(n1)).length === 0);
 });
 
 await t.test('an evacuation, and a plan that evens the hosts out again', async (t) => {
   for (const name of NAMES) {
-    await until(
-      `${name} rests`,
-      MOVES_MS,
-      async () => (await n1.json<VmSeen>(['vm', 'show', name])).phase === 'running',
-    );
-    if ((await n1.json<VmSeen>(['vm', 'show', name])).hostName !== 'n2') {
+    await until(`${name} rests`, MOVES_MS, async () => (await n1.vm(name)).phase === 'running');
+    if ((await n1.vm(name)).hostName !== 'n2') {
       const moved = await n1.ctl(['vm', 'migrate', name, '--to', 'n2', '--wait'], { timeoutMs: MOVES_MS });
       t.equal(moved.code, 0, moved.stderr);
     }

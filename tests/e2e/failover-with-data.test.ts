@@ -6,7 +6,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t from 'tap';
 import { type LoopDisk, loopDisk } from '../compliance/pools/loop-disk.ts';
-import { Cluster, type Host, until } from './cluster.ts';
+import { Cluster, type Host, outputOf, until } from './cluster.ts';
 import { commandOf, processesIn } from './processes.ts';
 
 /** Time limit of each step on a busy machine that emulates the guest, in ms. */
@@ -21,15 +21,13 @@ t.teardown(async () => {
 });
 const [n1, n2] = [cluster.host(0), cluster.host(1)];
 
-async function ctl(line: string, host = n2): Promise<string> {
-  const { code, stdout, stderr } = await host.call(line.split(' '), { timeoutMs: PATIENCE_MS });
-  if (code !== 0) throw new Error(`n3xctl ${line}: ${stderr}`);
-  return stdout;
+function ctl(line: string, host = n2): Promise<string> {
+  return outputOf(`n3xctl ${line}`, host.call(line.split(' '), { timeoutMs: PATIENCE_MS }));
 }
 
 function vmWhen(what: string, fits: (vm: VmView) => boolean): Promise<VmView> {
   return until(what, PATIENCE_MS, async () => {
-    const vm = await n2.json<VmView>(['vm', 'show', 'db']);
+    const vm = await n2.vm('db');
     return fits(vm) && vm;
   });
 }
@@ -39,7 +37,7 @@ async function replicated(atMs: number): Promise<VmView> {
   await vmWhen('db has a replica', ({ replicas }) => (replicas?.newest?.atMs ?? 0) > atMs);
   await ctl('volume set db-data replicate=default');
   await until('no replica is on its way', PATIENCE_MS, async () => {
-    const { items } = await n2.json<{ items: SnapshotView[] }>(['volume', 'snapshot', 'list', 'db-data', '--all']);
+    const items = await n2.items<SnapshotView>(['volume', 'snapshot', 'list', 'db-data', '--all']);
     return items.every(({ hosts }) => hosts.every(({ state }) => state === 'whole'));
   });
   return await vmWhen('db is shown', () => true);

@@ -6,25 +6,14 @@ import { isFrozen, processOf } from './processes.ts';
 
 const MOVED_MS = 120_000;
 
-interface VmSeen {
-  readonly hostName: string | null;
-  readonly phase: string;
-  readonly failover: string;
-  readonly status: { readonly pid?: number; readonly reason: string };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 
-function show(name: string): Promise<VmSeen> {
-  return n1.json<VmSeen>(['vm', 'show', name]);
-}
-
 /** Waits until the VM runs on one of the hosts; answers its pid. */
 function runningOn(name: string, hosts: readonly Host[]): Promise<number> {
   return until(`${name} runs on ${hosts.map((host) => host.name).join(' or ')}`, MOVED_MS, async () => {
-    const { phase, hostName, status } = await show(name);
+    const { phase, hostName, status } = await n1.vm(name);
     return phase === 'running' && hosts.some((host) => host.name === hostName) ? status.pid : undefined;
   });
 }
@@ -35,7 +24,7 @@ function create(name: string, ...flags: string[]): Promise<unknown> {
 
 await t.test('a host is fit for leased VMs once its dead-man’s switch was tried', async (t) => {
   await until('all switches work', 60_000, async () => {
-    const { items } = await n1.json<{ items: { facts?: { fence?: { works: boolean } } }[] }>(['host', 'list']);
+    const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);
   });
   t.match(
@@ -61,33 +50,33 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   t.not(moved, web);
   t.ok(await isFrozen(web), 'the switch has frozen it on its lost host');
   t.ok((await processOf(db)) && !(await isFrozen(db)), 'what stays runs on there');
-  t.match(await show('db'), { hostName: 'n3', phase: 'lost' });
+  t.match(await n1.vm('db'), { hostName: 'n3', phase: 'lost' });
   const { stdout } = await n1.ctl(['events', '--kind', 'vm', '--lines', '50']);
   t.match(stdout, /FailedOver: its lease on n3 has run out: it waits for another host/);
 });
 
 await t.test('the host comes back: it keeps what stayed, and nothing of what moved', async (t) => {
-  const { status } = await show('db');
+  const { status } = await n1.vm('db');
   await n3.start();
-  await until('db is heard from again', 60_000, async () => (await show('db')).phase === 'running');
-  t.equal((await show('db')).status.pid, status.pid, 'without a restart');
+  await until('db is heard from again', 60_000, async () => (await n1.vm('db')).phase === 'running');
+  t.equal((await n1.vm('db')).status.pid, status.pid, 'without a restart');
   await until('nothing of web is left on n3', 60_000, async () => {
     const [states, roots] = await Promise.all([readdir(n3.stateDirectory), readdir(n3.rootsDirectory)]);
     return ![...states, ...roots].some((entry) => entry.startsWith('web'));
   });
-  t.match(await show('web'), { phase: 'running', failover: 'restart' });
+  t.match(await n1.vm('web'), { phase: 'running', failover: 'restart' });
 });
 
 await t.test('fenced VMs of a host are frozen even if its daemon hangs', async (t) => {
-  const home = (await show('web')).hostName;
+  const home = (await n1.vm('web')).hostName;
   const [from, other] = [n1, n2, n3].flatMap((host) => (host.name === home ? [host] : []));
   if (from === undefined || other !== undefined) throw new Error(`web is on ${home}`);
   const asked = from === n1 ? n2 : n1;
-  const pid = (await show('web')).status.pid ?? 0;
+  const pid = (await n1.vm('web')).status.pid ?? 0;
   await from.kill('SIGSTOP');
   try {
     await until('it runs elsewhere', MOVED_MS, async () => {
-      const seen = await asked.json<VmSeen>(['vm', 'show', 'web']);
+      const seen = await asked.vm('web');
       return seen.phase === 'running' && seen.hostName !== home;
     });
     t.ok(await isFrozen(pid), 'it was frozen although its daemon is stopped');

@@ -1,5 +1,6 @@
 /** The dead-man's switch with real daemons and a real guest: a fenced VM is frozen with its host's lease, and goes on or leaves nothing behind. */
 import { readdir } from 'node:fs/promises';
+import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 import { isFrozen, processOf } from './processes.ts';
@@ -9,17 +10,11 @@ const BOOT_MS = 150_000;
 /** How long a lease may take to run out, and be noticed, on such a machine, in ms. */
 const LEASE_MS = 120_000;
 
-interface VmView {
-  phase: string;
-  hostName: string | null;
-  status: { pid?: number };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const hosts = [cluster.host(0), cluster.host(1), cluster.host(2)];
 
-const show = (asked: Host): Promise<VmView> => asked.json<VmView>(['vm', 'show', 'web']);
+const show = (asked: Host): Promise<VmView> => asked.vm('web');
 
 /** Waits until the VM runs on a host that is not `not`. */
 async function running(asked: Host, not?: string): Promise<{ host: Host; pid: number }> {
@@ -70,7 +65,7 @@ await t.test('what is not fenced runs on when its daemon is killed, and is found
   const flags = ['--memory', '128M', '--net', 'user', '--ready', 'process', '--failover', 'stay', '--host', 'n3'];
   const made = await n1.ctl(['vm', 'create', 'kept', ...flags, '--wait', '--timeout', '120s'], { timeoutMs: 130_000 });
   t.equal(made.code, 0, made.stderr);
-  const pid = async () => (await n1.json<VmView>(['vm', 'show', 'kept'])).status.pid ?? 0;
+  const pid = async () => (await n1.vm('kept')).status.pid ?? 0;
   const before = await pid();
   await n3.kill('SIGKILL');
   // Longer than the 6 s of a lease, so the fenced VM on n3 would have ended by now.
@@ -94,7 +89,7 @@ await t.test(
       { timeoutMs: 130_000 },
     );
     t.equal(made.code, 0, made.stderr);
-    const once = () => home.json<VmView & { status: { reason: string } }>(['vm', 'show', 'once']);
+    const once = () => home.vm('once');
     const first = (await once()).status.pid ?? 0;
     for (const host of others) await host.kill('SIGSTOP');
     await until('its process is frozen', LEASE_MS, () => isFrozen(first));

@@ -1,16 +1,8 @@
 /** A dead voter is replaced, a lost host is removed, and a removed host comes back. */
+
+import type { ClusterStatus } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-
-interface HostView {
-  name: string;
-  membership: string;
-  reachable: boolean;
-}
-interface Status {
-  local: { takenOut?: true };
-  quorum: { voters: number; reachable: number; note: string | null };
-}
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
@@ -20,11 +12,11 @@ const lost = cluster.hosts.find((host) => host !== first && host !== spare);
 if (lost === undefined) throw new Error('there are three hosts');
 
 const membership = async (name: string): Promise<string | undefined> => {
-  const { items } = await first.json<{ items: HostView[] }>(['host', 'list']);
+  const items = await first.hosts();
   return items.find((host) => host.name === name)?.membership;
 };
 const join = async (host: Host): Promise<void> => {
-  const { token } = await first.json<{ token: string }>(['token', 'create']);
+  const token = await first.token();
   await host.json(['cluster', 'join', token]);
 };
 
@@ -34,18 +26,18 @@ await t.test('a fourth host follows and does not vote', async (t) => {
   await until('it follows', 60_000, async () => (await membership('n4')) === 'learner');
   t.match((await spare.ctl(['host', 'set', 'n4', '--zone', 'c'])).stdout, /^host n4: set\n$/);
   t.match((await first.ctl(['cluster', 'set', 'replace-after=5s'])).stdout, /^cluster: set\n$/);
-  t.match((await first.json<Status>(['cluster', 'status'])).quorum, { voters: 3, reachable: 3, note: null });
+  t.match((await first.json<ClusterStatus>(['cluster', 'status'])).quorum, { voters: 3, reachable: 3, note: null });
 });
 
 await t.test('a voter that is killed is replaced by it', async (t) => {
   await first.json(['vm', 'create', 'kept', '--memory', '112M', '--host', lost.name]);
   await until('the VM has its host', 60_000, async () => {
-    return (await first.json<{ hostName: string | null }>(['vm', 'show', 'kept'])).hostName === lost.name;
+    return (await first.vm('kept')).hostName === lost.name;
   });
   await lost.kill('SIGKILL');
   await until('the other votes', 60_000, async () => (await membership('n4')) === 'voter');
   t.equal(await membership(lost.name), 'learner');
-  const { quorum } = await first.json<Status>(['cluster', 'status']);
+  const { quorum } = await first.json<ClusterStatus>(['cluster', 'status']);
   t.match(quorum, { voters: 3, reachable: 3, note: null }, 'one more failure can be borne again');
   const events = await first.ctl(['events', '--name', lost.name]);
   t.match(events.stdout, /VoterReplaced.*unreachable for more than 5 s: n4 votes in its place/);
@@ -77,11 +69,11 @@ await t.test('a removed host that comes back is refused, reports that, and can j
   const refused = await lost.ctl(['vm', 'list']);
   t.equal(refused.code, 7);
   t.match(refused.stderr, /^n3xctl: this host was removed from its cluster .*"n3xctl cluster leave"/);
-  t.match(await lost.json<Status>(['cluster', 'status', '--stale']), { local: { takenOut: true } });
+  t.match(await lost.json<ClusterStatus>(['cluster', 'status', '--stale']), { local: { takenOut: true } });
   t.equal(await membership(lost.name), undefined, 'the cluster takes no notice');
   const forgot = await lost.ctl(['cluster', 'leave']);
   t.equal(forgot.code, 0, forgot.stderr);
   await join(lost);
   await until('it follows', 60_000, async () => (await membership(lost.name)) === 'learner');
-  t.match((await lost.json<Status>(['cluster', 'status'])).quorum, { voters: 3, reachable: 3 });
+  t.match((await lost.json<ClusterStatus>(['cluster', 'status'])).quorum, { voters: 3, reachable: 3 });
 });

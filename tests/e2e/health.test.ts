@@ -1,37 +1,21 @@
 /** Health and restarts of real microVMs: probes that fail and recover, policies, giving up and the way out of it. */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
 
-interface VmView {
-  phase: string;
-  power: string;
-  restarts: number;
-  generation: number;
-  status: {
-    pid?: number;
-    reason: string;
-    message: string;
-    sinceMs: number;
-    observedGeneration: number;
-    startedAgain?: number;
-    halt?: { reason: string };
-  };
-}
-
 const cluster = await Cluster.formed(1);
 t.teardown(() => cluster.destroy());
 const n1 = cluster.host(0);
-const show = (name: string): Promise<VmView> => n1.json<VmView>(['vm', 'show', name]);
 
 /** Waits until a VM is as wanted, with some boots on the way; gives it. */
 const when = (host: Host, name: string, what: string, wanted: (vm: VmView) => boolean): Promise<VmView> =>
   until(`${name} ${what} on ${host.name}`, 3 * BOOT_MS, async () => {
-    const vm = await show(name);
+    const vm = await n1.vm(name);
     return wanted(vm) ? vm : false;
   });
 
@@ -83,7 +67,7 @@ await t.test('n3x gives up, remembers that over a restart, and begins again on r
   t.match((await n1.ctl(['vm', 'list'])).stdout, /brief +failed .*GaveUp: restarted once/);
   await n1.kill('SIGKILL');
   await n1.start();
-  t.same((await show('brief')).status.halt, over.status.halt);
+  t.same((await n1.vm('brief')).status.halt, over.status.halt);
   const started = await n1.ctl(['vm', 'start', 'brief']);
   t.equal(started.code, 0, started.stderr);
   const anew = await when(
@@ -109,9 +93,9 @@ await t.test('what is never to be restarted stays as it ended', async (t) => {
   );
   await n1.kill('SIGTERM');
   await n1.start();
-  t.match(await show('once'), { phase: 'stopped', status: { reason: 'Exited' } });
+  t.match(await n1.vm('once'), { phase: 'stopped', status: { reason: 'Exited' } });
   t.match(await n1.ctl(['vm', 'stop', 'once', '--wait', '--timeout', '60s']), { code: 0 });
-  t.match(await show('once'), { phase: 'stopped', power: 'stopped', status: { reason: '' } });
+  t.match(await n1.vm('once'), { phase: 'stopped', power: 'stopped', status: { reason: '' } });
 });
 
 await t.test('flags that make no sense are refused, and say why', async (t) => {

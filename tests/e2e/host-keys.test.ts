@@ -14,10 +14,6 @@ const cluster = await Cluster.formed(1);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), await cluster.add('n2'), await cluster.add('n3')];
 
-async function token(on: Host, ...flags: string[]): Promise<string> {
-  return (await on.json<{ token: string }>(['token', 'create', ...flags])).token;
-}
-
 async function createKey(on: Host, name: string): Promise<void> {
   const body = { name, secretHash: randomBytes(32).toString('hex'), grant: { role: 'viewer' } };
   const { status, text } = await call(on.socket, 'POST', '/v1/keys', body);
@@ -42,7 +38,7 @@ function settled(viewer: Host, host: Host): Promise<string> {
 
 function running(): Promise<number> {
   return until('hello runs', WAIT_MS, async () => {
-    const { phase, status } = await n1.json<{ phase: string; status: { pid?: number } }>(['vm', 'show', 'hello']);
+    const { phase, status } = await n1.vm('hello');
     return phase === 'running' && status.pid;
   });
 }
@@ -53,7 +49,7 @@ await t.test('the only host replaces its key, and others join it', async (t) => 
   t.not(await settled(n1, n1), before);
   t.match(await n1.call(['host', 'rekey', 'n7']), { code: 3, stderr: /n7/ });
   await Promise.all([n2.start(), n3.start()]);
-  await n2.json(['cluster', 'join', await token(n1, '--role', 'agent')]);
+  await n2.json(['cluster', 'join', await n1.token('--role', 'agent')]);
 });
 
 await t.test('from the first key on, an agent only does what concerns itself', async (t) => {
@@ -110,9 +106,9 @@ await t.test('a compromised leader is out, with the keys and tokens that it knew
   // A host that was lost must be back for this long before it votes.
   await n1.json(['cluster', 'set', 'replace-after=5s']);
   await n1.json(['host', 'set', 'n2', '--role', 'server']);
-  await n3.json(['cluster', 'join', await token(n1)]);
+  await n3.json(['cluster', 'join', await n1.token()]);
   await until('all vote', WAIT_MS, async () => {
-    const { items } = await n1.json<{ items: { membership: string; reachable: boolean }[] }>(['host', 'list']);
+    const items = await n1.hosts();
     return items.every(({ membership, reachable }) => membership === 'voter' && reachable);
   });
   const bad = await cluster.leader();
@@ -120,7 +116,7 @@ await t.test('a compromised leader is out, with the keys and tokens that it knew
   await createKey(bad, 'seen');
   await createKey(good, 'unseen');
   t.equal((await call(good.socket, 'DELETE', '/v1/keys/first')).status, 200);
-  await token(good);
+  await good.token();
   const remove = ['host', 'remove', bad.name, '--compromised'];
   t.match((await good.call(remove)).stderr, /nothing was changed/);
   t.match((await bad.call([...remove, '--yes'])).stderr, /run it on another server/);
@@ -132,5 +128,5 @@ await t.test('a compromised leader is out, with the keys and tokens that it knew
   t.match((await good.call([...remove, '--yes'])).stdout, /already removed/);
   await until('it is refused', WAIT_MS, async () => (await bad.log()).includes('cluster.takenOut'));
   await bad.json(['cluster', 'leave']);
-  t.match((await bad.call(['cluster', 'join', await token(good)])).stderr, /removed as compromised: reinstall/);
+  t.match((await bad.call(['cluster', 'join', await good.token()])).stderr, /removed as compromised: reinstall/);
 });

@@ -11,11 +11,11 @@ old.program = (await ReleasedBuild.unpack('66b8f75', cluster.directory)).n3xd;
 await t.test('the released build accepts what this one says about its host', async (t) => {
   await Promise.all([old.start(), fresh.start()]);
   await old.json(['cluster', 'init']);
-  const { token } = await old.json<{ token: string }>(['token', 'create']);
+  const token = await old.token();
   const joined = await fresh.ctl(['cluster', 'join', token]);
   t.equal(joined.code, 0, joined.stderr);
   await until('it is a member', 60_000, async () => {
-    const { items } = await old.json<{ items: { membership: string }[] }>(['host', 'list']);
+    const items = await old.hosts();
     return items.length === 2 && items.every(({ membership }) => membership !== 'joining');
   });
 });

@@ -10,19 +10,10 @@ import { encodeHello } from '@n3x/core/wire/hello';
 import t, { type Test } from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 
-interface HostView {
-  name: string;
-  membership: string;
-  peerId: string;
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 
-const hosts = async (asked: Host): Promise<HostView[]> =>
-  (await asked.json<{ items: HostView[] }>(['host', 'list'])).items;
-const token = async (asked: Host): Promise<string> => (await asked.json<{ token: string }>(['token', 'create'])).token;
 const initialised = async (host: Host): Promise<boolean> =>
   (await host.ctl(['cluster', 'status', '--stale'])).code === 0;
 
@@ -30,16 +21,16 @@ const initialised = async (host: Host): Promise<boolean> =>
 async function isIn(t: Test, host: Host, asked: Host): Promise<void> {
   for (const one of [asked, host]) {
     await until(`${host.name} is in, as ${one.name} knows`, 60_000, async () =>
-      (await hosts(one)).some((seen) => seen.name === host.name && ['voter', 'learner'].includes(seen.membership)),
+      (await one.hosts()).some((seen) => seen.name === host.name && ['voter', 'learner'].includes(seen.membership)),
     );
-    t.equal((await hosts(one)).filter((seen) => seen.name === host.name).length, 1, `${host.name} is there once`);
+    t.equal((await one.hosts()).filter((seen) => seen.name === host.name).length, 1, `${host.name} is there once`);
   }
 }
 
 await t.test('a name that is taken, a token that is used, a member that begins again', async (t) => {
   const namesake = await cluster.add('n2');
   await namesake.start();
-  const one = await token(n1);
+  const one = await n1.token();
   const taken = await namesake.ctl(['cluster', 'join', one]);
   t.equal(taken.code, 4);
   t.match(
@@ -68,7 +59,7 @@ await t.test('a name that is taken, a token that is used, a member that begins a
     ],
     // Its own cluster's token, on the host where it was made, not on the host that should join.
     [
-      ['cluster', 'join', await token(n2)],
+      ['cluster', 'join', await n2.token()],
       /^n3xctl: host n2 is a member of this token's cluster already: run "n3xctl cluster join" on the host that should join it\n$/,
     ],
   ] as const) {
@@ -80,7 +71,7 @@ await t.test('a name that is taken, a token that is used, a member that begins a
 
 await t.test('the host that made the token is down, another named one is up', async (t) => {
   const n5 = cluster.host(4);
-  const one = await token(n3);
+  const one = await n3.token();
   await n3.kill('SIGKILL');
   await until('the others answer', 60_000, async () => (await n1.ctl(['vm', 'list'])).code === 0);
   await n5.json(['cluster', 'join', one, '--timeout', '30s'], { timeoutMs: 40_000 });
@@ -96,7 +87,7 @@ await t.test('a join that is interrupted on either side leaves nothing half done
     [n6, n6],
     [n7, n2],
   ] as const) {
-    const one = await token(n2);
+    const one = await n2.token();
     const accepted = async (): Promise<number> => (await n2.log()).split('join.accepted').length;
     const before = await accepted();
     const joining = host.ctl(['cluster', 'join', one, '--timeout', '20s'], { timeoutMs: 30_000 });
@@ -110,7 +101,7 @@ await t.test('a join that is interrupted on either side leaves nothing half done
       `${victim.name} killed: exit ${ended.code} ${ended.stderr.split('\n')[0]}`,
     );
     await victim.start();
-    const known = await until('n1 answers', 60_000, () => hosts(n1));
+    const known = await until('n1 answers', 60_000, () => n1.hosts());
     t.equal(known.filter((seen) => seen.name === host.name).length, 1, 'the cluster knows it once');
     if (!(await initialised(host))) {
       await host.json(['cluster', 'join', one, '--timeout', '30s'], { timeoutMs: 40_000 });
@@ -118,8 +109,8 @@ await t.test('a join that is interrupted on either side leaves nothing half done
     }
     await isIn(t, host, n1);
   }
-  const everywhere = (await hosts(n1)).map((host) => host.name);
-  await until('n2 knows all', 60_000, async () => (await hosts(n2)).length === everywhere.length);
+  const everywhere = (await n1.hosts()).map((host) => host.name);
+  await until('n2 knows all', 60_000, async () => (await n2.hosts()).length === everywhere.length);
 });
 
 /** Opens a stream of the peer protocol to a host, sends frames, and gives what came back once the stream is over. */
@@ -143,13 +134,13 @@ async function speak(from: PeerNode, to: Host, peerId: string, pieces: readonly 
 }
 
 await t.test('strangers and members that send nonsense', async (t) => {
-  const peerId = (await hosts(n1)).find((host) => host.name === 'n1')?.peerId ?? '';
+  const peerId = (await n1.hosts()).find((host) => host.name === 'n1')?.peerId ?? '';
   const { cluster: membership, privateKey } = (await readIdentity(join(n3.dataDirectory, 'identity.json'))) ?? {};
   if (membership === undefined || privateKey === undefined) throw new Error('n3 has no identity');
   const hello = encodeFrames([
     encodeHello({ type: 'hello', version: WIRE_VERSION, clusterId: membership.clusterId, hostId: membership.hostId }),
   ]);
-  const before = await hosts(n1);
+  const before = await n1.hosts();
 
   const stranger = await PeerNode.start({ identity: await createIdentity(), listen: [], log: () => undefined });
   try {
@@ -185,7 +176,7 @@ await t.test('strangers and members that send nonsense', async (t) => {
   await n3.start();
   await isIn(t, n3, n1);
   t.same(
-    (await hosts(n1)).map((host) => host.name),
+    (await n1.hosts()).map((host) => host.name),
     before.map((host) => host.name),
   );
   t.ok(cluster.hosts.every((host) => host.running));

@@ -1,4 +1,6 @@
 /** Hosts on realistic networks, each with its own addresses, and n3xd with its default configuration. */
+
+import type { HostView } from '@n3x/core/api/schemas';
 import type { Test } from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 import { bridge, HostNetwork, hostOn, inOwnNetwork } from './lan.ts';
@@ -6,25 +8,12 @@ import { bridge, HostNetwork, hostOn, inOwnNetwork } from './lan.ts';
 /** How long hosts may take to find each other on a machine that is busy, in ms. */
 const FOUND_MS = 120_000;
 
-interface Seen {
-  readonly name: string;
-  readonly reachable: boolean;
-  readonly addresses: readonly string[];
-}
-
-const hosts = async (asked: Host): Promise<readonly Seen[]> =>
-  (await asked.json<{ items: Seen[] }>(['host', 'list'])).items;
-
-async function token(member: Host): Promise<string> {
-  return (await member.json<{ token: string }>(['token', 'create'])).token;
-}
-
 /** Waits until `asked`, with a quorum, sees every host reachable at the first of its addresses. */
 async function allAt(asked: Host, addresses: readonly string[]): Promise<void> {
   await until(`${asked.name} sees all at ${addresses.join(', ')}`, FOUND_MS, async () => {
     const answer = await asked.call(['host', 'list', '-o', 'json'], { timeoutMs: 10_000 });
     if (answer.code !== 0) return false;
-    const { items } = JSON.parse(answer.stdout) as { items: readonly Seen[] };
+    const { items } = JSON.parse(answer.stdout) as { items: readonly HostView[] };
     const at = items.filter(({ reachable }) => reachable).map((host) => host.addresses[0]?.split('/')[2]);
     return at.join() === addresses.join();
   });
@@ -50,10 +39,10 @@ async function inside(t: Test): Promise<void> {
       networks[n - 1]?.readdress('eth0', [`${from}/24`], [`${to}/24`]);
 
     await one.json(['cluster', 'init']);
-    for (const host of [two, three, four]) await host.json(['cluster', 'join', await token(one)]);
+    for (const host of [two, three, four]) await host.json(['cluster', 'join', await one.token()]);
     await allAt(two, ['192.0.2.1', '192.0.2.2', '192.0.2.3', '192.0.2.4']);
     await until('three vote', 60_000, async () => {
-      const { items } = await one.json<{ items: { membership: string }[] }>(['host', 'list']);
+      const items = await one.hosts();
       return items.filter(({ membership }) => membership === 'voter').length === 3;
     });
 
@@ -78,9 +67,9 @@ async function inside(t: Test): Promise<void> {
       await two.plug('lan', 'eth0', ['192.0.2.2/24']);
       const [a, b] = [await hostOn(cluster, one, 'n1'), await hostOn(cluster, two, 'n2')];
       await a.json(['cluster', 'init']);
-      await b.json(['cluster', 'join', await token(a)]);
+      await b.json(['cluster', 'join', await a.token()]);
       await allAt(b, ['192.0.2.1', '192.0.2.2']);
-      const old = await token(a);
+      const old = await a.token();
       await one.readdress('eth0', ['192.0.2.1/24'], ['198.51.100.1/24']);
       await two.readdress('eth0', ['192.0.2.2/24'], ['198.51.100.2/24']);
       await allAt(b, ['198.51.100.1', '198.51.100.2']);
@@ -104,10 +93,10 @@ async function inside(t: Test): Promise<void> {
     await single.plug('lan', 'eth0', ['2001:db8:2::2/64']);
     const [a, b] = [await hostOn(cluster, both, 'n1'), await hostOn(cluster, single, 'n2')];
     await a.json(['cluster', 'init']);
-    await b.json(['cluster', 'join', await token(a)]);
-    await until('both are reached', FOUND_MS, async () => (await hosts(b)).every(({ reachable }) => reachable));
+    await b.json(['cluster', 'join', await a.token()]);
+    await until('both are reached', FOUND_MS, async () => (await b.hosts()).every(({ reachable }) => reachable));
     t.strictSame(
-      (await hosts(b)).map(({ addresses }) => addresses),
+      (await b.hosts()).map(({ addresses }) => addresses),
       [
         ['/ip4/10.1.0.1/tcp/7420', '/ip6/2001:db8:1::1/tcp/7420', '/ip6/2001:db8:2::1/tcp/7420'],
         ['/ip6/2001:db8:2::2/tcp/7420'],

@@ -25,11 +25,11 @@ async function upgrade(host: Host): Promise<void> {
 
 /** The number of VMs in the host's own copy of the state. */
 async function vmsOf(host: Host): Promise<number> {
-  return (await host.json<{ items: unknown[] }>(['vm', 'list', '--stale'])).items.length;
+  return (await host.items(['vm', 'list', '--stale'])).length;
 }
 
 async function isRaised(): Promise<boolean> {
-  const { items } = await n1.json<{ items: { reason: string }[] }>(['events', '--kind', 'cluster']);
+  const items = await n1.items<{ reason: string }>(['events', '--kind', 'cluster']);
   return items.some(({ reason }) => reason === 'CommandFormatRaised');
 }
 

@@ -2,10 +2,6 @@
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
-interface Vms {
-  readonly items: readonly { readonly name: string }[];
-}
-
 t.test('reads by lease', { timeout: 400_000 }, async (t) => {
   const cluster = await Cluster.create(3);
   t.teardown(() => cluster.destroy());
@@ -15,7 +11,7 @@ t.test('reads by lease', { timeout: 400_000 }, async (t) => {
   t.match((await cluster.host(0).ctl(['cluster', 'status'])).stdout, /Reads: +by the lease of n1/);
   await cluster.host(0).json(['vm', 'create', 'first', '--vcpu', '1', '--no-start']);
   for (const host of cluster.hosts) {
-    const { items } = await host.json<Vms>(['vm', 'list']);
+    const items = await host.items<{ name: string }>(['vm', 'list']);
     t.same(
       items.map((vm) => vm.name),
       ['first'],
@@ -33,7 +29,7 @@ t.test('reads by lease', { timeout: 400_000 }, async (t) => {
       return code === 0 || (await other.ctl(['vm', 'show', name, '--stale'])).code === 0;
     });
     // The request waits in the socket of the stopped leader, which finds it before any message or timer.
-    const read = leader.json<Vms>(['vm', 'list', '--timeout', '30s']);
+    const read = leader.json<{ items: { name: string }[] }>(['vm', 'list', '--timeout', '30s']);
     await other.json(['version']);
     await leader.kill('SIGCONT');
     const { items } = await read;

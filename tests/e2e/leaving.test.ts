@@ -4,23 +4,12 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 
-interface HostView {
-  id: number;
-  name: string;
-  membership: string;
-  settings: { role: string };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 
-const hosts = async (asked: Host): Promise<HostView[]> =>
-  (await asked.json<{ items: HostView[] }>(['host', 'list'])).items;
 const membership = async (asked: Host, name: string): Promise<string | undefined> =>
-  (await hosts(asked)).find((host) => host.name === name)?.membership;
-const token = async (asked: Host, ...args: string[]): Promise<string> =>
-  (await asked.json<{ token: string }>(['token', 'create', ...args])).token;
+  (await asked.hosts()).find((host) => host.name === name)?.membership;
 const initialised = async (host: Host): Promise<boolean> =>
   (await host.ctl(['cluster', 'status', '--stale'])).code === 0;
 
@@ -28,7 +17,7 @@ const initialised = async (host: Host): Promise<boolean> =>
 async function hasLeft(t: Test, host: Host, left: readonly Host[]): Promise<void> {
   const names = left.map((one) => one.name).sort();
   for (const other of left) {
-    const seen = await until(`${other.name} answers`, 60_000, () => hosts(other));
+    const seen = await until(`${other.name} answers`, 60_000, () => other.hosts());
     t.same(seen.map((one) => one.name).sort(), names, `${other.name} knows who is left`);
   }
   t.equal(await initialised(host), false, `${host.name} knows of no cluster`);
@@ -41,10 +30,10 @@ async function hasLeft(t: Test, host: Host, left: readonly Host[]): Promise<void
 await t.test('an agent joins as learner and stays one', async (t) => {
   const agent = await cluster.add('n4');
   await agent.start();
-  await agent.json(['cluster', 'join', await token(n2, '--role', 'agent')]);
+  await agent.json(['cluster', 'join', await n2.token('--role', 'agent')]);
   await until('it is a learner', 60_000, async () => (await membership(n1, 'n4')) === 'learner');
   t.match(
-    (await hosts(n1)).find((host) => host.name === 'n4'),
+    (await n1.hosts()).find((host) => host.name === 'n4'),
     { settings: { role: 'agent' } },
     'as the token says, whatever its configuration',
   );
@@ -58,7 +47,7 @@ await t.test('a cluster that was made by mistake ends with its only host, if it 
   const alone = await cluster.add('n5');
   await alone.start();
   await alone.json(['cluster', 'init']);
-  const join = await alone.ctl(['cluster', 'join', await token(n1)]);
+  const join = await alone.ctl(['cluster', 'join', await n1.token()]);
   t.match(join, { code: 4, stderr: /belongs to cluster \w+, .*: leave it first/ });
   await alone.json(['network', 'create', 'lan', '--ipv4', '10.0.0.0/24']);
   const used = await alone.ctl(['cluster', 'leave']);
@@ -74,7 +63,7 @@ await t.test('a cluster that was made by mistake ends with its only host, if it 
 await t.test('a host with a VM is refused, with the name of the VM', async (t) => {
   await n1.json(['vm', 'create', 'kept', '--memory', '112M', '--host', 'n2', '--stop-timeout', '2s']);
   await until('it is on n2', 60_000, async () => {
-    const vm = await n1.json<{ hostName: string | null }>(['vm', 'show', 'kept']);
+    const vm = await n1.vm('kept');
     return vm.hostName === 'n2';
   });
   for (const asked of [n2, n3]) {
@@ -95,14 +84,14 @@ await t.test('a follower leaves, and joins again with a new token', async (t) =>
   const leader = await cluster.leader();
   const follower = leader === n3 ? n2 : n3;
   const others = cluster.hosts.filter((host) => host !== follower);
-  const before = (await hosts(n1)).find((host) => host.name === follower.name);
+  const before = (await n1.hosts()).find((host) => host.name === follower.name);
   const left = await follower.ctl(['cluster', 'leave']);
   t.equal(left.code, 0, left.stderr);
   await hasLeft(t, follower, others);
   t.equal(await initialised(follower), false);
-  await follower.json(['cluster', 'join', await token(n1)]);
+  await follower.json(['cluster', 'join', await n1.token()]);
   await until('it votes again', 60_000, async () => (await membership(follower, follower.name)) === 'voter');
-  const after = (await hosts(n1)).find((host) => host.name === follower.name);
+  const after = (await n1.hosts()).find((host) => host.name === follower.name);
   t.ok((after?.id ?? 0) > (before?.id ?? 0), 'as a host of another id');
 });
 
@@ -127,7 +116,7 @@ await t.test('a host is taken out by name, down or not, and the last one stays',
   await agent.kill('SIGKILL');
   const left = await first.ctl(['cluster', 'leave', 'n4']);
   t.equal(left.code, 0, left.stderr);
-  t.same((await hosts(second)).map((host) => host.name).sort(), [first.name, second.name].sort());
+  t.same((await second.hosts()).map((host) => host.name).sort(), [first.name, second.name].sort());
   await second.json(['cluster', 'leave']);
   await hasLeft(t, second, [first]);
   const last = await first.ctl(['cluster', 'leave']);
@@ -141,7 +130,7 @@ await t.test('a host is taken out by name, down or not, and the last one stays',
   const forgets = await agent.ctl(['cluster', 'leave']);
   t.equal(forgets.code, 0, forgets.stderr);
   t.equal(await initialised(agent), false, 'it can be made to forget');
-  await agent.json(['cluster', 'join', await token(first)]);
+  await agent.json(['cluster', 'join', await first.token()]);
   // Of two servers one votes: it is a learner until a third is there.
   await until('it is in', 60_000, async () => (await membership(first, 'n4')) === 'learner');
 });

@@ -1,13 +1,9 @@
 /** Locks across real daemons: one at a time, through the loss of the leader, until broken, and gone with their holder. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { LockView } from '@n3x/core/api/lock-schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-
-interface LockView {
-  readonly holders: readonly { readonly holder: string; readonly token: number; readonly renewedIndex: number }[];
-  readonly waiters: readonly { readonly holder: string }[];
-}
 
 /** For what runs through several waits of the test. */
 const LONG = { timeoutMs: 300_000 };

@@ -55,7 +55,7 @@ t.test('the port serves only metrics, even before there is a cluster', async (t)
 
 t.test('a key sees the VMs of its project, on any host', async (t) => {
   await n1.json(['cluster', 'init']);
-  await n2.json(['cluster', 'join', (await n1.json<{ token: string }>(['token', 'create'])).token, '--timeout', '1m']);
+  await n2.json(['cluster', 'join', await n1.token(), '--timeout', '1m']);
   await n1.json(['project', 'create', 'shop']);
   await reload(`capacity = { vcpu = 4 }\n${LISTEN}`);
   for (const project of ['default', 'shop']) {

@@ -4,6 +4,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
+import type { NetworkDetail } from '@n3x/core/api/network-schemas';
 import t, { type Test } from 'tap';
 import { Cluster, run, until } from './cluster.ts';
 
@@ -11,25 +12,6 @@ const INSIDE = '--in-its-own-network';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
-
-interface Vm {
-  readonly phase: string;
-  readonly allocation: {
-    readonly interfaceNames: string[];
-    readonly addresses?: readonly {
-      readonly ipv4?: { readonly address: string };
-      readonly ipv6?: { readonly address: string };
-    }[];
-  };
-}
-
-interface Network {
-  readonly uses: number;
-  readonly held: number;
-  readonly free: { readonly ipv4: number };
-  readonly users: readonly { readonly vm: string; readonly addresses: string[] }[];
-  readonly releasedAddresses: readonly { readonly address: string; readonly held: boolean }[];
-}
 
 /** The existing taps. From /proc, because /sys always shows the network where it was mounted. */
 async function links(): Promise<string[]> {
@@ -69,7 +51,7 @@ async function inside(t: Test): Promise<void> {
   t.match(missing.stderr, /network lna does not exist: VM c cannot be on it; .*; did you mean lan\?/);
 
   const addresses = async (vm: string) => {
-    const [given] = (await two.json<Vm>(['vm', 'show', vm])).allocation.addresses ?? [];
+    const [given] = (await two.vm(vm)).allocation.addresses ?? [];
     return { ipv4: given?.ipv4?.address ?? '', ipv6: given?.ipv6?.address ?? '' };
   };
   const [a, b] = [await addresses('a'), await addresses('b')];
@@ -82,7 +64,7 @@ async function inside(t: Test): Promise<void> {
   );
   t.match((await two.ctl(['vm', 'list', '-o', 'wide'])).stdout, /a +.* 10\.77\.0\.2, fd77::1 /);
   for (const vm of ['a', 'b']) {
-    await until(`${vm} runs`, BOOT_MS, async () => (await one.json<Vm>(['vm', 'show', vm])).phase === 'running');
+    await until(`${vm} runs`, BOOT_MS, async () => (await one.vm(vm)).phase === 'running');
   }
   for (const [vm, { ipv4, ipv6 }] of [
     ['a', a],
@@ -114,7 +96,7 @@ async function inside(t: Test): Promise<void> {
   t.match((await run('ip', ['-4', 'route', 'show', `${a.ipv4}/32`])).stdout, /^$/);
   const held = await create('g', 'tap,network=lan', '--no-start');
   t.match(held.stderr, /none left in 10\.77\.0\.0\/29, and 2 held after their release/);
-  t.match(await two.json<Network>(['network', 'show', 'lan']), {
+  t.match(await two.json<NetworkDetail>(['network', 'show', 'lan']), {
     ...{ uses: 4, held: 2, free: { ipv4: 0 } },
     users: [{ vm: 'b' }, { vm: 'd' }, { vm: 'e' }, { vm: 'f' }],
     releasedAddresses: [
@@ -125,7 +107,11 @@ async function inside(t: Test): Promise<void> {
 
   // The leader counts a hold to its end.
   t.equal((await two.ctl(['network', 'set', 'lan', '--hold', '1s'])).stdout, 'network lan: set\n');
-  await until('the hold is over', 60_000, async () => (await two.json<Network>(['network', 'show', 'lan'])).held === 0);
+  await until(
+    'the hold is over',
+    60_000,
+    async () => (await two.json<NetworkDetail>(['network', 'show', 'lan'])).held === 0,
+  );
   t.equal((await create('g', 'tap,network=lan', '--no-start')).code, 0);
   t.same(await addresses('g'), a);
 

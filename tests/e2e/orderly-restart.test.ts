@@ -9,23 +9,13 @@ const RESTART_LEASE = '10m';
 /** Twice as long as a host without n3xd holds an ordinary lease. */
 const DOWN_MS = 10_000;
 
-interface VmSeen {
-  readonly hostName: string | null;
-  readonly phase: string;
-  readonly status: { readonly pid?: number; readonly reason: string; readonly message: string };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 
-function show(name: string): Promise<VmSeen> {
-  return n1.json<VmSeen>(['vm', 'show', name]);
-}
-
 function runningOn(name: string, hosts: readonly Host[]): Promise<number> {
   return until(`${name} runs on ${hosts.map((host) => host.name).join(' or ')}`, MOVED_MS, async () => {
-    const { phase, hostName, status } = await show(name);
+    const { phase, hostName, status } = await n1.vm(name);
     return phase === 'running' && hosts.some((host) => host.name === hostName) ? status.pid : undefined;
   });
 }
@@ -43,7 +33,7 @@ async function restarting(): Promise<boolean> {
 
 await t.test('a VM runs on while n3xd of its host is away for longer than a lease lasts', async (t) => {
   await until('all switches work', 60_000, async () => {
-    const { items } = await n1.json<{ items: { facts?: { fence?: { works: boolean } } }[] }>(['host', 'list']);
+    const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);
   });
   t.match((await n1.ctl(['cluster', 'status'])).stdout, /Restarts: +n3xd may be away for \d+\w /);
@@ -59,8 +49,8 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
   const stoppedAt = performance.now();
   t.match(await n3.log(), /restart\.leaseHeld/);
   t.ok(await restarting());
-  await until('the host is not heard from', 60_000, async () => (await show('web')).phase === 'lost');
-  t.match(await show('web'), {
+  await until('the host is not heard from', 60_000, async () => (await n1.vm('web')).phase === 'lost');
+  t.match(await n1.vm('web'), {
     hostName: 'n3',
     status: { reason: 'HostRestarting', message: /^host n3 is restarting n3xd/ },
   });
@@ -79,7 +69,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
 });
 
 await t.test('after that its lease is as short as ever', async (t) => {
-  const { status } = await show('web');
+  const { status } = await n1.vm('web');
   await n3.kill('SIGKILL');
   t.not(await runningOn('web', [n1, n2]), status.pid, 'long before the lease of a restart would be over');
   await n3.start();
@@ -92,10 +82,7 @@ await t.test('a host whose n3xd does not come back loses its VMs once the longer
   });
   await n1.json(['cluster', 'set', 'restart-lease=15s']);
   await until('n3 is back', 60_000, async () => {
-    const { items } = await n1.json<{ items: { reachable: boolean; facts?: { fence?: { works: boolean } } }[] }>([
-      'host',
-      'list',
-    ]);
+    const items = await n1.hosts();
     return items.every(({ reachable, facts }) => reachable && facts?.fence?.works === true);
   });
   await n1.json(['host', 'cordon', 'n1']);
@@ -113,7 +100,7 @@ await t.test('a host whose n3xd does not come back loses its VMs once the longer
 });
 
 await t.test('without a quorum, n3xd still stops soon and reports the consequences', async (t) => {
-  const home = (await show('db')).hostName;
+  const home = (await n1.vm('db')).hostName;
   const [last, other] = home === 'n1' ? [n1, n2] : [n2, n1];
   await other.kill('SIGKILL');
   await stopped(t, last);

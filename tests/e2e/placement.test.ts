@@ -1,19 +1,8 @@
 /** Placement across real daemons: plans, explanations, VMs kept apart, cordons, and a VM that waits and then does not. */
+
+import type { PlacementView } from '@n3x/core/api/placement-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
-
-interface Explanation {
-  readonly host: string | null;
-  readonly choice: string | null;
-  readonly summary: string;
-  readonly hosts: readonly { readonly host: string; readonly rules: readonly { readonly rule: string }[] }[];
-}
-
-interface VmSeen {
-  readonly hostName: string | null;
-  readonly phase: string;
-  readonly status: { readonly reason: string; readonly message: string };
-}
 
 t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   const cluster = await Cluster.formed(3);
@@ -22,7 +11,7 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   // Who is where is asked here, not what runs: nobody waits for a guest to boot, or to shut down.
   const guest = ['--memory', '64M', '--ready', 'process', '--stop-timeout', '1s'];
   const create = (name: string, ...flags: string[]) => ['vm', 'create', name, ...guest, ...flags];
-  const seen = (name: string) => one.json<VmSeen>(['vm', 'show', name]);
+  const seen = (name: string) => one.vm(name);
   const placed = (name: string) =>
     until(`${name} has a host`, 60_000, async () => (await seen(name)).hostName ?? undefined);
 
@@ -30,7 +19,7 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   const plan = await one.ctl([...create('web-1', ...apart), '--dry-run']);
   t.equal(plan.code, 0, plan.stderr);
   t.match(plan.stdout, /^vm web-1: will be placed on n\d\n[\s\S]*most-available [\d.]+[\s\S]*nothing was changed\n$/);
-  t.same((await one.json<{ items: unknown[] }>(['vm', 'list'])).items, []);
+  t.same(await one.items(['vm', 'list']), []);
 
   for (const name of ['web-1', 'web-2', 'web-3']) await one.json(create(name, ...apart));
   const where = [await placed('web-1'), await placed('web-2'), await placed('web-3')];
@@ -41,7 +30,7 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
     return vm.status.reason === 'NoHostFits' ? vm : undefined;
   });
   t.match(waiting.status.message, /n1 has a VM with app=web, .*To make it fit: move the VM with app=web off n1/);
-  const explained = await two.json<Explanation>(['vm', 'explain', 'web-4']);
+  const explained = await two.json<PlacementView>(['vm', 'explain', 'web-4']);
   t.match(explained, { host: null, choice: null, summary: waiting.status.message });
   t.same(
     explained.hosts.map(({ host, rules }) => [host, rules.map(({ rule }) => rule)]),
@@ -52,7 +41,7 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
     ],
   );
 
-  const third = await two.json<Explanation>(['vm', 'explain', 'web-3', '--as-of', 'decision']);
+  const third = await two.json<PlacementView>(['vm', 'explain', 'web-3', '--as-of', 'decision']);
   t.match(third, { host: where[2], choice: where[2], summary: `was placed on ${where[2]}` });
   t.same(
     third.hosts.map(({ host, rules }) => [host, rules.map(({ rule }) => rule)]),
@@ -78,7 +67,7 @@ t.test('placement on three hosts', { timeout: 400_000 }, async (t) => {
   await one.json(['host', 'uncordon', 'n1']);
   t.equal(await placed('web-4'), where[1], 'it goes where there is room for it now');
 
-  const { items } = await one.json<{ items: { name: string; capacity: { vcpu: number } }[] }>(['host', 'list']);
+  const items = await one.hosts();
   await one.json(create('king', '--vcpu', String(items[0]?.capacity.vcpu), '--priority', '5'));
   const throne = await until('others have made room', 60_000, async () => (await seen('king')).hostName ?? undefined);
   t.not(throne, 'n2', 'there are two VMs on n2, and one on the others');

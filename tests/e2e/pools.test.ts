@@ -8,7 +8,7 @@ import { Conversation } from '@n3x/agent/drivers/guests/conversation';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t, { type Test } from 'tap';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
-import { Cluster, until } from './cluster.ts';
+import { Cluster, outputOf, until } from './cluster.ts';
 
 /** How long anything may take on a machine that is busy and emulates the guest, in ms. */
 const WAIT_MS = 150_000;
@@ -25,14 +25,8 @@ t.teardown(async () => {
 const host = cluster.host(0);
 
 const call = (...args: string[]) => host.call([...args, '--timeout', '150s'], { timeoutMs: WAIT_MS });
-
-async function ok(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await call(...args);
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return stdout;
-}
-
-const items = async <T>(...args: string[]): Promise<T[]> => (await host.json<{ items: T[] }>(args)).items;
+const ok = (...args: string[]) => outputOf(args.join(' '), call(...args));
+const items = async <T>(...args: string[]): Promise<T[]> => await host.items<T>(args);
 const prints = (pattern: RegExp) =>
   until(`the guest prints ${pattern}`, WAIT_MS, async () => pattern.test(await ok('vm', 'logs', 'db')));
 const image = (...path: string[]) => join(disk.path, ...path, 'volume.img');

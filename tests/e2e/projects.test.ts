@@ -1,22 +1,10 @@
 /** Projects across real daemons: the same name twice on one host, quotas, and a guest that knows nothing of its project. */
 import { readdir } from 'node:fs/promises';
 import { testPort } from '@n3x/agent/transport/test-port';
+import type { ProjectView } from '@n3x/core/api/project-routes';
+import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
-
-interface VmSeen {
-  readonly name: string;
-  readonly project: string;
-  readonly hostName: string | null;
-  readonly phase: string;
-  readonly power: string;
-  readonly status: { readonly reason: string; readonly message: string };
-}
-
-interface ProjectSeen {
-  readonly name: string;
-  readonly used: { readonly vcpu: number; readonly memoryMib: number; readonly vms: number };
-}
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
@@ -40,7 +28,7 @@ t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
   const served = ['--forward', `${port}:80`, '--ready', 'http:80'];
   await one.json(['vm', 'create', 'web', '--project', 'shop', ...guest, ...served]);
   await one.json(['vm', 'create', 'web', ...guest]);
-  const seen = (...name: string[]) => one.json<VmSeen>(['vm', 'show', ...name]);
+  const seen = (...name: string[]) => one.json<VmView>(['vm', 'show', ...name]);
   const runs = (...name: string[]) =>
     until(`${name.join(' ')} runs`, BOOT_MS, async () => {
       const vm = await seen(...name);
@@ -54,7 +42,7 @@ t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
   t.match(metadata, { name: 'web' }, 'the guest goes by its name within the project');
 
   const listed = async (...flags: string[]) =>
-    (await two.json<{ items: VmSeen[] }>(['vm', 'list', ...flags])).items.map(({ name }) => name);
+    (await two.items<VmView>(['vm', 'list', ...flags])).map(({ name }) => name);
   t.same(await listed(), ['web']);
   t.same(await listed('--project', 'shop'), ['shop.web']);
   t.same(await listed('--all-projects'), ['shop.web', 'web']);
@@ -78,7 +66,7 @@ t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
     stderr:
       /cannot be guaranteed 100000 vcpu: the hosts have \d+ vcpu for VMs, and no more\. Guarantee less, or add hosts/,
   });
-  const { items } = await three.json<{ items: ProjectSeen[] }>(['project', 'list']);
+  const items = await three.items<ProjectView>(['project', 'list']);
   t.match(items, [
     { name: 'default', used: { vcpu: 1, memoryMib: 128, vms: 1 } },
     { name: 'shop', used: { vcpu: 2, memoryMib: 192, vms: 2 } },

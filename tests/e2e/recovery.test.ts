@@ -5,42 +5,19 @@
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { testPort } from '@n3x/agent/transport/test-port';
+import type { ClusterStatus, HostView, VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, n3xd, until } from './cluster.ts';
-
-interface HostView {
-  id: number;
-  name: string;
-  membership: string;
-  reachable: boolean;
-}
-
-interface VmView {
-  name: string;
-  phase: string;
-  hostName: string | null;
-  assignment: { epoch: number } | null;
-  status: { pid?: number; reason: string; message: string };
-}
-
-interface Status {
-  cluster: { id: string; name: string };
-  local: { superseded?: boolean };
-  leader: { name: string } | null;
-}
 
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 const directory = cluster.directory;
 
-const hosts = async (asked: Host): Promise<HostView[]> =>
-  (await asked.json<{ items: HostView[] }>(['host', 'list'])).items;
 const named = async (asked: Host, name: string): Promise<HostView | undefined> =>
-  (await hosts(asked)).find((host) => host.name === name);
-const vm = async (asked: Host, name: string): Promise<VmView> => asked.json<VmView>(['vm', 'show', name]);
-const status = async (asked: Host): Promise<Status> => asked.json<Status>(['cluster', 'status', '--stale']);
-const token = async (asked: Host): Promise<string> => (await asked.json<{ token: string }>(['token', 'create'])).token;
+  (await asked.hosts()).find((host) => host.name === name);
+const status = async (asked: Host): Promise<ClusterStatus> =>
+  asked.json<ClusterStatus>(['cluster', 'status', '--stale']);
 const offline = (host: Host, ...args: string[]) => n3xd([...args, '--config', host.config]);
 
 let oldId = '';
@@ -69,8 +46,8 @@ await t.test('while all is well: VMs run, a backup is made', async (t) => {
     ]);
   }
   for (const name of ['one', 'two', 'three']) {
-    await until(`${name} runs`, 150_000, async () => (await vm(n1, name)).phase === 'running');
-    pids.set(name, (await vm(n1, name)).status.pid);
+    await until(`${name} runs`, 150_000, async () => (await n1.vm(name)).phase === 'running');
+    pids.set(name, (await n1.vm(name)).status.pid);
   }
   oldId = (await status(n1)).cluster.id;
   before = { n1: await named(n1, 'n1'), n2: await named(n1, 'n2') };
@@ -148,15 +125,15 @@ await t.test('the survivor goes on: same id, same VMs, nothing restarted', async
   await until('n1 leads', 60_000, async () => (await status(n1)).leader?.name === 'n1');
   t.equal((await status(n1)).cluster.id, newId);
   t.equal((await named(n1, 'n1'))?.id, before.n1?.id);
-  await until('one runs on', 60_000, async () => (await vm(n1, 'one')).phase === 'running');
-  t.equal((await vm(n1, 'one')).status.pid, pids.get('one'));
-  const two = await vm(n1, 'two');
+  await until('one runs on', 60_000, async () => (await n1.vm('one')).phase === 'running');
+  t.equal((await n1.vm('one')).status.pid, pids.get('one'));
+  const two = await n1.vm('two');
   t.match(two, { phase: 'lost', hostName: 'n2', status: { reason: 'HostLost' } });
   t.match(
     two.status.message,
     /host n2 was lost when the cluster was recovered: join it again, or remove it with `n3xctl host remove n2`/,
   );
-  t.match(await hosts(n1), [{ membership: 'voter' }, { membership: 'lost' }, { membership: 'lost' }]);
+  t.match(await n1.hosts(), [{ membership: 'voter' }, { membership: 'lost' }, { membership: 'lost' }]);
   t.equal((await n1.ctl(['vm', 'create', 'after', '--vcpu', '1', '--no-start'])).code, 0, 'it takes writes');
 });
 
@@ -167,14 +144,14 @@ await t.test('an old majority comes back: refused, and told what to do', async (
   const said = await n2.ctl(['cluster', 'status', '--stale']);
   t.match(said.stdout, /Next: +this cluster was recovered without this host: join it again/);
   t.match(await n2.log(), /"event":"cluster.superseded"/);
-  t.match(await hosts(n1), [
+  t.match(await n1.hosts(), [
     { name: 'n1' },
     { membership: 'lost', reachable: false },
     { membership: 'lost', reachable: false },
   ]);
   t.equal((await status(n1)).cluster.id, newId);
 
-  const held = await n2.ctl(['cluster', 'join', await token(n1)]);
+  const held = await n2.ctl(['cluster', 'join', await n1.token()]);
   t.equal(held.code, 4);
   t.match(held.stderr, /has a quorum: leave it first .* join with --abandon\n$/);
 });
@@ -185,7 +162,7 @@ await t.test('an old survivor joins again with one command, and keeps id, name a
   const text = await readFile(n1.config, 'utf8');
   await writeFile(n1.config, text.replace(`/tcp/${n1.port}"`, `/tcp/${await testPort()}"`));
   await n1.start();
-  const one = await token(n1);
+  const one = await n1.token();
   const joined = await n2.ctl(['cluster', 'join', one, '--abandon', '--timeout', '30s'], { timeoutMs: 40_000 });
   t.equal(joined.code, 0, joined.stderr);
   await until('n2 is in', 60_000, async () => {
@@ -193,8 +170,8 @@ await t.test('an old survivor joins again with one command, and keeps id, name a
     return host?.membership !== 'lost' && host?.membership !== 'joining' && host?.reachable === true;
   });
   t.equal((await named(n1, 'n2'))?.id, before.n2?.id);
-  await until('two runs', 60_000, async () => (await vm(n1, 'two')).phase === 'running');
-  t.equal((await vm(n2, 'two')).status.pid, pids.get('two'), 'its VM was not touched');
+  await until('two runs', 60_000, async () => (await n1.vm('two')).phase === 'running');
+  t.equal((await n2.vm('two')).status.pid, pids.get('two'), 'its VM was not touched');
   t.equal((await status(n2)).cluster.id, newId);
   const again = await n2.ctl(['cluster', 'join', one]);
   t.equal(again.code, 0, 'the same token once more is the same join');
@@ -205,18 +182,18 @@ await t.test('an old survivor joins again with one command, and keeps id, name a
     60_000,
     async () => (await n3.ctl(['vm', 'list', '--timeout', '5s'])).code === 5,
   );
-  const third = await n3.ctl(['cluster', 'join', await token(n2), '--timeout', '30s'], { timeoutMs: 40_000 });
+  const third = await n3.ctl(['cluster', 'join', await n2.token(), '--timeout', '30s'], { timeoutMs: 40_000 });
   t.equal(third.code, 0, third.stderr);
   const n4 = await cluster.add('n4');
   await n4.start();
-  await n4.json(['cluster', 'join', await token(n3), '--timeout', '30s'], { timeoutMs: 40_000 });
+  await n4.json(['cluster', 'join', await n3.token(), '--timeout', '30s'], { timeoutMs: 40_000 });
   await until('three vote again', 150_000, async () => {
-    const seen = await hosts(n4);
+    const seen = await n4.hosts();
     return seen.filter((host) => host.membership === 'voter').length === 3 && seen.every((host) => host.reachable);
   });
   for (const name of ['one', 'two', 'three']) {
-    await until(`${name} runs`, 60_000, async () => (await vm(n4, name)).phase === 'running');
-    const { status: now } = await vm(n4, name);
+    await until(`${name} runs`, 60_000, async () => (await n4.vm(name)).phase === 'running');
+    const { status: now } = await n4.vm(name);
     if (!t.equal(now.pid, pids.get(name), `${name} ran through it all`)) {
       t.comment(JSON.stringify(now), (await n4.call(['vm', 'logs', name])).stdout, await n3.log());
     }
@@ -245,11 +222,11 @@ await t.test('a backup makes a cluster again on a bare host', async (t) => {
   await n3.start();
   await until('n3 leads', 60_000, async () => (await status(n3)).leader?.name === 'n3');
   t.not((await status(n3)).cluster.id, newId);
-  t.match(await hosts(n3), [
+  t.match(await n3.hosts(), [
     { name: 'n1', membership: 'lost' },
     { name: 'n2', membership: 'lost' },
     { name: 'n3', membership: 'voter' },
   ]);
-  t.equal((await vm(n3, 'three')).phase, 'stopped', 'it does not start automatically with empty disks');
-  t.equal((await vm(n3, 'one')).phase, 'lost');
+  t.equal((await n3.vm('three')).phase, 'stopped', 'it does not start automatically with empty disks');
+  t.equal((await n3.vm('one')).phase, 'lost');
 });

@@ -1,33 +1,15 @@
 /** Real VMs that change in place, roll back automatically, and belong to sets. */
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { SetView } from '@n3x/core/api/set-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** How long guests may take to boot on a machine that is busy and emulates them, in ms. */
 const BOOT_MS = 240_000;
 
-interface VmView {
-  name: string;
-  phase: string;
-  hostName: string | null;
-  generation: number;
-  spec: { memoryMib: number; labels: Record<string, string> };
-  status: { pid?: number; bootedRunner?: string; reason: string };
-  revision?: { state: string; restores?: number };
-}
-
 interface History {
   items: { generation: number; outcome: string; current: boolean; runner?: string; message?: string }[];
-}
-
-interface SetView {
-  state: string;
-  ready: number;
-  updated: number;
-  current: number;
-  waitsFor: string;
-  members: { name: string; phase: string; hostName: string | null; revision: number }[];
 }
 
 const cluster = await Cluster.formed(3);
@@ -36,12 +18,7 @@ const n1 = cluster.host(0);
 
 const LIMIT = { timeoutMs: BOOT_MS + 30_000 };
 
-/** What n3xctl prints; throws with what it said when it fails. */
-async function ok(args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await n1.ctl(args, LIMIT);
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return stdout;
-}
+const ok = (args: readonly string[]) => n1.ok(args, LIMIT);
 
 /** What n3xctl says when it fails, as it has to. */
 async function fails(args: readonly string[]): Promise<string> {
@@ -50,19 +27,18 @@ async function fails(args: readonly string[]): Promise<string> {
   return stderr;
 }
 
-const show = (name: string): Promise<VmView> => n1.json<VmView>(['vm', 'show', name]);
 const set = (): Promise<SetView> => n1.json<SetView>(['vm', 'show', 'web']);
 const WAIT = ['--wait', '--timeout', `${BOOT_MS}ms`];
 
 t.test('a VM is rebuilt beside its process, and goes back when its guest does not get ready', async (t) => {
   await ok(['vm', 'create', 'db', '--memory', '96M', '--ready-timeout', '150s', ...WAIT]);
-  const first = await show('db');
+  const first = await n1.vm('db');
   await ok(['vm', 'update', 'db', '--label', 'app=db', '--priority', '3', ...WAIT]);
-  const relabelled = await show('db');
+  const relabelled = await n1.vm('db');
   t.same(relabelled.spec.labels, { app: 'db' });
   t.equal(relabelled.status.pid, first.status.pid, 'labels need no restart');
   t.match(await ok(['vm', 'update', 'db', '--memory', '112M', ...WAIT]), /^vm db: updated \(running on n\d/);
-  const second = await show('db');
+  const second = await n1.vm('db');
   t.not(second.status.pid, first.status.pid);
   t.not(second.status.bootedRunner, first.status.bootedRunner);
   const failed = await fails([
@@ -79,7 +55,7 @@ t.test('a VM is rebuilt beside its process, and goes back when its guest does no
   ]);
   t.match(failed, /build failed, .*generation \d/);
   const back = await until('db runs its earlier build', BOOT_MS, async () => {
-    const vm = await show('db');
+    const vm = await n1.vm('db');
     return vm.phase === 'running' && vm.revision?.state === 'ready' && vm;
   });
   t.equal(back.spec.memoryMib, 112);
@@ -91,7 +67,7 @@ t.test('a VM is rebuilt beside its process, and goes back when its guest does no
   );
   t.match(items[2]?.message, /not ready 3 s after its start/);
   await ok(['vm', 'rollback', 'db', '--to', '1', ...WAIT]);
-  t.match(await show('db'), { spec: { memoryMib: 96 }, status: { bootedRunner: first.status.bootedRunner } });
+  t.match(await n1.vm('db'), { spec: { memoryMib: 96 }, status: { bootedRunner: first.status.bootedRunner } });
   await ok(['vm', 'delete', 'db', ...WAIT]);
 });
 
@@ -103,7 +79,7 @@ t.test('a VM is changed in an editor', async (t) => {
   process.env['EDITOR'] = editor;
   delete process.env['VISUAL'];
   await ok(['vm', 'edit', 'note']);
-  t.equal((await show('note')).spec.memoryMib, 128);
+  t.equal((await n1.vm('note')).spec.memoryMib, 128);
   await ok(['vm', 'delete', 'note', ...WAIT]);
 });
 
@@ -128,10 +104,10 @@ t.test('a set is spread, updated one by one, scaled, and goes back', async (t) =
   const hosts = new Set((await set()).members.map(({ hostName }) => hostName));
   if (!t.equal(hosts.size, 3, 'each on a separate host')) t.comment(await ok(['events']));
   t.match(await ok(['vm', 'list']), /web-0 +running(?:.|\n)*web-2 +running/);
-  const before = await show('web-1');
+  const before = await n1.vm('web-1');
   await ok(['vm', 'delete', 'web-1', '--wait', '--timeout', `${BOOT_MS}ms`]);
   await until('web-1 is created again', BOOT_MS, async () => (await set()).state === 'settled');
-  t.not((await show('web-1')).status.pid, before.status.pid);
+  t.not((await n1.vm('web-1')).status.pid, before.status.pid);
   await ok(['vm', 'update', 'web', '--memory', '104M', ...WAIT]);
   t.match(await set(), { state: 'settled', updated: 3, current: 2 });
   const failed = await fails([

@@ -5,12 +5,8 @@ import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
 import { Cluster, Host, until } from './cluster.ts';
 
-interface List {
-  items: { name: string }[];
-}
-
 const names = async (host: Host): Promise<string[]> =>
-  (await host.json<List>(['vm', 'list'])).items.map((vm) => vm.name);
+  (await host.items<{ name: string }>(['vm', 'list'])).map((vm) => vm.name);
 
 t.test('kill -9 of all three loses nothing that was acknowledged', { timeout: 240_000 }, async (t) => {
   const cluster = await Cluster.formed(3);

@@ -5,7 +5,6 @@ import { readdir, readFile, realpath, stat, statfs, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { loadBackup } from '@n3x/agent/recovery/backup-source';
 import { unwrap } from '@n3x/agent/secrets/cipher';
-import { MemoryFolder } from '@n3x/agent/secrets/memory-folder';
 import { readSealKeys } from '@n3x/agent/secrets/seal-keys';
 import type { SecretView } from '@n3x/core/api/secret-routes';
 import { ClusterState } from '@n3x/core/machine/state/state';
@@ -17,12 +16,7 @@ const TMPFS = 0x01021994;
 const MARK = randomBytes(12).toString('hex');
 
 const cluster = await Cluster.create(3);
-t.teardown(async () => {
-  await cluster.destroy();
-  for (const { directory } of cluster.hosts) {
-    for (const name of ['secrets', 'vm-secrets']) await new MemoryFolder(join(directory, name)).keepOnly(() => false);
-  }
-});
+t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 const file = (name: string): string => join(cluster.directory, name);
 const ctl = <T>(line: string, host = n1): Promise<T> => host.json<T>(line.split(' '), { timeoutMs: WAIT_MS });

@@ -2,7 +2,7 @@
 import { appendFile, cp, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { ClusterStatus, VmView } from '@n3x/core/api/schemas';
+import type { ClusterStatus } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster } from './cluster.ts';
 import { until } from './until.ts';
@@ -27,8 +27,7 @@ await cluster.form();
 const WAIT = ['--wait', '--timeout', '240s'];
 const SMALL = ['--memory', '128M', '--no-ssh', '--ready', 'process', '--stop-timeout', '1s'];
 const ok = async (...args: string[]) => await n1.json([...args], { timeoutMs: 300_000 });
-const show = (name: string) => n1.json<VmView>(['vm', 'show', name]);
-const nixpkgsOf = async (name: string) => (await show(name)).status.built?.pins[0]?.stored;
+const nixpkgsOf = async (name: string) => (await n1.vm(name)).status.built?.pins[0]?.stored;
 const shared = async () => (await n1.json<ClusterStatus>(['cluster', 'status'])).cluster.sources?.nixpkgs?.pin.stored;
 
 await t.test('hosts with different sources build their first VMs from the same', async (t) => {
@@ -47,7 +46,7 @@ await t.test('hosts with different sources build their first VMs from the same',
 });
 
 await t.test('one command moves the cluster on, and only a rebuild moves a VM', async (t) => {
-  const [before, { status }] = [await shared(), await show('web')];
+  const [before, { status }] = [await shared(), await n1.vm('web')];
   await change(n2);
   const moved = await n2.call(['cluster', 'update-sources']);
   t.match(
@@ -61,7 +60,7 @@ await t.test('one command moves the cluster on, and only a rebuild moves a VM', 
     const name = basename(now?.split('?')[0] ?? '');
     return await readlink(join(n1.rootsDirectory, '.sources', name)).then(Boolean, () => false);
   });
-  t.match((await show('web')).status, { pid: status.pid, built: status.built });
+  t.match((await n1.vm('web')).status, { pid: status.pid, built: status.built });
 
   await rm(sourceOf(n2), { recursive: true });
   await ok('vm', 'update', 'web', '--memory', '136M', ...WAIT);
@@ -89,7 +88,7 @@ await t.test("a rebuild sees a change in the host's own directory", async (t) =>
 
 await t.test('a stop that had to kill says so', async (t) => {
   const hang = async (): Promise<void> => {
-    const { pid } = (await show('web')).status;
+    const { pid } = (await n1.vm('web')).status;
     if (pid === undefined) throw new Error('web does not run');
     process.kill(pid, 'SIGSTOP');
   };

@@ -3,6 +3,7 @@
  * and clients write and read all the time.
  */
 import { join } from 'node:path';
+import type { HostView } from '@n3x/core/api/schemas';
 import t, { type Test } from 'tap';
 import { Cluster, type Host, N3XD, until } from './cluster.ts';
 import { commandOf, processesIn } from './processes.ts';
@@ -12,17 +13,6 @@ import { SteadyClients } from './steady-clients.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
-
-interface HostSeen {
-  readonly name: string;
-  readonly reachable: boolean;
-  readonly restarting?: unknown;
-  readonly facts?: {
-    readonly n3xVersion: string;
-    readonly commandFormats: readonly [number, number];
-    readonly fence?: { readonly works: boolean };
-  };
-}
 
 /** Uses verbs, and returns the commands that failed. */
 type Verbs = (options: VerbsOptions) => Promise<readonly string[]>;
@@ -37,12 +27,12 @@ export async function upgradeFrom(release: Release, verbs: { before?: Verbs; aft
 
   const isReleased = (host: Host): boolean => host.program === released.n3xd;
 
-  async function hosts(): Promise<readonly HostSeen[]> {
-    return (await n1.json<{ items: HostSeen[] }>(['host', 'list'])).items;
+  async function hosts(): Promise<readonly HostView[]> {
+    return await n1.hosts();
   }
 
   async function raised(): Promise<boolean> {
-    const { items } = await n1.json<{ items: { reason: string }[] }>(['events', '--kind', 'cluster']);
+    const items = await n1.items<{ reason: string }>(['events', '--kind', 'cluster']);
     return items.some(({ reason }) => reason === 'CommandFormatRaised');
   }
 

@@ -1,45 +1,26 @@
 /** Volumes that come to guests that are there, and leave them: what one has written another finds. */
+
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
 
-interface VmView {
-  phase: string;
-  hostName: string | null;
-}
-interface VolumeView {
-  uid: string;
-  name: string;
-  state: string;
-  vm: string | null;
-  formerVm: string | null;
-  host: string | null;
-  writer: number;
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 const [first, second] = [cluster.host(0), cluster.host(1)];
 
-/** Runs a command that has to succeed. */
-async function ok(args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await first.ctl(args, { timeoutMs: BOOT_MS });
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return stdout;
-}
+const ok = (args: readonly string[]) => first.ok(args, { timeoutMs: BOOT_MS });
 
 const create = (name: string, host: string, more: readonly string[] = []): Promise<string> =>
   ok([
     ...['vm', 'create', name, '--memory', '128M', '--net', 'user', '--ready-timeout', '150s', '--failover', 'stay'],
     ...['--host', host, ...more],
   ]);
-const vm = (name: string): Promise<VmView> => first.json<VmView>(['vm', 'show', name]);
-const volumes = async (): Promise<VolumeView[]> =>
-  (await first.json<{ items: VolumeView[] }>(['volume', 'list'])).items;
+const volumes = async (): Promise<VolumeView[]> => await first.items<VolumeView>(['volume', 'list']);
 const running = (name: string): Promise<unknown> =>
-  until(`${name} runs`, BOOT_MS, async () => (await vm(name)).phase === 'running');
+  until(`${name} runs`, BOOT_MS, async () => (await first.vm(name)).phase === 'running');
 const stop = (name: string): Promise<string> => ok(['vm', 'stop', name, '--wait', '--timeout', '150s']);
 
 /** What the guest has printed since its last boot. */

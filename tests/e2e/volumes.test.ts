@@ -1,44 +1,25 @@
 /** Volumes of real guests: they survive restarts and their VM, their absence is noticed, and they are recreated on request. */
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
 
-interface VmView {
-  phase: string;
-  status: { reason: string; message: string };
-}
-interface VolumeView {
-  uid: string;
-  name: string;
-  state: string;
-  vm: string | null;
-  formerVm: string | null;
-  host: string | null;
-  usedBytes: number | null;
-  writer: number;
-}
-
 const cluster = await Cluster.formed(1);
 t.teardown(() => cluster.destroy());
 const host = cluster.host(0);
 
-/** Runs a command that has to succeed. */
-async function ok(args: readonly string[]): Promise<void> {
-  const { code, stderr } = await host.ctl(args, { timeoutMs: BOOT_MS });
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-}
+const ok = (args: readonly string[]) => host.ok(args, { timeoutMs: BOOT_MS });
 
 const create = (name: string, volume: string): string[] => [
   ...['vm', 'create', name, '--memory', '128M', '--net', 'user', '--ready-timeout', '150s', '--volume', volume],
 ];
-const vm = (name: string): Promise<VmView> => host.json<VmView>(['vm', 'show', name]);
-const volumes = async (): Promise<VolumeView[]> => (await host.json<{ items: VolumeView[] }>(['volume', 'list'])).items;
+const volumes = async (): Promise<VolumeView[]> => await host.items<VolumeView>(['volume', 'list']);
 const running = (name: string): Promise<unknown> =>
-  until(`${name} runs`, BOOT_MS, async () => (await vm(name)).phase === 'running');
+  until(`${name} runs`, BOOT_MS, async () => (await host.vm(name)).phase === 'running');
 const gone = (name: string): Promise<unknown> =>
   until(`${name} is gone`, BOOT_MS, async () => (await host.ctl(['vm', 'show', name])).code !== 0);
 const poolDirectory = join(host.stateDirectory, '.volumes');
@@ -75,8 +56,11 @@ t.test('a missing volume is noticed, and the VM gets a new one only on request',
   await ok(['vm', 'stop', 'db2', '--wait', '--timeout', '150s']);
   await rename(join(poolDirectory, uid), join(host.stateDirectory, '.away'));
   await ok(['vm', 'start', 'db2']);
-  await until('it is missed', BOOT_MS, async () => (await vm('db2')).status.reason === 'VolumeMissing');
-  t.match(await vm('db2'), { phase: 'failed', status: { message: /n3xctl vm recreate-volumes db2 --volume store$/ } });
+  await until('it is missed', BOOT_MS, async () => (await host.vm('db2')).status.reason === 'VolumeMissing');
+  t.match(await host.vm('db2'), {
+    phase: 'failed',
+    status: { message: /n3xctl vm recreate-volumes db2 --volume store$/ },
+  });
   await rename(join(host.stateDirectory, '.away'), join(poolDirectory, uid));
   await running('db2');
   t.match(await console('db2'), /boot 3 of this volume/, 'found again, it is used again');

@@ -7,7 +7,6 @@ const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
 await cluster.form();
 const [n1, n3] = [cluster.host(0), cluster.host(2)];
-const shown = (name: string) => n1.json<{ status: { pid: number } }>(['vm', 'show', name]);
 
 await t.test('work is listed from its start until the wait for it ends', async (t) => {
   const follower = n1.session(['work', '--follow']);
@@ -21,9 +20,9 @@ await t.test('work is listed from its start until the wait for it ends', async (
   );
   t.match(await ok(n1, 'vm place db --host n1 --wait'), /running/);
   await follower.prints(/vm\/db: starting on n1[\s\S]*vm\/db: starting has ended/);
-  const before = await shown('db');
+  const before = await n1.vm('db');
   t.match(await ok(n1, 'secret set pw --random --wait'), /version 2; 1 VM restarted/);
-  const after = await shown('db');
+  const after = await n1.vm('db');
   t.match(after, { phase: 'running' });
   t.not(after.status.pid, before.status.pid);
   t.same(await items(n1, 'work ls'), []);

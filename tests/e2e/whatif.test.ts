@@ -1,6 +1,5 @@
 /** `whatif` on real daemons. Then the leader dies, and the forecast stands beside what happened. */
 import { writeFile } from 'node:fs/promises';
-import type { VmView } from '@n3x/core/api/schemas';
 import type { WhatifAnswer } from '@n3x/core/api/whatif';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
@@ -19,11 +18,7 @@ const secret = `${witness.config}.secret`;
 await writeFile(secret, 'value');
 await witness.json(['secret', 'set', 'word', '--file', secret]);
 await witness.json(['vm', 'create', 'web', '--memory', '96M', '--ready', 'process', '--secret', 'word']);
-await until(
-  'web runs',
-  PATIENT.timeoutMs,
-  async () => (await witness.json<VmView>(['vm', 'show', 'web'])).phase === 'running',
-);
+await until('web runs', PATIENT.timeoutMs, async () => (await witness.vm('web')).phase === 'running');
 
 await t.test('without room elsewhere, the status and --check say so', async (t) => {
   t.match((await witness.call(['cluster', 'status'])).stdout, `VMs find no room if ${victim.name} dies\n`);
@@ -39,7 +34,7 @@ await t.test('without room elsewhere, the status and --check say so', async (t) 
 await t.test('the simulator tries an update, and nothing changes', async (t) => {
   const { stdout } = await witness.ctl(['whatif', 'vm', 'web', 'updates', ...ONCE], PATIENT);
   t.match(stdout, /^If web updates, the update completes .* 1 of 1 VM would run again within/);
-  t.equal((await witness.json<VmView>(['vm', 'show', 'web'])).generation, 1);
+  t.equal((await witness.vm('web')).generation, 1);
 });
 
 await t.test('the leader dies as forecast, and the next leader records that', async (t) => {

@@ -1,23 +1,11 @@
 /** Sets of VMs as a whole between real daemons: asked about, stopped, started, restarted; and VMs that move as one. */
+
+import type { SetView } from '@n3x/core/api/set-routes';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
 /** Time that a busy machine may take over what needs several builds and starts of processes, in ms. */
 const WORK_MS = 150_000;
-
-interface SetSeen {
-  readonly state: string;
-  readonly power?: string;
-  readonly members: { readonly name: string; readonly phase: string; readonly hostName: string | null }[];
-}
-
-interface VmSeen {
-  readonly phase: string;
-  readonly power: string;
-  readonly hostName: string | null;
-  readonly moving?: object;
-  readonly status: { readonly pid?: number };
-}
 
 const cluster = await Cluster.create(3);
 t.teardown(() => cluster.destroy());
@@ -28,17 +16,11 @@ const n1 = cluster.host(0);
 const WAIT = ['--wait', '--timeout', `${WORK_MS}ms`];
 const FLAGS = ['--memory', '128M', '--ready', 'process', '--stop-timeout', '2s'];
 
-/** What n3xctl prints; throws with what it said when it fails. */
-async function ok(...args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await n1.ctl(args, { timeoutMs: WORK_MS + 30_000 });
-  if (code !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return stdout;
-}
+const ok = (...args: string[]) => n1.ok(args, { timeoutMs: WORK_MS + 30_000 });
 
-const show = (name: string): Promise<VmSeen> => n1.json<VmSeen>(['vm', 'show', name]);
-const set = (): Promise<SetSeen> => n1.json<SetSeen>(['vm', 'show', 'web']);
+const set = (): Promise<SetView> => n1.json<SetView>(['vm', 'show', 'web']);
 const pids = async (names: readonly string[]): Promise<(number | undefined)[]> =>
-  await Promise.all(names.map(async (name) => (await show(name)).status.pid));
+  await Promise.all(names.map(async (name) => (await n1.vm(name)).status.pid));
 
 await t.test('a set is asked about, made, and not started', async (t) => {
   const plan = await ok('vm', 'create', 'web', '--replicas', '3', ...FLAGS, '--dry-run');
@@ -67,9 +49,9 @@ await t.test('it starts, restarts one by one, and stops as a whole', async (t) =
   await ok('vm', 'stop', 'web', ...WAIT);
   t.same(await pids(names), [undefined, undefined]);
   await ok('vm', 'scale', 'web', '--replicas', '3', ...WAIT);
-  t.match(await show('web-2'), { power: 'stopped', phase: 'stopped' });
+  t.match(await n1.vm('web-2'), { power: 'stopped', phase: 'stopped' });
   await ok('vm', 'start', 'web', ...WAIT);
-  t.match(await show('web-2'), { power: 'running', phase: 'running' });
+  t.match(await n1.vm('web-2'), { power: 'running', phase: 'running' });
   await ok('vm', 'delete', 'web', ...WAIT);
 });
 
@@ -77,17 +59,17 @@ await t.test('VMs that are near each other move as one, and a move is taken back
   const near = ['--label', 'app=pair', '--near', 'app=pair'];
   await ok('vm', 'create', 'a', ...FLAGS, ...near, ...WAIT);
   await ok('vm', 'create', 'b', ...FLAGS, ...near, ...WAIT);
-  const from = (await show('a')).hostName;
-  t.equal((await show('b')).hostName, from);
+  const from = (await n1.vm('a')).hostName;
+  t.equal((await n1.vm('b')).hostName, from);
   t.match(await n1.ctl(['vm', 'migrate', 'a']), {
     code: 7,
     stderr: /can only move together with b \(near app=pair\): `n3xctl vm migrate a --together` moves them all/,
   });
   t.match(await ok('vm', 'migrate', 'a', '--together', ...WAIT), /^vm a: moved \(running on n\d\)/);
-  const to = (await show('a')).hostName;
+  const to = (await n1.vm('a')).hostName;
   t.not(to, from);
   await until('b has come along', WORK_MS, async () => {
-    const b = await show('b');
+    const b = await n1.vm('b');
     return b.hostName === to && b.phase === 'running';
   });
   t.match(
@@ -97,11 +79,11 @@ await t.test('VMs that are near each other move as one, and a move is taken back
       stdout: /drained/,
     },
   );
-  t.equal((await show('a')).hostName, (await show('b')).hostName);
+  t.equal((await n1.vm('a')).hostName, (await n1.vm('b')).hostName);
   await ok('vm', 'create', 'c', ...FLAGS, ...WAIT);
   await ok('vm', 'migrate', 'c');
   await ok('vm', 'migrate', 'c', '--cancel', ...WAIT);
-  const c = await show('c');
+  const c = await n1.vm('c');
   t.equal(c.moving, undefined);
   t.equal(c.phase, 'running');
   t.match(await ok('vm', 'migrate', 'c', '--cancel'), /^vm c: unchanged/);

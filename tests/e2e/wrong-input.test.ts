@@ -10,12 +10,10 @@ t.teardown(() => cluster.destroy());
 const [n1, n2, n3] = [cluster.host(0), cluster.host(1), cluster.host(2)];
 await Promise.all(cluster.hosts.map((host) => host.start()));
 await n1.json(['cluster', 'init']);
-const { token: usedToken } = await n1.json<{ token: string }>(['token', 'create']);
+const usedToken = await n1.token();
 await n2.json(['cluster', 'join', usedToken]);
 await until('both are in', 60_000, async () => {
-  const { items } = await n1.json<{
-    items: { membership: string; facts?: { fence?: { works: boolean }; sources?: unknown } }[];
-  }>(['host', 'list']);
+  const items = await n1.hosts();
   // With all facts about themselves, so that nothing changes on its own afterwards.
   return (
     items.length === 2 &&
@@ -159,14 +157,14 @@ await t.test('flakes that give no VM', async (t) => {
   t.equal(started.code, 1, started.stderr);
   t.match(started.stderr, new RegExp(`^n3xctl: vm gone failed: FlakeNotFound: there is no flake at path:${gone}`, 'm'));
   await n1.json(['vm', 'delete', 'gone', '--wait', '--timeout', '60s'], { timeoutMs: 80_000 });
-  t.same((await n1.json<{ items: unknown[] }>(['vm', 'list'])).items, [], 'all can be deleted');
+  t.same(await n1.items(['vm', 'list']), [], 'all can be deleted');
 });
 
 await t.test('more memory than any host has', async (t) => {
   const big = ['vm', 'create', 'big', '--memory', '60T'];
   await n1.json(big);
   await until('no host fits', 60_000, async () => {
-    const { status } = await n1.json<{ status: { reason: string } }>(['vm', 'show', 'big']);
+    const { status } = await n1.vm('big');
     return status.reason === 'NoHostFits';
   });
   const made = await n1.ctl([...big, '--wait', '--timeout', '2s']);

@@ -1,4 +1,6 @@
 /** One round: faults, their end, and the recovery. Reports what happened to each VM. */
+
+import { setTimeout as pause } from 'node:timers/promises';
 import { until } from '../e2e/until.ts';
 import type { Round, Target } from './fault.ts';
 import { type AnyFault, busiest, type Stage } from './stage.ts';
@@ -56,10 +58,6 @@ async function findHost<H extends Named, F extends AnyFault>(stage: Stage<H, F>,
 
 /** Time limit in ms for a lost host's VMs to start elsewhere, on a busy machine. */
 const MOVED_MS = 120_000;
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
 
 /** Waits for the duration of a fault. */
 async function outlast<H extends Named, F extends AnyFault>(

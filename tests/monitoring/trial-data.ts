@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { VmView } from '@n3x/core/api/schemas';
 import { keyFile } from '../e2e/backup-tools.ts';
 import { type Cluster, type Host, until } from '../e2e/cluster.ts';
 import { type AlertWatch, ctl, GUEST, PATIENCE_MS, say } from './trial-steps.ts';
@@ -41,7 +40,7 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   await ctl(n1, `vm create shop ${GUEST} ${volume} --prefer name=n1:1000 --wait`);
   await ctl(n1, 'volume set shop-data replicate=5s snapshots=5s keep=3');
   await until('shop has a replica', PATIENCE_MS, async () => {
-    return (await n1.json<VmView>(['vm', 'show', 'shop'])).replicas?.newest ?? false;
+    return (await n1.vm('shop')).replicas?.newest ?? false;
   });
   const repository = join(cluster.directory, 'repository');
   await ctl(n1, `backup target create vault ${repository} --key-file ${await keyFile(cluster.directory)}`);

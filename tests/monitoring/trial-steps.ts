@@ -1,6 +1,6 @@
 /** What the parts of the trial share: commands, and waits for alerts. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Host, until } from '../e2e/cluster.ts';
+import { type Host, outputOf, until } from '../e2e/cluster.ts';
 import type { Prometheus } from './prometheus.ts';
 
 /** Time limit of a step, in ms. */
@@ -14,10 +14,8 @@ export function say(text: string): void {
 }
 
 /** Runs n3xctl, and returns its output. Throws if it fails. */
-export async function ctl(host: Host, line: string): Promise<string> {
-  const { code, stdout, stderr } = await host.call([...line.split(' '), '--timeout', '5m'], { timeoutMs: PATIENCE_MS });
-  if (code !== 0) throw new Error(`n3xctl ${line}: ${stderr}`);
-  return stdout;
+export function ctl(host: Host, line: string): Promise<string> {
+  return outputOf(`n3xctl ${line}`, host.call([...line.split(' '), '--timeout', '5m'], { timeoutMs: PATIENCE_MS }));
 }
 
 /** Follows the alerts of a Prometheus, and prints each that begins or ends. Its waits throw after a time limit. */

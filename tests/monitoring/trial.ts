@@ -53,7 +53,7 @@ metrics = { listen = "${targets.at(-1)}", token_file = "${tokenFile}" }`);
   agent.role = 'agent';
   await prepare(agent);
   await agent.start();
-  const { token } = await cluster.host(0).json<{ token: string }>(['token', 'create', '--role', 'agent']);
+  const token = await cluster.host(0).token('--role', 'agent');
   await ctl(agent, `cluster join ${token}`);
   return targets;
 }
@@ -77,7 +77,7 @@ async function crashGuest(host: Host): Promise<void> {
   let killed = 0;
   for (let round = 0; round < 4; round++) {
     killed = await until('db has a new process', PATIENCE_MS, async () => {
-      const { pid = killed } = (await host.json<{ status: { pid?: number } }>(['vm', 'show', 'db'])).status;
+      const { pid = killed } = (await host.vm('db')).status;
       return pid !== killed && pid;
     });
     process.kill(killed, 'SIGKILL');

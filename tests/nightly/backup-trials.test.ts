@@ -10,12 +10,10 @@ import { join } from 'node:path';
 import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
 import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from '../e2e/backup-tools.ts';
-import { Cluster, run, until } from '../e2e/cluster.ts';
+import { Cluster, outputOf, run, until } from '../e2e/cluster.ts';
 
-async function must(program: string, args: readonly string[], env: Record<string, string> = {}): Promise<string> {
-  const { code, stdout, stderr } = await run(program, args, { env, timeoutMs: SLOW_MS });
-  if (code !== 0) throw new Error(`${program} ${args.join(' ')}: ${stderr}`);
-  return stdout;
+function must(program: string, args: readonly string[], env: Record<string, string> = {}): Promise<string> {
+  return outputOf(`${program} ${args.join(' ')}`, run(program, args, { env, timeoutMs: SLOW_MS }));
 }
 
 const cluster = await Cluster.create(0);

@@ -28,15 +28,14 @@ const released = await ReleasedBuild.unpack('66b8f75', cluster.directory);
 for (const host of cluster.hosts) host.program = released.n3xd;
 
 const ok = (...args: string[]) => newer.json(args, { timeoutMs: BOOT_MS });
-const isOn = (host: Host) => async () =>
-  (await newer.json<{ hostName: string }>(['vm', 'show', 'db'])).hostName === host.name;
+const isOn = (host: Host) => async () => (await newer.vm('db')).hostName === host.name;
 
 async function upgrade(host: Host): Promise<void> {
   await host.kill('SIGTERM');
   host.program = N3XD;
   await host.start();
   await until('both hosts are up', BOOT_MS, async () => {
-    const { items } = await newer.json<{ items: { reachable: boolean; restarting?: unknown }[] }>(['host', 'list']);
+    const items = await newer.hosts();
     return items.every(({ reachable, restarting }) => reachable && restarting === undefined);
   });
 }
@@ -52,7 +51,7 @@ async function digestOn(host: Host): Promise<string> {
 await t.test('copies go to a host of the released build, and come back from it', async (t) => {
   for (const host of cluster.hosts) await host.start();
   await older.json(['cluster', 'init']);
-  await newer.json(['cluster', 'join', (await older.json<{ token: string }>(['token', 'create'])).token]);
+  await newer.json(['cluster', 'join', await older.token()]);
   await upgrade(newer);
   const module = join(cluster.directory, 'guest.nix');
   await writeFile(module, `{ microvm.kernelParams = [ "tiny.bytes=${DATA_MIB}" ]; }\n`);
@@ -72,7 +71,7 @@ await t.test('copies go to a host of the released build, and come back from it',
 await t.test('a running VM sends its data ahead, and only the rest after its stop', async (t) => {
   await upgrade(older);
   await until('the cluster knows snapshots', BOOT_MS, async () => {
-    const { items } = await newer.json<{ items: { reason: string }[] }>(['events', '--kind', 'cluster']);
+    const items = await newer.items<{ reason: string }>(['events', '--kind', 'cluster']);
     return items.some(({ reason }) => reason === 'CommandFormatRaised');
   });
   await ok('vm', 'start', 'db', ...WAIT);

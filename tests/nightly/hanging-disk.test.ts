@@ -1,4 +1,6 @@
 /** The disk of the leader hangs, on real daemons with real guests. */
+
+import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from '../e2e/cluster.ts';
 import { processOf } from '../e2e/processes.ts';
@@ -6,20 +8,13 @@ import { delaySyncs } from '../e2e/slow-disk.ts';
 
 const WAIT_MS = 150_000;
 
-interface VmView {
-  readonly name: string;
-  readonly phase: string;
-  readonly hostName: string;
-  readonly status: { readonly pid: number };
-}
-
 const cluster = await Cluster.formed(3);
 t.teardown(() => cluster.destroy());
 await cluster.takesVms();
 const create = ['vm', 'create', 'web', '--replicas', '3', '--memory', '96M', '--ready', 'process'];
 await cluster.host(0).call([...create, '--wait', '--timeout', '150s'], { timeoutMs: WAIT_MS });
 
-const vmsOf = async (host: Host) => (await host.json<{ items: VmView[] }>(['vm', 'list'])).items;
+const vmsOf = (host: Host) => host.items<VmView>(['vm', 'list']);
 
 await t.test('another host leads, its VM moves, the others are left alone, and the cause is named', async (t) => {
   const sick = await cluster.leader();
@@ -27,7 +22,7 @@ await t.test('another host leads, its VM moves, the others are left alone, and t
   const [well = sick] = others;
   const spared = (await vmsOf(well)).filter(({ hostName }) => hostName !== sick.name);
   t.equal(spared.length, 2);
-  const processes = () => Promise.all(spared.map(({ status }) => processOf(status.pid)));
+  const processes = () => Promise.all(spared.map(({ status }) => processOf(status.pid ?? 0)));
   const before = await processes();
 
   const slowing = await delaySyncs(sick, WAIT_MS * 2);

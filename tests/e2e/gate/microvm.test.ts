@@ -9,15 +9,6 @@ import { commandOf, type ProcessIdentity, processesIn, processOf } from '../proc
 /** How long a guest may take to boot on a machine that is busy and emulates it, in ms. */
 const BOOT_MS = 150_000;
 
-interface VmView {
-  phase: string;
-  hostName: string | null;
-  power: string;
-  restarts: number;
-  allocation: { cid: number; macs: string[]; interfaceNames: string[]; hostPorts: number[] };
-  status: { pid?: number; evaluated?: { vcpu: number; memoryMib: number } };
-}
-
 interface Metadata {
   name: string;
   vcpu: number;
@@ -35,7 +26,6 @@ const web = (memory = '128M'): string[] => {
   return ['vm', 'create', 'web', ...guest, '--ready', 'http:80', '--ready-timeout', '150s'];
 };
 
-const show = (host: Host, name: string): Promise<VmView> => host.json<VmView>(['vm', 'show', name]);
 const metadata = async (): Promise<Metadata> =>
   (await (
     await fetch(`http://127.0.0.1:${port}/metadata.json`, { signal: AbortSignal.timeout(20_000) })
@@ -43,7 +33,7 @@ const metadata = async (): Promise<Metadata> =>
 
 /** The VM's process as its host reports it; checked to be QEMU in the VM's state directory. */
 async function processOfVm(host: Host, name: string): Promise<ProcessIdentity> {
-  const { status } = await show(n1, name);
+  const { status } = await n1.vm(name);
   const found = await processOf(status.pid ?? 0);
   const there = await processesIn(join(host.stateDirectory, name));
   if (found === undefined || !there.includes(found.pid)) throw new Error(`${name} has no process ${status.pid}`);
@@ -54,7 +44,7 @@ async function processOfVm(host: Host, name: string): Promise<ProcessIdentity> {
 /** Waits until the VM runs and has reported its process. */
 async function running(host: Host, name: string): Promise<ProcessIdentity> {
   return until(`${name} runs on ${host.name}`, BOOT_MS, async () => {
-    if ((await show(n1, name)).phase !== 'running') return false;
+    if ((await n1.vm(name)).phase !== 'running') return false;
     return processOfVm(host, name);
   });
 }
@@ -96,7 +86,7 @@ async function askShell(host: Host, name: string, word: string): Promise<void> {
 await t.test('created on one host, it boots on the host it is meant for', async (t) => {
   const made = await n1.ctl([...web(), '--wait', '--timeout', '170s'], { timeoutMs: 180_000 });
   t.equal(made.code, 0, made.stderr);
-  const vm = await show(n2, 'web');
+  const vm = await n2.vm('web');
   t.match(vm, { phase: 'running', hostName: 'n3' });
   t.match(await processOfVm(n3, 'web'), { pid: vm.status.pid });
   t.match(await metadata(), { name: 'web', vcpu: 1, memoryMib: 128 });
@@ -112,7 +102,7 @@ await t.test('created on one host, it boots on the host it is meant for', async 
 });
 
 await t.test('the same again changes nothing, another spec is a conflict', async (t) => {
-  const before = await n1.json<VmView>(['vm', 'show', 'web']);
+  const before = await n1.vm('web');
   const again = await n2.ctl([...web(), '--wait', '--timeout', '60s'], { timeoutMs: 90_000 });
   t.equal(again.code, 0, again.stderr);
   t.match(again.stdout, /vm web: unchanged/);
@@ -120,7 +110,7 @@ await t.test('the same again changes nothing, another spec is a conflict', async
   t.equal(other.code, 4);
   t.match(other.stderr, /VM web exists .*: --memory is 128, asked for 160/);
   t.equal(other.stderr.trim().split('\n').length, 1, 'one line');
-  t.same(await show(n1, 'web'), before);
+  t.same(await n1.vm('web'), before);
 });
 
 await t.test('logs and console, from its host and from another', async (t) => {
@@ -137,7 +127,7 @@ await t.test('logs and console, from its host and from another', async (t) => {
 await t.test('SIGTERM and kill -9 of the n3xd that has it leave it alone', async (t) => {
   const before = await processOfVm(n3, 'web');
   const { bootId } = await metadata();
-  const { restarts, allocation } = await show(n1, 'web');
+  const { restarts, allocation } = await n1.vm('web');
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     await n3.kill(signal);
     await Promise.all(
@@ -152,7 +142,7 @@ await t.test('SIGTERM and kill -9 of the n3xd that has it leave it alone', async
     await n3.start();
     t.same(await running(n3, 'web'), before, 'the next n3xd adopts it again');
     t.match(await metadata(), { bootId }, 'the guest has not been booted again');
-    t.match(await show(n1, 'web'), { restarts, allocation, status: { pid: before.pid } });
+    t.match(await n1.vm('web'), { restarts, allocation, status: { pid: before.pid } });
   }
 });
 
@@ -177,7 +167,7 @@ await t.test('restart gives it a new process, stop lets it shut down, start boot
     stop,
     /power button pressed, shutting down[\s\S]*file systems unmounted, powering off/,
   );
-  t.match(await show(n1, 'web'), { phase: 'stopped', power: 'stopped' });
+  t.match(await n1.vm('web'), { phase: 'stopped', power: 'stopped' });
   t.same(await processesIn(n3.stateDirectory), [], 'nothing of it runs');
   t.same(await entries(n3.rootsDirectory), ['web'], 'nothing is booted, and what it starts from is kept');
 
@@ -221,16 +211,14 @@ await t.test("a guest of the user's own flake, and what is unique between VMs", 
     { timeoutMs: 180_000 },
   );
   t.equal(made.code, 0, made.stderr);
-  t.match(await show(n1, 'hello'), { phase: 'running', hostName: 'n1', status: { evaluated: { memoryMib: 112 } } });
+  t.match(await n1.vm('hello'), { phase: 'running', hostName: 'n1', status: { evaluated: { memoryMib: 112 } } });
   t.match((await n3.ctl(['vm', 'logs', 'hello'])).stdout, /booting hello: 1 vcpu, 112 MiB/);
   t.notOk(await readFile(join(flake, 'flake.lock')).catch(() => false), "nothing is written into the user's flake");
 
   const nets = ['--net', 'user', '--net', 'tap', '--forward', '80', '--forward', '443'];
   await n1.json(['vm', 'create', 'tap1', ...nets, '--no-start']);
   await n2.json(['vm', 'create', 'tap2', ...nets, '--no-start']);
-  const all = await Promise.all(
-    ['web', 'hello', 'tap1', 'tap2'].map(async (name) => (await show(n1, name)).allocation),
-  );
+  const all = await Promise.all(['web', 'hello', 'tap1', 'tap2'].map(async (name) => (await n1.vm(name)).allocation));
   for (const [what, values] of [
     ['CIDs', all.map((one) => one.cid)],
     ['MACs', all.flatMap((one) => one.macs)],
