@@ -12,7 +12,7 @@ t.test('members reach only the backups that this cluster has made of their proje
   const [lab, directory] = [await guarded(t), await scratch(t)];
   const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
   await writeFile(settings.keyFile, 'key');
-  const restic = testBackups().restic({ name: 'vault', settings }, new AbortController().signal);
+  const restic = testBackups(() => directory).restic({ name: 'vault', settings }, new AbortController().signal);
   await restic.run(['init']);
   lab.must({ type: 'backupTargetAdd', name: 'vault', settings });
   const writes = [0, 1_000_000].map((offset) => ({ offset, data: randomBytes(100) }));

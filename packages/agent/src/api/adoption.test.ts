@@ -46,9 +46,7 @@ t.test('what cannot be adopted or handed back is refused with the reason', async
 });
 
 t.test('another host answers for what is on it', async (t) => {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
+  const cluster = TestCluster.of(2);
   const one = await serve(t, { cluster });
   const two = await serve(t, { cluster, hostId: 2 });
   two.host.foundVms = [FOREIGN];

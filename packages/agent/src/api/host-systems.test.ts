@@ -13,9 +13,7 @@ const [OLD, NEW, OTHER] = [sampleSystem('old'), sampleSystem('new'), sampleSyste
 
 /** A cluster of three hosts with NixOS. */
 function lab(): TestCluster {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  for (const id of [2, 3]) cluster.addHost(`n${id}`, `peer-${id}`);
+  const cluster = TestCluster.of(3);
   for (const { id, addresses, settings, facts } of [...(cluster.state?.hosts() ?? [])]) {
     if (facts === undefined) throw new Error(`n${id} has reported nothing`);
     const report = { addresses, settings, facts: { ...facts, features: [NIXOS] } };

@@ -3,16 +3,8 @@ import { call, FLAKE_SPEC, serve, TestCluster } from './test-cluster.ts';
 
 const SPEC = { ...FLAKE_SPEC, disposable: true };
 
-/** n1 and n2, both members, and a VM on n1. */
-function lab(): TestCluster {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
-  return cluster;
-}
-
 t.test('a drain is begun, looked at and ended', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: SPEC });
   await call(socket, 'POST', '/v1/vms', { name: 'data', spec: FLAKE_SPEC });
   cluster.assign('web', 1);
@@ -53,7 +45,7 @@ t.test('a drain is begun, looked at and ended', async (t) => {
 });
 
 t.test('a VM is moved to the host that is named, or to the best one', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const migrate = (name: string, body: object = {}) => call(socket, 'POST', `/v1/vms/${name}/migrate`, body);
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: SPEC });
   t.match(await migrate('wev'), { status: 404, json: { error: { message: /did you mean web\?/ } } });
@@ -82,7 +74,7 @@ t.test('a VM is moved to the host that is named, or to the best one', async (t) 
 });
 
 t.test('a plan is made, and carried out as far as it still holds', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   for (const name of ['a', 'b', 'c', 'd']) {
     await call(socket, 'POST', '/v1/vms', { name, spec: { ...SPEC, vcpu: 1 } });
     cluster.assign(name, 1);
@@ -108,7 +100,7 @@ t.test('a plan is made, and carried out as far as it still holds', async (t) => 
 });
 
 t.test('VMs that are near each other move together, and a move is taken back', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const near = { ...SPEC, labels: { app: 'pair' }, placement: { near: ['app=pair'] } };
   for (const name of ['a', 'b']) {
     await call(socket, 'POST', '/v1/vms', { name, spec: near });

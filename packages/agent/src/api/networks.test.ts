@@ -72,10 +72,7 @@ t.test('what is no network, and what is no address', async (t) => {
 });
 
 t.test('a host says which others it reaches over a network', async (t) => {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
-  cluster.addHost('n3', 'peer-3');
+  const cluster = TestCluster.of(3);
   const { socket, host } = await serve(t, { cluster });
   const check = (network: string) => call(socket, 'GET', `/v1/hosts/n1/networks/${network}/check`);
   await call(socket, 'POST', '/v1/networks', LAN);
@@ -104,8 +101,7 @@ t.test('a host says which others it reaches over a network', async (t) => {
 });
 
 t.test('packets must fit through the host, and other machines on a VLAN are judged', async (t) => {
-  const cluster = new TestCluster();
-  cluster.init('lab');
+  const cluster = TestCluster.of(1);
   const { socket, host } = await serve(t, { cluster });
   const settings = cluster.state?.host(1)?.settings;
   if (settings === undefined) throw new Error('there is no host');

@@ -1,16 +1,8 @@
 import t from 'tap';
 import { call, FLAKE_SPEC, serve, TestCluster } from './test-cluster.ts';
 
-/** n1 and n2, both members, 7 vcpu and 7680 MiB each. */
-function lab(): TestCluster {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
-  return cluster;
-}
-
 t.test('a plan says where a VM would go, and changes nothing', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const before = cluster.state?.hash();
   const plan = (body: unknown) => call(socket, 'POST', '/v1/vms/plan', body);
   t.match(await plan({ name: 'web', spec: FLAKE_SPEC }), {
@@ -37,7 +29,7 @@ t.test('a plan says where a VM would go, and changes nothing', async (t) => {
 });
 
 t.test('an explanation has every host, and leaves the VM itself out of account', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const explain = (name: string) => call(socket, 'GET', `/v1/vms/${name}/placement`);
   t.match(await explain('web'), { status: 404 });
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: { ...FLAKE_SPEC, memoryMib: 7000 } });
@@ -67,7 +59,7 @@ t.test('an explanation has every host, and leaves the VM itself out of account',
 });
 
 t.test('an explanation as of the decision stays what it was', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const explain = (asOf: string) => call(socket, 'GET', `/v1/vms/web/placement?asOf=${asOf}`);
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: { ...FLAKE_SPEC, placement: { strategy: 'manual' } } });
   t.match(await explain('decision'), {
@@ -91,7 +83,7 @@ t.test('an explanation as of the decision stays what it was', async (t) => {
 });
 
 t.test('a VM is placed by hand, within the rules', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const spec = { ...FLAKE_SPEC, placement: { strategy: 'manual' } };
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec });
   t.match(await call(socket, 'GET', '/v1/vms/web/placement'), { json: { choice: null, summary: /manual placement/ } });
@@ -103,7 +95,7 @@ t.test('a VM is placed by hand, within the rules', async (t) => {
 });
 
 t.test('hosts say what they keep, and whether they take VMs', async (t) => {
-  const { socket } = await serve(t, { cluster: lab() });
+  const { socket } = await serve(t, { cluster: TestCluster.of(2) });
   await call(socket, 'POST', '/v1/hosts/n1/settings', { cordoned: true });
   t.match(await call(socket, 'GET', '/v1/hosts/n1'), {
     json: { reserved: { vcpu: 1, memoryMib: 512 }, free: { vcpu: 7 }, cordonedSinceMs: Number },

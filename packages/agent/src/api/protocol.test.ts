@@ -1,20 +1,13 @@
 import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import t from 'tap';
 import { call, FLAKE_SPEC, serve } from './test-cluster.ts';
 
 /** Sends bytes and gives all that comes back until the end. */
 async function raw(socketPath: string, bytes: string): Promise<string> {
-  return await new Promise((resolve, reject) => {
-    const socket = connect(socketPath);
-    let text = '';
-    socket.setEncoding('utf8');
-    socket.on('data', (chunk) => {
-      text += chunk;
-    });
-    socket.once('close', () => resolve(text));
-    socket.once('error', reject);
-    socket.write(bytes);
-  });
+  const socket = connect(socketPath);
+  socket.write(bytes);
+  return await text(socket);
 }
 
 t.test('every malformed request is answered in the same form', async (t) => {

@@ -13,9 +13,7 @@ const path = (host: string, version: string) =>
 
 /** Hosts n1, n2 and so on, which run NixOS. */
 function lab(hosts: number): TestCluster {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  for (let id = 2; id <= hosts; id++) cluster.addHost(`n${id}`, `peer-${id}`);
+  const cluster = TestCluster.of(hosts);
   for (let id = 1; id <= hosts; id++) hasNixos(cluster, id);
   return cluster;
 }

@@ -3,16 +3,8 @@ import { call, serve, TestCluster } from './test-cluster.ts';
 
 const TEMPLATE = { source: { kind: 'inline' }, vcpu: 1, memoryMib: 64 };
 
-/** n1 and n2, both members. */
-function lab(): TestCluster {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
-  return cluster;
-}
-
 t.test('a set is asked about before it is made', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const plan = (body: object) => call(socket, 'POST', '/v1/sets/plan', { name: 'web', template: TEMPLATE, ...body });
   const found = await plan({ replicas: 2 });
   t.match(found, {
@@ -57,7 +49,7 @@ t.test('a set is asked about before it is made', async (t) => {
 });
 
 t.test('a set is stopped, started, restarted and explained', async (t) => {
-  const { socket, cluster } = await serve(t, { cluster: lab() });
+  const { socket, cluster } = await serve(t, { cluster: TestCluster.of(2) });
   const set = (verb: string, body: object = {}) => call(socket, 'POST', `/v1/sets/web/${verb}`, body);
   t.match(await set('start'), { status: 404, json: { error: { message: /^set web does not exist/ } } });
   t.match(await call(socket, 'GET', '/v1/sets/web/placement'), { status: 404 });

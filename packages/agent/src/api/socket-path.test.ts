@@ -1,17 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { startApiServer } from './server.ts';
-import { call, type Teardown, TestCluster, TestHost } from './test-cluster.ts';
-
-async function directory(t: Teardown): Promise<string> {
-  const path = await mkdtemp(join(tmpdir(), 'n3x-sock-'));
-  t.teardown(() => rm(path, { recursive: true, force: true }));
-  return path;
-}
+import { call, TestCluster, TestHost } from './test-cluster.ts';
 
 async function start(socket: string, socketGroup: string | null = null) {
   const journal = { log: () => undefined };
@@ -25,7 +19,7 @@ async function start(socket: string, socketGroup: string | null = null) {
 }
 
 t.test('owner and group may use it, and it goes at the end', async (t) => {
-  const folder = await directory(t);
+  const folder = await scratch(t);
   const socket = join(folder, 'run', 'n3xd.sock');
   const before = process.umask();
   const server = await start(socket, String(process.getegid?.() ?? 0));
@@ -37,7 +31,7 @@ t.test('owner and group may use it, and it goes at the end', async (t) => {
 });
 
 t.test('the socket of a process that is gone is replaced', async (t) => {
-  const socket = join(await directory(t), 'n3xd.sock');
+  const socket = join(await scratch(t), 'n3xd.sock');
   const script = `require('node:net').createServer().listen(${JSON.stringify(socket)}, () => console.log('up'))`;
   const child = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
   await once(child.stdout, 'data');
@@ -56,7 +50,7 @@ t.test('the socket of a process that is gone is replaced', async (t) => {
 });
 
 t.test('what cannot be a socket is refused and left alone', async (t) => {
-  const folder = await directory(t);
+  const folder = await scratch(t);
   const file = join(folder, 'file');
   await writeFile(file, 'precious');
   await t.rejects(start(file), { code: 'N3X_CONFIG', message: /exists but is not a socket/ });
@@ -73,7 +67,7 @@ t.test('what cannot be a socket is refused and left alone', async (t) => {
 });
 
 t.test('a path of exactly 107 bytes works', async (t) => {
-  const folder = await directory(t);
+  const folder = await scratch(t);
   const socket = join(folder, 'x'.repeat(107 - folder.length - 1));
   const server = await start(socket);
   t.equal((await call(socket, 'GET', '/v1/version')).status, 200);

@@ -62,6 +62,14 @@ export class TestCluster {
   nowMs = (): number => 2000;
   readonly hosts = new Map<number, TestHost>();
 
+  /** The cluster `lab` with the voters n1, n2 and so on. Each has 7 vcpu and 7680 MiB for VMs. */
+  static of(hosts: number): TestCluster {
+    const cluster = new TestCluster();
+    cluster.init('lab');
+    for (let id = 2; id <= hosts; id++) cluster.addHost(`n${id}`, `peer-${id}`);
+    return cluster;
+  }
+
   init(clusterName: string): string {
     const host = { name: 'n1', uid: 'u-n1', peerId: 'peer-1', addresses: ['/ip4/127.0.0.1/tcp/1'], settings, facts };
     const clusterId = '0123456789abcdef0123456789abcdef';
@@ -319,7 +327,7 @@ export class TestHost implements ApiBackend {
 
   neighbours: Neighbours = { duplicates: [], offers: [] };
 
-  readonly backups = testBackups();
+  readonly backups = testBackups(() => join(this.socket, '..'));
 
   progress: ApiBackend['progress'] = async () => ({ state: 'working', message: `n${this.hostId} works` });
 

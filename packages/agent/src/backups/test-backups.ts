@@ -1,6 +1,5 @@
 /** Samples for tests of backups. */
 import { open } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { vmSpecSchema } from '@n3x/core/model/vm';
@@ -8,12 +7,12 @@ import { Clients } from './clients.ts';
 import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
 
-/** The backups of a host that tests keep in memory. It runs the real restic, and does no jobs. */
-export function testBackups() {
-  const host = { name: 'n1', cacheDirectory: join(tmpdir(), 'n3x-restic-cache') };
+/** The backups of a host that tests keep in memory. It runs the real restic with a cache in `directory`, and does no jobs. */
+export function testBackups(directory: () => string) {
+  const host = () => ({ name: 'n1', cacheDirectory: join(directory(), 'restic-cache') });
   return {
     clients: new Clients(),
-    restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host, signal),
+    restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host(), signal),
   };
 }
 

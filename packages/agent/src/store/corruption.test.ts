@@ -1,10 +1,10 @@
-import { copyFile, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { copyFile, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import type { StoredState } from '@n3x/core/ports/storage';
 import { Level } from 'level';
 import t, { type Test } from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { open, seal } from './codec.ts';
 import { logKey, META_KEY } from './keys.ts';
 import { openStore } from './level-store.ts';
@@ -14,8 +14,7 @@ const CONF_STATE = { voters: [1], votersOutgoing: [], learners: [], learnersNext
 
 /** A closed store with a few writes, either in LevelDB's log or, with `asTables`, in its tables. */
 async function filledStore(t: Test, asTables = false): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-corrupt-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const directory = await scratch(t);
   let complete: () => void = () => undefined;
   const openAgain = async () => {
     const store = await openStore(directory, { onStored: () => complete() });
@@ -218,8 +217,7 @@ async function readBack(
   source: string,
   damage: ((copy: string) => Promise<void>) | undefined,
 ): Promise<StoredState | N3xError> {
-  const copy = await mkdtemp(join(tmpdir(), 'n3x-copy-'));
-  t.teardown(() => rm(copy, { recursive: true, force: true, maxRetries: 5 }));
+  const copy = await scratch(t);
   for (const name of await readdir(source)) await copyFile(join(source, name), join(copy, name));
   await damage?.(copy);
   const result = await readStore(copy);

@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { N3xError } from '@n3x/core/base/errors';
 import t, { type Test } from 'tap';
+import { scratch } from '../base/test-scratch.ts';
 import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 import type { ClusterMembership } from './identity.ts';
 import { openStore } from './level-store.ts';
@@ -28,9 +28,7 @@ const BOOTSTRAP = {
 };
 
 async function newPath(t: Test): Promise<string> {
-  const parent = await mkdtemp(join(tmpdir(), 'n3x-data-'));
-  t.teardown(() => rm(parent, { recursive: true, force: true, maxRetries: 5 }));
-  return join(parent, 'deep', 'n3x');
+  return join(await scratch(t), 'deep', 'n3x');
 }
 
 const open = (path: string): Promise<DataDirectory> =>

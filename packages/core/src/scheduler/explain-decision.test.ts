@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { decodeRecord, encodeRecord } from '../machine/state/record-codec.ts';
 import { ALL_KEPT_UP_TO, weighingSchema } from '../model/weighing.ts';
@@ -16,8 +15,7 @@ function fleet(count: number): SampleCluster {
     cluster.join(`n${id}`, { settings: { labels: { zone: `z${id % 3}`, ...ssd } } });
     voters.push(id);
   }
-  const confState = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members(voters);
   return cluster;
 }
 

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { explainPlacement } from './explain.ts';
 import { schedule } from './schedule.ts';
@@ -8,8 +7,7 @@ import { schedule } from './schedule.ts';
 function pair(): SampleCluster {
   const cluster = new SampleCluster();
   cluster.join('n2', { settings: { labels: { ssd: 'yes' } } });
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   return cluster;
 }
 

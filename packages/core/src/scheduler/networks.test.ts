@@ -1,7 +1,6 @@
 /** VMs on VLANs go to hosts whose trunk can carry them. */
 import t from 'tap';
 import { hostNetworks } from '../host/networks/host-networks.ts';
-import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { networkSpecSchema } from '../model/network.ts';
@@ -15,8 +14,7 @@ const ON_OFFICE = { source: { kind: 'inline' as const, interfaces: [{ type: 'tap
 function hosts(trunk?: Trunk): SampleCluster {
   const cluster = new SampleCluster();
   cluster.join('n2', { facts: trunk === undefined ? {} : { trunk } });
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   return cluster;
 }
 

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { SampleCluster } from '../machine/sample.ts';
@@ -28,8 +27,7 @@ function hosts(count: number, settings: readonly Partial<HostSettings>[] = []): 
     const own = { ...first.settings, ...settings[0] };
     cluster.apply({ type: 'hostReport', hostId: 1, addresses: [], settings: own, facts: first.facts });
   }
-  const confState = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members(voters);
   return cluster;
 }
 

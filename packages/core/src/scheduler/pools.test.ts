@@ -1,6 +1,5 @@
 /** Room in the pools of hosts, as placement counts it. */
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import type { PoolSettings } from '../model/pool.ts';
@@ -25,8 +24,7 @@ function hosts(...pools: readonly (readonly PoolSettings[])[]): SampleCluster {
     const sized = { ...facts, pools: [{ name: 'default', sizeMib: 1000 }] };
     cluster.apply({ type: 'hostReport', hostId: host.id, addresses, settings, facts: sized });
   }
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members([1, 2]);
   return cluster;
 }
 

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import type { VmSpecInput } from '../model/vm.ts';
@@ -20,8 +19,7 @@ function cluster(hosts = 1): SampleCluster {
   const made = new SampleCluster();
   for (let n = 2; n <= hosts; n++) made.join(`n${n}`);
   const voters = [...made.state.hosts()].map(({ id }) => id);
-  const confState = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(made.state, made.state.index + 1, confState);
+  made.members(voters);
   for (const name of ['shop', 'blog']) made.apply({ type: 'projectCreate', name, quotas: {} });
   return made;
 }

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { applyConfState } from '../machine/apply.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { schedule } from './schedule.ts';
@@ -13,8 +12,7 @@ function hosts(count: number, memoryMib = 16_384): SampleCluster {
     cluster.join(`n${id}`, { facts: { memoryMib }, settings: { labels: { zone: id % 2 === 0 ? 'even' : 'odd' } } });
     voters.push(id);
   }
-  const confState = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(cluster.state, cluster.state.index + 1, confState);
+  cluster.members(voters);
   return cluster;
 }
 

@@ -3,9 +3,7 @@ import t from 'tap';
 import { call, FLAKE_SPEC, serve, TestCluster } from '../test-cluster.ts';
 
 t.test('without a leader a host shows whom it reaches, and what runs on it', async (t) => {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  cluster.addHost('n2', 'peer-2');
+  const cluster = TestCluster.of(2);
   const { socket, host } = await serve(t, { cluster });
   for (const [name, hostId] of [
     ['here', 1],

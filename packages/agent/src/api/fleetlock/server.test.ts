@@ -19,9 +19,7 @@ interface Answer {
 
 /** A cluster of `hosts` voters, and a client of the server of its first host. */
 async function lab(t: Teardown, hosts = 1) {
-  const cluster = new TestCluster();
-  cluster.init('lab');
-  for (let id = 2; id <= hosts; id++) cluster.addHost(`n${id}`, `peer-${id}`);
+  const cluster = TestCluster.of(hosts);
   const host = new TestHost(cluster, 1);
   const logged: string[] = [];
   const server = await startFleetlock(

@@ -1,9 +1,9 @@
-import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DataCluster } from '@n3x/core/machine/snapshot/test-cluster';
 import t, { type Test } from 'tap';
 import { TestCluster, TestHost } from '../../api/test-cluster.ts';
+import { scratch } from '../../base/test-scratch.ts';
 import { salvageConfig } from '../../config/salvage.ts';
 import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
 import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
@@ -14,8 +14,7 @@ import { bad, word } from './survey/verdict.ts';
 
 /** A host of files in a directory, with microvm.nix's units and a running VM `web`. `shown` is the output of `systemctl show`. */
 async function hostOf(t: Test, files: Record<string, string> = {}, shown = ''): Promise<Subject> {
-  const root = await mkdtemp(join(tmpdir(), 'n3x-doctor-'));
-  t.teardown(() => rm(root, { recursive: true }));
+  const root = await scratch(t);
   const usual = {
     'n3xd.toml': 'data_dir = "data"\nwrong =\nmicrovm.state_dir = "vms"',
     'run/systemd/system': '',

@@ -1,5 +1,5 @@
-import { chmodSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError, scratchDirectory } from '../../testing/api-double.ts';
@@ -72,10 +72,11 @@ t.test('vm edit takes what comes back from the editor, and keeps what is no spec
   api.on('updateVm', () => ({ vm: inline, changed: true, index: 12 }));
   t.equal((await edit('sed -i "s/^vcpu: 2/vcpu: 4/" "$1"')).code, 0);
   t.match(api.requests.at(-1)?.body, { ifGeneration: 3, spec: { vcpu: 4 } });
-  t.match(await edit('echo "vcpu: many" > "$1"'), {
-    code: 2,
-    stderr: /your text is in \//,
-  });
+  const invalid = await edit('echo "vcpu: many" > "$1"');
+  t.match(invalid, { code: 2, stderr: /your text is in \// });
+  const kept = /your text is in (\S+)/.exec(invalid.stderr)?.[1] ?? '';
+  t.equal(readFileSync(kept, 'utf8'), 'vcpu: many\n');
+  rmSync(dirname(kept), { recursive: true });
   t.match(await edit('exit 3'), { stderr: /nothing was changed.* 3/ });
   const without = await runCli(['vm', 'edit', 'web', '--socket', api.socket]);
   t.match(without, { code: 2, stderr: /EDITOR/ });

@@ -125,9 +125,7 @@ t.test('leaving', (t) => {
 function lab(): SampleCluster {
   const cluster = new SampleCluster();
   for (const name of ['n2', 'n3', 'n4']) cluster.join(name);
-  applyConfState(cluster.state, cluster.state.index + 1, {
-    ...{ voters: [1, 2, 3], votersOutgoing: [], learners: [4], learnersNext: [], autoLeave: false },
-  });
+  cluster.members([1, 2, 3], [4]);
   return cluster;
 }
 const lose = (cluster: SampleCluster, hostId: number) =>

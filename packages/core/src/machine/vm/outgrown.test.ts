@@ -2,7 +2,6 @@ import t from 'tap';
 import type { Vm } from '../../model/vm.ts';
 import { explainPlacement } from '../../scheduler/explain.ts';
 import { schedule } from '../../scheduler/schedule.ts';
-import { applyConfState } from '../apply.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from '../bootstrap.ts';
 import { GrowthCheck } from '../growth-invariants.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
@@ -64,8 +63,7 @@ t.test('a VM whose build needs more than its host has leaves before it was start
   t.match(waits, { type: 'vmUnplaceable', name: 'b', reason: 'NoHostFits' });
   t.match(JSON.stringify(explainPlacement(lab.state, lab.vm('b'))), /4G of memory free of 16G/);
   lab.join('n2');
-  const confState = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(lab.state, lab.state.index + 1, confState);
+  lab.members([1, 2]);
   t.match(schedule(lab.state, 1), [{ type: 'vmAssign', name: 'b', hostId: 2 }]);
   t.end();
 });

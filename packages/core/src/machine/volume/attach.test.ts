@@ -1,7 +1,6 @@
 import t from 'tap';
 import type { VmPhase, VmSpecInput } from '../../model/vm.ts';
 import { renamed, type VmVolume } from '../../model/volume.ts';
-import { applyConfState } from '../apply.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
@@ -20,8 +19,7 @@ class Lab extends SampleCluster {
     super();
     this.join('n2');
     this.join('n3');
-    const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    applyConfState(this.state, this.state.index + 1, confState);
+    this.members([1, 2, 3]);
     for (const hostId of [1, 2]) this.describe(hostId);
   }
 
@@ -432,8 +430,7 @@ t.test('a host that was taken out has taken its volumes along', (t) => {
   lab.apply({ type: 'vmRemoved', hostId: 2, name: 'db', uid: 'uid-db', epoch });
   lab.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   lab.apply({ type: 'hostRemove', name: 'n2', force: true });
-  const confState = { voters: [1, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  applyConfState(lab.state, lab.state.index + 1, confState);
+  lab.members([1, 3]);
   t.match(lab.apply({ type: 'hostRemoved', hostId: 2 }), { ok: true });
   lab.create('web');
   t.match(

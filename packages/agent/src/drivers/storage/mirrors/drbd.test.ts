@@ -1,16 +1,16 @@
 /** The files for DRBD as its real tools read them, and the handler. tests/hosts/machine/drbd.test.ts has the kernel. */
 import { mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
-import { hostname, tmpdir } from 'node:os';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
+import { scratch } from '../../../base/test-scratch.ts';
 import { resourceText } from './drbd-config.ts';
 import { parseStatus } from './drbd-status.ts';
 
-const directory = await mkdtemp(join(tmpdir(), 'n3x-drbd-'));
-t.teardown(() => rm(directory, { recursive: true }));
+const directory = await scratch(t);
 
 for (const [version, release] of [
   [8, '8.4.11'],

@@ -1,14 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { scratch } from '../../../base/test-scratch.ts';
 import { CONSOLE_INPUT, CONSOLE_LOG, openInput, takesInput, withConsole } from './console.ts';
 
 t.test('the input of a console', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'n3x-console-'));
-  t.teardown(() => rm(directory, { recursive: true }));
+  const directory = await scratch(t);
   t.equal(await openInput(directory), null, 'there is none before the first start');
   const [program, ...args] = withConsole(directory, '/bin/sh');
   const vm = spawn(program, [...args, '-c', 'echo up; head -c 500000 | wc -c'], { stdio: ['ignore', 'pipe', 'pipe'] });

@@ -1,9 +1,9 @@
 /** The outputs here were printed by LVM 2.03.16 and thin-provisioning-tools 0.9.0. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import type { Exec, RunResult } from '../../../../base/exec.ts';
+import { scratch } from '../../../../base/test-scratch.ts';
 import { DevicePool } from './device-pool.ts';
 import { RECORD_FILE, writeRecord } from './device-record.ts';
 import { BlockList } from './thin-metadata.ts';
@@ -40,8 +40,7 @@ const DELTA = `<superblock uuid="" time="1" transaction="2" data_block_size="128
 </superblock>
 `;
 
-const root = await mkdtemp(join(tmpdir(), 'n3x-thin-'));
-t.teardown(() => rm(root, { recursive: true }));
+const root = await scratch(t);
 
 /** A pool whose tools succeed unless `answer` says otherwise, and a directory with the volume of the report. */
 async function setUp(report: string, answer: (call: string) => Partial<RunResult> | undefined = () => undefined) {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../../../base/exec.ts';
+import { scratch } from '../../../../base/test-scratch.ts';
 import type { ByteRange } from '../pool-driver.ts';
 import { DevicePool } from './device-pool.ts';
 import { newDeviceName } from './device-record.ts';
@@ -153,8 +153,7 @@ t.test('snapshots of another tool that have the same name are not taken for one'
   t.same(blocksIn((await world.store.data(stranger)) ?? []), [2], 'a third volume keeps its data');
 });
 
-const home = await mkdtemp(join(tmpdir(), 'n3x-zfs-'));
-t.teardown(() => rm(home, { recursive: true }));
+const home = await scratch(t);
 await writeFile(join(home, 'device'), '');
 
 /** A pool on the double, and two directories. /dev/null stands in for a device that refuses to be flushed. */
