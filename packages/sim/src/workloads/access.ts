@@ -10,6 +10,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 import { AccessRequests } from './access-requests.ts';
 import { admit, type RoutedCommand } from './admission.ts';
+import { Recurring } from './recurring.ts';
 
 /** Mean time between two groups of requests, in ms. */
 const PAUSE_MS = 40;
@@ -29,46 +30,30 @@ interface Request {
 }
 
 /** Sends requests until it must stop. */
-export class AccessClients {
+export class AccessClients extends Recurring {
   readonly counts = { refusedByHosts: 0, checkedAgain: 0 };
-  readonly #world: World;
-  readonly #random: Random;
   readonly #trace: Trace;
   readonly #rules: AccessRules;
   readonly #requests: AccessRequests;
-  #stopping = false;
   #sequence = 1;
   #waiting = 0;
 
   constructor(world: World, random: Random, trace: Trace, rules: AccessRules) {
-    this.#world = world;
-    this.#random = random;
+    super(world, random, PAUSE_MS);
     this.#trace = trace;
     this.#rules = rules;
     this.#requests = new AccessRequests(random.fork('requests'));
   }
 
   /** Begins. Simulated wall clocks start hours apart, so it first moves them close together. */
-  start(): void {
-    const latestMs = Math.max(...this.#world.hosts.map(({ clock }) => clock.wallMs));
-    for (const { clock } of this.#world.hosts) clock.jumpWall(latestMs - clock.wallMs + this.#random.below(SKEW_MS));
-    this.#later();
+  override start(): void {
+    const latestMs = Math.max(...this.world.hosts.map(({ clock }) => clock.wallMs));
+    for (const { clock } of this.world.hosts) clock.jumpWall(latestMs - clock.wallMs + this.random.below(SKEW_MS));
+    super.start();
   }
 
-  /** Sends no new requests. Pending ones continue. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
-  #later(): void {
-    this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
-      if (this.#stopping) return;
-      if (this.#waiting < WAITING_MAX) this.#ask();
-      this.#later();
-    });
-  }
-
-  #ask(): void {
+  protected step(): void {
+    if (this.#waiting >= WAITING_MAX) return;
     const state = this.#anyHost()?.loop?.state;
     if (state?.cluster === undefined) return;
     for (const { sender, commands } of this.#requests.next(state)) {
@@ -84,7 +69,7 @@ export class AccessClients {
   #attempt(request: Request, host: SimulatedHost | undefined, attempt: number): void {
     const { id, sender, command } = request;
     const state = host?.loop?.state;
-    if (host === undefined || state === undefined || host.isStalled || this.#stopping) return;
+    if (host === undefined || state === undefined || host.isStalled || this.isStopping) return;
     const requester =
       sender === 'socket' ? { principal: SOCKET_PRINCIPAL } : admit(state, host.clock.wallMs, sender, command);
     const decision = `${host.name} ${requester === undefined ? 'refuses' : 'allows'} ${id} at index ${state.index}`;
@@ -100,15 +85,15 @@ export class AccessClients {
       if (result !== undefined) this.counts.checkedAgain++;
       // The same host checks an outdated permit again. A client without an answer asks any host.
       const again = (): void => this.#attempt(request, result === undefined ? this.#anyHost() : host, attempt + 1);
-      this.#world.timeline.after(0, again);
+      this.world.timeline.after(0, again);
     };
     this.#waiting++;
     host.command(id, command, TIMEOUT_MS, done, requester);
   }
 
   #anyHost(): SimulatedHost | undefined {
-    const up = this.#world.hosts.filter((host) => host.isUp);
-    return up[this.#random.below(Math.max(1, up.length))];
+    const up = this.world.hosts.filter((host) => host.isUp);
+    return up[this.random.below(Math.max(1, up.length))];
   }
 }
 

@@ -12,6 +12,7 @@ import type { AgentRules } from '../checkers/agents.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
+import { Recurring } from './recurring.ts';
 
 /** Mean time between two steps, in ms. */
 const PAUSE_MS = 100;
@@ -45,44 +46,26 @@ function forbidden(agent: Host, other: Host): Command[] {
 }
 
 /** Sends proposals and commands until it must stop. */
-export class Agents {
+export class Agents extends Recurring {
   readonly counts = { roleChanges: 0 };
-  readonly #world: World;
-  readonly #random: Random;
   readonly #trace: Trace;
   readonly #rules: AgentRules;
   /** The last host of the setup. It is an agent for the whole run, so even a stale state has its role right. */
   readonly #alwaysAgent: number | undefined;
-  #stopping = false;
   #sequence = 1;
 
   constructor(world: World, random: Random, trace: Trace, rules: AgentRules) {
-    this.#world = world;
-    this.#random = random;
+    super(world, random, PAUSE_MS);
     this.#trace = trace;
     this.#rules = rules;
     this.#alwaysAgent = world.hosts.at(-1)?.id;
   }
 
-  /** Begins. */
-  start(): void {
-    this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
-      if (this.#stopping) return;
-      this.#step();
-      this.start();
-    });
-  }
-
-  /** Sends nothing new. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
-  #step(): void {
-    const host = this.#pick([this.#world.leader, ...this.#world.hosts]);
+  protected step(): void {
+    const host = this.#pick([this.world.leader, ...this.world.hosts]);
     const state = host?.loop?.state;
     if (host === undefined || host.isStalled || state?.cluster === undefined) return;
-    const kind = this.#random.below(20);
+    const kind = this.random.below(20);
     if (state.table('user').size === 0) this.#ask(host, { type: 'userCreate', name: 'ops' });
     else if (kind < 2) this.#changeRole(host, state);
     else if (kind < 6) this.#ask(host, this.#vmCommand(state));
@@ -91,8 +74,8 @@ export class Agents {
 
   /** VMs give the agents something to report. */
   #vmCommand(state: ClusterState): Command {
-    const name = `guest-${this.#random.below(VMS)}`;
-    if (state.vm(name) !== undefined) return { type: this.#random.below(2) === 0 ? 'vmRestart' : 'vmDelete', name };
+    const name = `guest-${this.random.below(VMS)}`;
+    if (state.vm(name) !== undefined) return { type: this.random.below(2) === 0 ? 'vmRestart' : 'vmDelete', name };
     return { type: 'vmCreate', name, uid: `g${this.#sequence}`, spec: SPEC, power: 'running' };
   }
 
@@ -124,7 +107,7 @@ export class Agents {
     const own = harmless(agent.id);
     const wrong = this.#pick(forbidden(agent, other)) ?? own;
     const commands = this.#pick([[wrong], [wrong], [own, wrong], [own]]) ?? [];
-    const from = this.#random.below(4) === 0 ? other.id : agent.id;
+    const from = this.random.below(4) === 0 ? other.id : agent.id;
     const way = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
     const entries = commands.map((command) => {
       const requestId = `h${agent.id}.broken.${this.#sequence++}`;
@@ -138,6 +121,6 @@ export class Agents {
   }
 
   #pick<T>(from: readonly T[]): T | undefined {
-    return from[this.#random.below(Math.max(1, from.length))];
+    return from[this.random.below(Math.max(1, from.length))];
   }
 }

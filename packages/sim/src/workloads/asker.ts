@@ -5,6 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
+import { Recurring } from './recurring.ts';
 
 /** Time limit for a request, in ms. */
 const TIMEOUT_MS = 5_000;
@@ -25,38 +26,20 @@ export interface Asking<T extends Command> {
 }
 
 /** Sends requests until it must stop. */
-export class Asker<T extends Command> {
-  readonly #world: World;
-  readonly #random: Random;
+export class Asker<T extends Command> extends Recurring {
   readonly #trace: Trace;
   readonly #asking: Asking<T>;
-  #stopping = false;
   #sequence = 1;
 
   constructor(world: World, random: Random, trace: Trace, asking: Asking<T>) {
-    this.#world = world;
-    this.#random = random;
+    super(world, random, asking.pauseMs);
     this.#trace = trace;
     this.#asking = asking;
   }
 
-  /** Begins. */
-  start(): void {
-    this.#world.timeline.after(this.#random.below(2 * this.#asking.pauseMs), () => {
-      if (this.#stopping) return;
-      this.#ask();
-      this.start();
-    });
-  }
-
-  /** Sends no new requests. Pending ones continue. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
-  #ask(): void {
-    const pick: Pick = (from) => from[this.#random.below(Math.max(1, from.length))];
-    const through = pick(this.#world.hosts.filter((host) => host.isUp));
+  protected step(): void {
+    const pick: Pick = (from) => from[this.random.below(Math.max(1, from.length))];
+    const through = pick(this.world.hosts.filter((host) => host.isUp));
     const state = through?.loop?.state;
     if (through === undefined || state?.cluster === undefined) return;
     const { name, choose, text } = this.#asking;

@@ -7,6 +7,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
+import { Recurring } from './recurring.ts';
 
 /** Mean time between two failures, in ms. */
 const PAUSE_MS = 12_000;
@@ -26,12 +27,12 @@ export interface CasualtyOptions {
 }
 
 /** Kills machines until it must stop. */
-export class Casualties {
+export class Casualties extends Recurring {
   readonly #options: CasualtyOptions;
-  #stopping = false;
   #dead = 0;
 
   constructor(options: CasualtyOptions) {
+    super(options.world, options.random, PAUSE_MS);
     this.#options = options;
   }
 
@@ -40,22 +41,7 @@ export class Casualties {
     return this.#dead;
   }
 
-  /** Begins. */
-  start(): void {
-    const { world, random } = this.#options;
-    world.timeline.after(random.below(2 * PAUSE_MS), () => {
-      if (this.#stopping) return;
-      this.#strike();
-      this.start();
-    });
-  }
-
-  /** Kills no more machines. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
-  #strike(): void {
+  protected step(): void {
     const { world, random, trace, state, mayLose, join } = this.#options;
     const members = [...(state()?.hosts() ?? [])];
     const wanted = random.below(10) < VOTERS ? 'voter' : 'learner';

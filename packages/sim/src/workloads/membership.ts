@@ -3,6 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
+import { Recurring } from './recurring.ts';
 
 /** Mean time between two changes, in ms. */
 const PAUSE_MS = 6_000;
@@ -12,20 +13,16 @@ const LINGER_MS = 1_000;
 const MEMBERS = [3, 7] as const;
 
 /** Adds and removes members, one at a time, until it must stop. */
-export class MembershipChanges {
-  readonly #world: World;
-  readonly #random: Random;
+export class MembershipChanges extends Recurring {
   readonly #trace: Trace;
   readonly #state: () => ClusterState | undefined;
-  #stopping = false;
   #sequence = 1;
   #joining = 0;
   #changes = 0;
 
   /** `state` returns the agreed state of the cluster. */
   constructor(world: World, random: Random, trace: Trace, state: () => ClusterState | undefined) {
-    this.#world = world;
-    this.#random = random;
+    super(world, random, PAUSE_MS);
     this.#trace = trace;
     this.#state = state;
   }
@@ -40,49 +37,35 @@ export class MembershipChanges {
     return this.#joining > 0;
   }
 
-  /** Begins. */
-  start(): void {
-    this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
-      if (this.#stopping) return;
-      this.#change();
-      this.start();
-    });
-  }
-
-  /** Starts no more changes. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
   /** Stops the daemons of hosts that have left the cluster. */
   retire(): void {
     const state = this.#state();
     if (state === undefined) return;
-    for (const host of this.#world.hosts) {
+    for (const host of this.world.hosts) {
       if (host.isRetired || state.host(host.id) !== undefined) continue;
       host.retire();
-      this.#world.timeline.after(LINGER_MS, () => host.keepDown('process'));
+      this.world.timeline.after(LINGER_MS, () => host.keepDown('process'));
       this.#trace.record({ type: 'note', text: `${host.name} is out of the cluster` });
     }
   }
 
-  #change(): void {
+  protected step(): void {
     const members = [...(this.#state()?.hosts() ?? [])];
     const staying = members.filter((host) => host.membership !== 'leaving');
-    const grows = this.#random.below(2) === 0 ? staying.length < MEMBERS[1] : staying.length <= MEMBERS[0];
+    const grows = this.random.below(2) === 0 ? staying.length < MEMBERS[1] : staying.length <= MEMBERS[0];
     if (grows) {
       if (this.#joining > 0) return;
       this.#joining++;
       this.#changes++;
       this.#trace.record({ type: 'note', text: 'a host joins' });
-      this.#world.join(() => {
+      this.world.join(() => {
         this.#joining--;
       });
       return;
     }
-    const leaving = staying[this.#random.below(staying.length)];
-    const up = this.#world.hosts.filter((host) => host.isUp && !host.isRetired);
-    const through = up[this.#random.below(Math.max(1, up.length))];
+    const leaving = staying[this.random.below(staying.length)];
+    const up = this.world.hosts.filter((host) => host.isUp && !host.isRetired);
+    const through = up[this.random.below(Math.max(1, up.length))];
     if (leaving === undefined || through === undefined) return;
     this.#changes++;
     this.#trace.record({ type: 'note', text: `${leaving.name} is to leave` });

@@ -11,6 +11,7 @@ import type { WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { UsedMachine, World } from '../world/world.ts';
 import type { Operators } from './operators.ts';
+import { Recurring } from './recurring.ts';
 
 /** Mean time between two reinstallations, in ms. */
 const PAUSE_MS = 6_000;
@@ -36,15 +37,15 @@ export interface ReinstallOptions {
 }
 
 /** Reinstalls machines until it must stop. */
-export class Reinstalls {
+export class Reinstalls extends Recurring {
   readonly #options: ReinstallOptions;
-  #stopping = false;
   #back = 0;
   #moved = 0;
   #clusters = 0;
   #sequence = 1;
 
   constructor(options: ReinstallOptions) {
+    super(options.world, options.random, PAUSE_MS);
     this.#options = options;
   }
 
@@ -53,22 +54,7 @@ export class Reinstalls {
     return { reinstalled: this.#back, disksMoved: this.#moved, otherClusters: this.#clusters };
   }
 
-  /** Begins. */
-  start(): void {
-    const { world, random } = this.#options;
-    world.timeline.after(random.below(2 * PAUSE_MS), () => {
-      if (this.#stopping) return;
-      this.#strike();
-      this.start();
-    });
-  }
-
-  /** Starts no more reinstallations. */
-  finish(): void {
-    this.#stopping = true;
-  }
-
-  #strike(): void {
+  protected step(): void {
     const { world, random, operators, trace } = this.#options;
     const candidates = world.hosts.filter((host) => host.isUp && operators.mayLose(host));
     const host = candidates[random.below(Math.max(1, candidates.length))];

@@ -3,11 +3,13 @@
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
 import type { VolumeRequest } from '@n3x/core/host/volumes/serving';
+import type { LoopInput } from '@n3x/core/loop/input';
 import type { LoopOptions } from '@n3x/core/loop/options';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
 import type { HostSettings } from '@n3x/core/model/host';
 import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { Ports } from '@n3x/core/ports/ports';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { DiskLatency } from './disk.ts';
@@ -15,6 +17,7 @@ import type { DriverProfile } from './driver-parts.ts';
 import type { SimNetwork } from './network.ts';
 import type { Violation, WorldObserver } from './observer.ts';
 import type { Source } from './pool-disk.ts';
+import type { SimulatedSnapshots } from './simulated-snapshots.ts';
 import type { SimulatedSources } from './simulated-sources.ts';
 import type { Tampering } from './tampering.ts';
 import type { Timeline } from './timeline.ts';
@@ -22,6 +25,16 @@ import type { Timeline } from './timeline.ts';
 /** The loop options that vary between runs. */
 export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEntries' | 'lagEntries'> &
   Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads'>>;
+
+/** One run of the daemon. */
+export interface DaemonRun {
+  /** Its number on this machine. */
+  readonly boot: number;
+  readonly deliver: (input: LoopInput) => void;
+  readonly fatal: (event: string) => void;
+  readonly client: Ports['client'];
+  readonly snapshots: SimulatedSnapshots | undefined;
+}
 
 /** The parts of a `Host`. */
 export interface HostParts<Host> {
@@ -53,6 +66,8 @@ export interface HostParts<Host> {
   readonly clocksAgree: boolean;
   /** Reads a volume of another machine, or one in its snapshot, on behalf of this one. */
   readonly read: (reader: Host, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined) => Source;
+  /** Connects a daemon that starts to its machine. */
+  readonly attachPorts: (host: Host, parts: HostParts<Host>, run: DaemonRun) => Ports;
   /** Called when the daemon cannot run until an operator has dealt with `error`. */
   readonly onRefused: (host: Host, error: N3xError) => void;
 }

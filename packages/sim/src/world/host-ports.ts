@@ -1,40 +1,12 @@
 /** Connects one run of a daemon to the parts of its simulated machine. */
-import type { LoopInput } from '@n3x/core/loop/input';
 import type { Ports } from '@n3x/core/ports/ports';
-import type { SimulatedDisk } from './disk.ts';
 import type { DriverListener } from './driver-parts.ts';
-import type { HostParts } from './host-parts.ts';
+import type { DaemonRun, HostParts } from './host-parts.ts';
 import { observedPorts } from './observed-ports.ts';
-import type { ObservedHost } from './observer.ts';
-import type { SimulatedDriver } from './simulated-driver.ts';
-import type { SimulatedFence } from './simulated-fence.ts';
-import type { SimulatedNetworks } from './simulated-networks.ts';
-import type { SimulatedSnapshots } from './simulated-snapshots.ts';
-import type { SimulatedSystem } from './simulated-system.ts';
-import type { SimulatedVolumes } from './simulated-volumes.ts';
-
-/** The parts that outlive a daemon. */
-interface Machine extends ObservedHost {
-  readonly disk: SimulatedDisk;
-  readonly driver: SimulatedDriver;
-  readonly fence: SimulatedFence;
-  readonly volumes: SimulatedVolumes;
-  readonly networks: SimulatedNetworks;
-  readonly system: SimulatedSystem;
-}
-
-/** One run of the daemon. */
-interface DaemonRun {
-  /** Its number on this machine. */
-  readonly boot: number;
-  readonly deliver: (input: LoopInput) => void;
-  readonly fatal: (event: string) => void;
-  readonly client: Ports['client'];
-  readonly snapshots: SimulatedSnapshots | undefined;
-}
+import type { SimulatedHost } from './simulated-host.ts';
 
 /** The ports of a daemon that starts. */
-export function attachPorts<Host extends Machine>(host: Host, parts: HostParts<Host>, run: DaemonRun): Ports {
+export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>, run: DaemonRun): Ports {
   const { boot, deliver } = run;
   const { network, observer, random, tampering } = parts;
   const storage = host.disk.attach((stored) => {

@@ -17,7 +17,6 @@ import { type CrashKind, SimulatedDisk } from './disk.ts';
 import { type AskedCommand, type CommandDone, HostClients, type ReadDone, type Requester } from './host-clients.ts';
 import { factsOf } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
-import { attachPorts } from './host-ports.ts';
 import { Inbox } from './inbox.ts';
 import { type ObservedHost, Violation } from './observer.ts';
 import { OrderlyStop } from './orderly-stop.ts';
@@ -272,7 +271,7 @@ export class SimulatedHost implements ObservedHost {
     const fatal = (event: string): void => {
       this.#fatal ??= event;
     };
-    const ports = attachPorts(this, this.#parts, {
+    const ports = this.#parts.attachPorts(this, this.#parts, {
       boot,
       deliver,
       fatal,

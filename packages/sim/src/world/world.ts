@@ -21,6 +21,7 @@ import type { DiskLatency } from './disk.ts';
 import type { DriverProfile } from './driver-parts.ts';
 import { SIMULATED_SETTINGS } from './host-facts.ts';
 import type { HostParts } from './host-parts.ts';
+import { attachPorts } from './host-ports.ts';
 import type { LinkProfile } from './link-profile.ts';
 import { type NetworkEvent, SimNetwork } from './network.ts';
 import type { Violation, WorldObserver } from './observer.ts';
@@ -239,7 +240,7 @@ export class World {
       ...{ formats: this.newestFormats, settings: { ...SIMULATED_SETTINGS, role }, onRefused },
       ...{ name, timeline: this.timeline, network: this.network, random: random.fork(`host/${label}`) },
       ...{ clusterId: this.#options.clusterId, ...(machine?.former === undefined ? {} : { former: machine.former }) },
-      ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation },
+      ...{ loop, latency, driver, stateCodec, observer, tampering, onViolation, attachPorts },
       snapshots: this.#options.snapshots?.(name),
       sources: this.#options.hasSources === true ? new SimulatedSources(this.timeline, name) : undefined,
       clocksAgree: this.#options.clocksAgree === true,
