@@ -1,0 +1,29 @@
+/** Hosts for the data directory and the backup of an earlier build. Its folder here is named after its commit. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import type { Test } from 'tap';
+import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
+
+/** Two hosts that have not started: `old` has the data directory, and `restore` gives `bare` the backup. */
+export async function storedHosts(t: Test, build: string, clusterId: string) {
+  const file = (name: string) => join(import.meta.dirname, build, name);
+  const cluster = await Cluster.create(2);
+  t.teardown(() => cluster.destroy());
+  const [old, bare] = [cluster.host(0), cluster.host(1)];
+  execFileSync('tar', ['-xzf', file('host.tgz'), '-C', old.directory]);
+  const restore = (...flags: string[]) =>
+    n3xd(['restore', file('backup.n3x'), '--config', bare.config, '--yes', '--cluster-id', clusterId, ...flags]);
+  return { old, bare, restore };
+}
+
+/** Starts a host. Once its format has risen, each command line must list these names. */
+export async function opens(t: Test, host: Host, lists: Record<string, readonly string[]>): Promise<void> {
+  await host.start();
+  await until('the format has risen', 60_000, async () =>
+    (await host.items<{ reason: string }>(['events'])).some(({ reason }) => reason === 'CommandFormatRaised'),
+  );
+  for (const [line, names] of Object.entries(lists)) {
+    const items = await host.items<{ name: string }>(line.split(' '));
+    t.same(items.map(({ name }) => name).sort(), names, line);
+  }
+}
