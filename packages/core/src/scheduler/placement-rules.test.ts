@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { strategyOf } from '../model/cluster.ts';
@@ -10,7 +9,7 @@ import { type Vm, type VmSpecInput, vmPriority } from '../model/vm.ts';
 import { bestOf } from './candidates.ts';
 import { explainPlacement } from './explain.ts';
 import { PassLoads } from './loads.ts';
-import { type PlacementCommand, schedule } from './schedule.ts';
+import { pass } from './test-pass.ts';
 
 type Rules = NonNullable<VmSpecInput['placement']>;
 
@@ -29,17 +28,6 @@ function hosts(count: number, settings: readonly Partial<HostSettings>[] = []): 
   }
   cluster.members(voters);
   return cluster;
-}
-
-function pass(cluster: SampleCluster): PlacementCommand[] {
-  const commands = schedule(cluster.state, 1);
-  for (const command of commands) {
-    const result = cluster.apply(command);
-    if (!result.ok) throw new Error(result.error.message);
-    const wrong = [...checkStep(cluster.state, cluster.last.objectChanges), ...checkInvariants(cluster.state)];
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-  }
-  return commands;
 }
 
 function where(cluster: SampleCluster, ...names: string[]): (string | undefined)[] {

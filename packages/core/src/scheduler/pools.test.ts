@@ -1,11 +1,10 @@
 /** Room in the pools of hosts, as placement counts it. */
 import t from 'tap';
-import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import type { PoolSettings } from '../model/pool.ts';
 import type { VmSpecInput } from '../model/vm.ts';
 import { explainPlacement } from './explain.ts';
-import { schedule } from './schedule.ts';
+import { pass } from './test-pass.ts';
 
 const pool = (name: string, changes: Partial<PoolSettings> = {}): PoolSettings => ({
   ...{ name, path: `/pools/${name}`, reserveMib: 0 },
@@ -31,14 +30,6 @@ function hosts(...pools: readonly (readonly PoolSettings[])[]): SampleCluster {
 const disk = (sizeMib: number, more: { pool?: string; keep?: true } = {}): Partial<VmSpecInput> => ({
   source: { kind: 'inline', volumes: [{ name: 'data', sizeMib, ...more }] },
 });
-
-function pass(cluster: SampleCluster): void {
-  for (const command of schedule(cluster.state, 1)) {
-    const result = cluster.apply(command);
-    const wrong = [...checkStep(cluster.state, cluster.last.objectChanges), ...checkInvariants(cluster.state)];
-    if (!result.ok || wrong.length > 0) throw new Error(wrong.join('; '));
-  }
-}
 
 function hostOf(cluster: SampleCluster, name: string): string | undefined {
   return cluster.state.host(cluster.state.vm(name)?.assignment?.hostId ?? 0)?.name;

@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { checkInvariants, checkStep } from '../machine/invariants.ts';
+import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { schedule } from './schedule.ts';
+import { pass } from './test-pass.ts';
 
 /** Hosts n1 to n`count`, all voting; the others have 8 CPUs and what memory is said. */
 function hosts(count: number, memoryMib = 16_384): SampleCluster {
@@ -16,18 +17,6 @@ function hosts(count: number, memoryMib = 16_384): SampleCluster {
   return cluster;
 }
 
-/** Applies one pass; every command must be accepted. */
-function pass(cluster: SampleCluster): number {
-  const commands = schedule(cluster.state, 1);
-  for (const command of commands) {
-    const result = cluster.apply(command);
-    if (!result.ok) throw new Error(result.error.message);
-    const wrong = checkStep(cluster.state, cluster.last.objectChanges);
-    if (wrong.length > 0) throw new Error(wrong.join('; '));
-  }
-  return commands.length;
-}
-
 t.test('VMs go where most is left, of equals to the lowest id', (t) => {
   const cluster = hosts(3);
   for (const name of ['a', 'b', 'c', 'd']) cluster.create(name, { memoryMib: 2048 });
@@ -36,7 +25,7 @@ t.test('VMs go where most is left, of equals to the lowest id', (t) => {
     ['a', 'b', 'c', 'd'].map((name) => cluster.state.vm(name)?.assignment?.hostId),
     [1, 2, 3, 1],
   );
-  t.equal(pass(cluster), 0);
+  t.equal(pass(cluster).length, 0);
   t.end();
 });
 
@@ -120,7 +109,7 @@ t.test('why a VM has no host is said host by host, and once', (t) => {
       'n4 has 7 vcpu free of 8 and has 6.5G of memory free of 8G. To make it fit: ' +
       'ask for 4 vcpu less, or add a larger host and ask for 56G of memory less, or add a larger host',
   );
-  t.equal(pass(cluster), 0);
+  t.equal(pass(cluster).length, 0);
   t.end();
 });
 
@@ -152,7 +141,7 @@ t.test('explanations and passes are bounded', (t) => {
   const commands = schedule(cluster.state, 1, { assignments: 4, explanations: 3, preemptions: 1 });
   // The fifth tells web anew.
   t.equal(commands.length, 5);
-  t.equal(pass(cluster), 21);
+  t.equal(pass(cluster).length, 21);
   t.equal(schedule(cluster.state, 1, { assignments: 4, explanations: 3, preemptions: 1 }).length, 0);
   t.end();
 });
@@ -179,7 +168,7 @@ t.test('whatever is asked for, apply accepts what the scheduler decides, and the
       pass(cluster);
       // A reason given early in the pass may name what was free then.
       pass(cluster);
-      t.equal(pass(cluster), 0);
+      t.equal(pass(cluster).length, 0);
       t.same(checkInvariants(cluster.state), []);
     }),
     { numRuns: 60 },
