@@ -21,7 +21,7 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { bootId, bootMs } from '../../base/boot-clock.ts';
 import { childEnvironment, exec } from '../../base/exec.ts';
-import { exists, isMissing } from '../../base/files.ts';
+import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import { hundredths } from './switch.ts';
 
@@ -97,10 +97,7 @@ export class FenceDirectory {
     units = RUNTIME_UNITS,
     membership?: string,
   ): Promise<FenceDirectory> {
-    const real = await realpath(stateDir).catch((error: unknown) => {
-      if (isMissing(error)) return stateDir;
-      throw error;
-    });
+    const real = (await unlessMissing(realpath(stateDir))) ?? stateDir;
     const host = createHash('sha256').update(real).digest('hex').slice(0, 16);
     const id = membership === undefined ? host : `${membership}_${host}`;
     return await FenceDirectory.#make(join(runtimeDir, `fence-${id}`), id, { state: real, units });
@@ -130,7 +127,7 @@ export class FenceDirectory {
 
   async #otherIds(): Promise<string[]> {
     const host = this.id.slice(this.id.indexOf('_') + 1);
-    return (await readdir(dirname(this.path)).catch(noneIfMissing))
+    return ((await unlessMissing(readdir(dirname(this.path)))) ?? [])
       .filter((entry) => entry.startsWith('fence-') && entry !== basename(this.path))
       .map((entry) => entry.slice('fence-'.length))
       .filter((id) => id === host || id.endsWith(`_${host}`));
@@ -252,12 +249,7 @@ export class FenceDirectory {
 
   /** The text of an entry, without its line end. Undefined when it is missing. */
   async read(entry: string): Promise<string | undefined> {
-    try {
-      return (await readFile(join(this.path, entry), 'utf8')).trim();
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    return (await readIfThere(join(this.path, entry)))?.trim();
   }
 
   /** Replaces an entry, even if the directory was removed. */
@@ -288,7 +280,7 @@ export class FenceDirectory {
 
   /** Names of the watchdogs that have begun to kill, or are about to decide. */
   async firing(): Promise<string[]> {
-    const entries = await readdir(this.path).catch(noneIfMissing);
+    const entries = (await unlessMissing(readdir(this.path))) ?? [];
     return entries.filter((entry) => entry.startsWith('firing.')).map((entry) => entry.slice('firing.'.length));
   }
 
@@ -355,13 +347,13 @@ export class FenceDirectory {
 
   /** Whether the switch has frozen any VM that was not thawed since. */
   async hasFrozenAny(): Promise<boolean> {
-    return (await readdir(join(this.path, FROZEN)).catch(noneIfMissing)).length > 0;
+    return ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
   /** Whether it was the switch that stopped this process of a VM, and not a user. */
   async hasFrozen(name: string, pid: number): Promise<boolean> {
     if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
-    return (await readlink(join(this.#places.state, name, FROZEN_LINK)).catch(noneIfMissing)) === String(pid);
+    return (await unlessMissing(readlink(join(this.#places.state, name, FROZEN_LINK)))) === String(pid);
   }
 
   /**
@@ -441,11 +433,6 @@ export class FenceDirectory {
 
 function unitText(process: ListedProcess | undefined): string {
   return process === undefined ? '' : `${process.pid} ${process.startTicks}`;
-}
-
-function noneIfMissing(error: unknown): string[] {
-  if (isMissing(error)) return [];
-  throw error;
 }
 
 /** Lines with pid and start time of the killed processes. */

@@ -7,7 +7,7 @@ import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
 import { DriverFailure } from '../../base/failure.ts';
-import { exists, hasCode, isMissing } from '../../base/files.ts';
+import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
 import { findForeignProcesses } from './foreign-process.ts';
 import type { Layout } from './layout.ts';
 
@@ -24,13 +24,8 @@ export interface RunnerFacts {
 /** Reads a runner's facts. Missing files count as empty. */
 export async function readRunner(runner: string): Promise<RunnerFacts> {
   const lines = async (file: string): Promise<string[]> => {
-    try {
-      const text = await readFile(join(runner, 'share/microvm', file), 'utf8');
-      return text.split('\n').filter((line) => line !== '');
-    } catch (error) {
-      if (isMissing(error)) return [];
-      throw error;
-    }
+    const text = (await readIfThere(join(runner, 'share/microvm', file))) ?? '';
+    return text.split('\n').filter((line) => line !== '');
   };
   const [hypervisor] = await lines('hypervisor');
   const [cid] = await lines('vsock-cid');
@@ -60,13 +55,8 @@ export async function readNotes(runner: string): Promise<RunnerNotes | undefined
  * sets no state version has this one.
  */
 export async function releaseOf(runner: string): Promise<string | undefined> {
-  try {
-    const system = await readlink(join(runner, SYSTEM_LINK));
-    return /-nixos-system-[^.]*-(\d\d\.\d\d)(?!\d)/.exec(system)?.[1];
-  } catch (error) {
-    if (isMissing(error) || hasCode(error, 'EINVAL')) return undefined;
-    throw error;
-  }
+  const system = (await unlessMissing(readlink(join(runner, SYSTEM_LINK)), 'EINVAL')) ?? '';
+  return /-nixos-system-[^.]*-(\d\d\.\d\d)(?!\d)/.exec(system)?.[1];
 }
 
 /** The field `e_machine` of a program for each system (elf(5)). */
@@ -95,10 +85,7 @@ const HOSTFWD = /\bhostfwd=(tcp|udp)?:([^:,' ]*):(\d+)-[^:,' ]*:(\d+)/g;
 
 /** The ports that a runner forwards, from its start script. Only QEMU forwards ports. */
 export async function readForwards(runner: string): Promise<RunnerForward[]> {
-  const script = await readFile(join(runner, 'bin/microvm-run'), 'utf8').catch((error: unknown) => {
-    if (isMissing(error)) return '';
-    throw error;
-  });
+  const script = (await readIfThere(join(runner, 'bin/microvm-run'))) ?? '';
   return [...script.matchAll(HOSTFWD)].map(([, protocol, address, hostPort, guestPort]) => ({
     protocol: protocol === 'udp' ? 'udp' : 'tcp',
     // QEMU listens on all addresses of IPv4 if none is given.
