@@ -1,4 +1,4 @@
-/** Follows a drain until the host is empty, or what is left can go nowhere. */
+/** Follows a drain until the host is empty and its VMs have started elsewhere, or it cannot get there. */
 
 import type { DrainView } from '@n3x/core/api/move-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
@@ -13,7 +13,29 @@ import { startProgress } from './progress.ts';
 /** For how long, in ms, nothing may move before a drain counts as stuck: a target may only just be away. */
 const STUCK_MS = 3_000;
 
-/** Waits until the host is empty, and gives the last view. Rejects with `CommandFailure` when VMs stay, with the reasons. */
+/** Why a drain that is stuck or has expired is not done, and the way out. */
+function failureOf(name: string, view: DrainView): CommandFailure {
+  const isExpired = view.drain?.outcome === 'expired';
+  const failed = view.vms.find((vm) => vm.hasLeft === true && vm.state === 'stuck');
+  const stuck = failed === undefined ? 'the other VMs cannot move' : `VM ${failed.name} has left and does not start`;
+  const what = view.vms.some((vm) => vm.hasLeft === true) ? 'drained' : 'empty';
+  const goesOn = failed === undefined ? 'it continues when there is room' : wayOut(failed);
+  const hint = isExpired
+    ? `n3xctl host drain ${name} continues it, n3xctl host undrain ${name} ends it`
+    : `${goesOn}; n3xctl host undrain ${name} ends it`;
+  const message = `host ${name} is not ${what}: ${isExpired ? 'the deadline passed' : stuck}, ${drainLine(view)}`;
+  return new CommandFailure(ERROR_CODES.refused, message, {
+    ...{ log: stayingText(view), hint },
+    details: { name, left: view.vms.map((vm) => ({ name: vm.name, text: vm.text })) },
+  });
+}
+
+function wayOut({ name, to }: DrainView['vms'][number]): string {
+  if (to === null) return `the drain continues when ${name} has a host: see n3xctl vm explain ${name}`;
+  return `the drain continues when ${name} starts: mend ${to}, or run n3xctl host cordon ${to} and n3xctl vm migrate ${name}`;
+}
+
+/** Waits until the host is drained, and gives the last view. Rejects with `CommandFailure` when VMs stay or do not start. */
 export async function waitForDrain(context: Context, name: string, deadline: Deadline): Promise<DrainView> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last: DrainView | undefined;
@@ -35,15 +57,7 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
     else stuckSince ??= performance.now();
     const isStuck = stuckSince !== undefined && performance.now() - stuckSince >= STUCK_MS;
     if (!isStuck && outcome !== 'expired') return undefined;
-    const why = outcome === 'expired' ? 'the deadline passed' : 'the other VMs cannot move';
-    throw new CommandFailure(ERROR_CODES.refused, `host ${name} is not empty: ${why}, ${drainLine(view)}`, {
-      log: stayingText(view),
-      hint:
-        outcome === 'expired'
-          ? `n3xctl host drain ${name} continues it, n3xctl host undrain ${name} ends it`
-          : `it continues when there is room; n3xctl host undrain ${name} ends it`,
-      details: { name, left: view.vms.map((vm) => ({ name: vm.name, text: vm.text })) },
-    });
+    throw failureOf(name, view);
   };
   try {
     return await poll(context, {

@@ -28,7 +28,7 @@ export const drainViewSchema = z.object({
   host: z.string(),
   /** Null when the host is not being drained. */
   drain: drainSchema.nullable(),
-  /** VMs that have left since the drain began. */
+  /** VMs that have left since the drain began, and have started if they ran before. */
   moved: z.int(),
   moving: z.int(),
   waiting: z.int(),
@@ -45,6 +45,8 @@ export const drainViewSchema = z.object({
       text: z.string(),
       /** Set while it may still run on its unreachable host, for its `hostLossGraceSeconds`. */
       inGrace: z.literal(true).optional(),
+      /** Set when it has left the host. It is `moving` until it starts, and `stuck` while it cannot. */
+      hasLeft: z.literal(true).optional(),
     }),
   ),
   index: z.int(),

@@ -1,6 +1,7 @@
 /** Reports the progress of a drain, VM by VM, for people. */
 import { copiedText } from '../machine/move/copy.ts';
 import { goesAnyway } from '../machine/move/moving.ts';
+import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
@@ -11,7 +12,7 @@ import { isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { LOOKS_PER_HOST } from './moves.ts';
 
-/** One VM on a host that is being drained. */
+/** One VM on a host that is being drained, or one that has left it and has not started yet. */
 export interface DrainedVm {
   readonly name: string;
   /** `moving`: it is leaving. `waiting`: its turn will come. `stuck`: it fits nowhere else now, or its set cannot spare it. */
@@ -22,6 +23,8 @@ export interface DrainedVm {
   readonly text: string;
   /** Set while it may still run on its unreachable host, for its grace. */
   readonly inGrace?: true;
+  /** Set when it has left. It is `moving` until it starts, and `stuck` while it cannot. */
+  readonly hasLeft?: true;
 }
 
 /** Progress of a drain. */
@@ -29,14 +32,14 @@ export interface DrainProgress {
   readonly host: string;
   /** Null when the host is not being drained. */
   readonly drain: Drain | null;
-  /** VMs that have left since the drain began. */
+  /** VMs that have left since the drain began, and have started if they ran before. */
   readonly moved: number;
   readonly moving: number;
   readonly waiting: number;
   readonly stuck: number;
   /** Uids of volumes on the host that belong to no VM. A drain does not move them. At most 256. */
   readonly volumes: readonly string[];
-  /** Sorted by name, at most 256. */
+  /** Those that have left come first. Sorted by name, at most 256. */
   readonly vms: readonly DrainedVm[];
 }
 
@@ -55,6 +58,13 @@ function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
   }
   if (isLeaving(vm)) return { name, state: 'moving', to, text: 'is being stopped and removed here' };
   return { name, state: 'moving', to, text: `keeps running until ${to ?? 'its target'} has built it` };
+}
+
+function afterLeaving(state: ClusterState, vm: Vm): DrainedVm {
+  const to = state.host(vm.assignment?.hostId ?? 0)?.name ?? null;
+  const problem = startProblem(state, vm);
+  const text = problem ?? `has not started on ${to} yet`;
+  return { name: vm.name, state: problem === undefined ? 'moving' : 'stuck', to, text, hasLeft: true };
 }
 
 function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
@@ -94,8 +104,10 @@ function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedV
 
 /** The progress of draining `host`. `wallMs` is the wall clock, for display. */
 export function drainProgress(state: ClusterState, host: Host, wallMs: number): DrainProgress {
-  const vms: DrainedVm[] = [];
+  const unstarted = host.drain === undefined ? [] : unstartedFrom(state, host.id).map((vm) => afterLeaving(state, vm));
+  const vms = unstarted.slice(0, LISTED);
   const counts = { moving: 0, waiting: 0, stuck: 0 };
+  for (const entry of unstarted) counts[entry.state] += 1;
   let looks = 0;
   let left = 0;
   for (const vm of [...state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
@@ -109,7 +121,7 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
     counts[entry.state] += 1;
     if (vms.length < LISTED) vms.push(entry);
   }
-  const moved = Math.max(0, (host.drain?.total ?? left) - left);
+  const moved = Math.max(0, (host.drain?.total ?? left) - left - unstarted.length);
   const stored = [...state.table('volume').all()].filter(({ created, place }) => created && place?.hostId === host.id);
   const volumes = stored.slice(0, LISTED).map(({ uid }) => uid);
   return { host: host.name, drain: host.drain ?? null, moved, ...counts, volumes, vms };

@@ -5,6 +5,7 @@
 
 import { firstFew } from '../base/first-few.ts';
 import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
+import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
@@ -74,6 +75,10 @@ interface Progress {
   readonly stuck: readonly string[];
   /** The sets that can spare an examined VM as soon as other members are ready. */
   readonly awaited: ReadonlySet<string>;
+  /** Number of VMs that have left, and have not started yet. */
+  readonly unstarted: number;
+  /** Those of them that do not start, with reasons. */
+  readonly failed: readonly string[];
   /** Number of VMs that are not moving, whether examined or not. */
   readonly rest: number;
   /** Whether any VM is moving, or will move without anybody's help. */
@@ -106,7 +111,14 @@ function planHost(
 ): Progress {
   const moves: Decision[] = [];
   const stuck: string[] = [];
-  let room = drain.parallel - emptying(state, host.id);
+  const unstarted = unstartedFrom(state, host.id);
+  const failed = unstarted.flatMap((vm) => {
+    const problem = startProblem(state, vm);
+    return problem === undefined ? [] : `${vm.name} ${problem}`;
+  });
+  // A VM keeps its turn until it starts. Otherwise all would be stopped before the first one fails.
+  const starting = unstarted.length - failed.length;
+  let room = drain.parallel - emptying(state, host.id) - starting;
   const all = [...state.vmsOnHost(host.id)].sort(byName);
   const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
   const looked = inTurn(candidates, drain, all.length, wallMs);
@@ -159,10 +171,11 @@ function planHost(
     moves.push({ type: 'command', key: PREFIX + vm.name, command });
     room -= 1;
   }
-  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0;
+  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0;
   const alone = moves.length - moves.filter(isTogether).length;
   const rest = candidates.length - alone - gone.size;
-  return { moves, stuck, awaited, rest, getsOn, isWhole: looked.length === candidates.length };
+  const isWhole = looked.length === candidates.length;
+  return { moves, stuck, awaited, unstarted: unstarted.length, failed, rest, getsOn, isWhole };
 }
 
 /** The command that moves several VMs together. */
@@ -184,7 +197,15 @@ function isTogether(decision: Decision): boolean {
 function stuckText({ stuck, rest }: Progress): string {
   const named = stuck.slice(0, NAMED).join('; ');
   const more = rest > NAMED ? `; and ${rest - NAMED} more` : '';
-  return `${rest} ${rest === 1 ? 'VM stays' : 'VMs stay'}: ${named}${more}`.slice(0, 1024);
+  return `${rest} ${rest === 1 ? 'VM stays' : 'VMs stay'}: ${named}${more}`;
+}
+
+/** The parts of a note that are not empty, in one line. */
+function line(...parts: readonly string[]): string {
+  return parts
+    .filter((part) => part !== '')
+    .join('; ')
+    .slice(0, 1024);
 }
 
 /** The note to record about a drain, if it differs from the current one. */
@@ -202,21 +223,24 @@ function note(
     const command = outcome === undefined ? { ...base, message } : { ...base, outcome, message };
     return { type: 'command', key: `drain/${host.id}`, command };
   };
-  if (left === 0) return decide('drained', 'is empty, and takes no VMs until it is undrained');
+  const { unstarted, failed } = progress;
+  if (left === 0 && unstarted === 0) return decide('drained', 'is empty, and takes no VMs until it is undrained');
   if (isLate) {
-    const why = progress.stuck.length === 0 ? '' : `; ${stuckText(progress)}`;
-    return decide('expired', `the deadline passed with ${left} of ${drain.total} VMs left${why}`.slice(0, 1024));
+    const down = unstarted === 0 ? '' : ` and ${unstarted} not started`;
+    const why = progress.stuck.length === 0 ? '' : stuckText(progress);
+    const passed = `the deadline passed with ${left} of ${drain.total} VMs left${down}`;
+    return decide('expired', line(passed, ...failed, why));
   }
   const sets = [...progress.awaited].sort();
   const waits = sets.length === 0 ? '' : `waits for ${sets.length === 1 ? 'set' : 'sets'} ${firstFew(sets, 3)}`;
-  if (progress.getsOn) return decide(undefined, waits);
+  if (progress.getsOn) return decide(undefined, line(...failed, waits));
   // The VMs that wait for a set may not have been examined in this turn.
   if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
     if ([...state.vmsOnHost(host.id)].some((vm) => setHold(state, [vm])?.isStuck === false)) return undefined;
   }
   // Only some VMs were examined, so the earlier note about all of them stays valid.
   if (!progress.isWhole && drain.outcome === 'stuck' && drain.left === left) return undefined;
-  return decide('stuck', stuckText(progress));
+  return decide('stuck', line(...failed, left === 0 ? '' : stuckText(progress)));
 }
 
 /** Whether the state may not show all moves that the leader has decided on. */

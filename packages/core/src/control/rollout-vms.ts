@@ -3,6 +3,7 @@
  * host gets one VM first, and the others when a guest is ready there.
  */
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { failingHosts } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { OVERDUE_MAX, type RolloutControl } from '../machine/rollout/commands.ts';
 import { isRebooting } from '../machine/rollout/guard.ts';
@@ -122,6 +123,7 @@ export function nextReturn(
     if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
     if (staysPut(vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
     if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
+    if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;
     const hold = setHold(state, [vm]);
     if (hold === undefined) return { type: 'send', hostId: host.id, name, uid, epoch: assignment.epoch };
     waits ||= !hold.isStuck;

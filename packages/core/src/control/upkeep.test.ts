@@ -10,7 +10,7 @@ import { sampleRolloutSpec, sampleSystem } from '../machine/sample-rollout.ts';
 import type { HostSettings } from '../model/host.ts';
 import { moveOf } from '../model/move.ts';
 import type { RolloutSpec } from '../model/rollout.ts';
-import type { VmPhase } from '../model/vm.ts';
+import type { VmPhase, VmStatus } from '../model/vm.ts';
 import { planRebalance } from '../scheduler/rebalance.ts';
 import { drainProgress } from './drain-progress.ts';
 import { planMoves } from './moves.ts';
@@ -57,10 +57,11 @@ class Lab extends MembershipLab {
     return must(this.state.table('rollouthost').get(`r.${hostId}`));
   }
 
-  report(name: string, phase: VmPhase): void {
+  report(name: string, phase: VmPhase, more: Partial<VmStatus> = {}): void {
     const { uid, assignment, status } = must(this.state.vm(name));
     const { hostId, epoch } = must(assignment);
-    this.cluster.apply({ type: 'vmReport', hostId, reports: [{ name, uid, epoch, status: { ...status, phase } }] });
+    const reports = [{ name, uid, epoch, status: { ...status, phase, ...more } }];
+    this.cluster.apply({ type: 'vmReport', hostId, reports });
   }
 
   /** Lets the leader act until it has nothing to do, `afterMs` from now. */
@@ -150,6 +151,7 @@ t.test('a drain moves the next VM of a set when the last one is ready', async (t
   const host = must(lab.state.host(2));
   t.same([host.drain?.outcome, host.drain?.message], [undefined, 'waits for set web']);
   t.match(drainProgress(lab.state, host, 0).vms, [
+    { name: 'web-0', state: 'moving', hasLeft: true },
     { state: 'waiting', text: /set web .* web-0 is moving or not ready/ },
   ]);
   lab.report('web-0', 'unhealthy');
@@ -268,4 +270,80 @@ t.test('the only vote moves before its host begins', async (t) => {
   withAgent.roll({}, ['n1']);
   t.match(withAgent.why, /agents cannot take its vote/);
   t.same(withAgent.plan(), []);
+});
+
+/** VMs of no set, which run on n1. n2 is cordoned, so they can only go to n3. */
+function onN1(...names: string[]): Lab {
+  const lab = new Lab([2]);
+  lab.cluster.apply({ type: 'hostSet', name: 'n2', cordoned: true });
+  for (const name of names) {
+    lab.cluster.apply({ type: 'vmCreate', name, uid: name, spec: sampleSpec(), power: 'running' });
+    lab.cluster.assign(name, 1);
+    lab.report(name, 'running');
+  }
+  return lab;
+}
+
+const NO_START = { reason: 'StartFailed', message: 'no hypervisor' };
+
+t.test('a drain is done when its VMs have started, and says which one does not', async (t) => {
+  const lab = onN1('a');
+  const drain = () => must(lab.state.host(1)?.drain);
+  lab.drain('n1');
+  lab.move('a');
+  lab.lead();
+  t.equal(drain().outcome, undefined);
+  const note = { type: 'hostDrainNote', hostId: 1, index: drain().index, outcome: 'drained', message: '' } as const;
+  t.match(lab.cluster.apply(note), { error: { code: 'N3X_CONFLICT' } });
+  lab.report('a', 'failed', NO_START);
+  lab.lead();
+  t.match(drain(), { outcome: 'stuck', message: /^a does not start on n3 \(StartFailed: no hypervisor\)$/ });
+  t.match(drainProgress(lab.state, must(lab.state.host(1)), 0), {
+    ...{ moved: 0, stuck: 1 },
+    vms: [{ name: 'a', state: 'stuck', to: 'n3', hasLeft: true }],
+  });
+  lab.report('a', 'starting', { pid: 7 });
+  lab.lead();
+  t.equal(drain().outcome, 'drained');
+});
+
+t.test('a guest that crashes, was not running, or is stopped by its user holds up no drain', async (t) => {
+  const lab = onN1('crashes', 'down', 'stopped');
+  lab.report('down', 'failed', NO_START);
+  lab.drain('n1');
+  for (const name of lab.moving) lab.move(name);
+  lab.report('crashes', 'failed', { reason: 'Exited' });
+  lab.report('down', 'failed', NO_START);
+  lab.report('stopped', 'failed', NO_START);
+  lab.cluster.apply({ type: 'vmSetPower', name: 'stopped', power: 'stopped' });
+  lab.lead();
+  t.equal(lab.state.host(1)?.drain?.outcome, 'drained');
+});
+
+t.test('a host on which a moved VM fails gets no other running VM', async (t) => {
+  const lab = onN1('a', 'b', 'c');
+  lab.cluster.apply({ type: 'hostDrain', name: 'n1', mode: 'drain', parallel: 2 });
+  lab.lead();
+  lab.move('a');
+  lab.lead();
+  t.same(lab.moving, ['b'], 'a keeps its turn until it starts');
+  lab.report('a', 'failed', NO_START);
+  lab.move('b');
+  lab.lead();
+  t.same([lab.moving, lab.state.vm('b')?.assignment?.hostId], [[], 1]);
+  t.match(lab.state.host(1)?.drain, {
+    outcome: 'stuck',
+    message: /2 VMs stay: b waits, because n3 gets no running VM/,
+  });
+  const { uid, assignment } = must(lab.state.vm('c'));
+  const moves = [{ name: 'c', uid, epoch: must(assignment).epoch, targetId: 3 }];
+  t.match(lab.cluster.apply({ type: 'clusterRebalance', moves }), { error: { code: 'N3X_REFUSED' } });
+  lab.cluster.apply({ type: 'hostUndrain', name: 'n1' });
+  lab.cluster.apply({ type: 'vmCreate', name: 'd', uid: 'd', spec: sampleSpec(), power: 'running' });
+  lab.cluster.assign('d', 1);
+  t.same(planRebalance(lab.state, 10).moves, []);
+  lab.drain('n1');
+  lab.report('a', 'running');
+  lab.lead();
+  t.same(lab.moving, ['b', 'c', 'd']);
 });

@@ -7,6 +7,7 @@ import type { Steps } from '../base/steps.ts';
 import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import { ownFailover } from '../control/snapshots.ts';
 import type { Command } from '../machine/command.ts';
+import { unstartedVms } from '../machine/move/starts.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import { DRAIN_PARALLEL, isDraining } from '../model/drain.ts';
@@ -101,7 +102,7 @@ export class Play {
 
   /**
    * Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. `awaited`: the
-   * VMs whose guests get ready, because a drain waits for that.
+   * VMs whose guests get ready like those that have moved, because a drain waits for that.
    */
   *#settle(patience: number, awaited: readonly string[] = []): Steps<void> {
     const { state, atMs } = this.#sandbox;
@@ -116,7 +117,8 @@ export class Play {
       if (state.table('vm').version === version) {
         const vms = [...state.indexes.moving].flatMap((name) => state.vm(name) ?? []);
         yield* this.#apply(vms.flatMap((vm) => nextReport(state, vm) ?? []));
-        yield* this.#apply(awaited.flatMap((name) => state.vm(name) ?? []).flatMap((vm) => readyReport(vm) ?? []));
+        const starting = new Set([...awaited.flatMap((name) => state.vm(name) ?? []), ...unstartedVms(state)]);
+        yield* this.#apply([...starting].flatMap((vm) => readyReport(vm) ?? []));
       }
       idle = state.table('vm').version === version ? idle + 1 : 0;
     }

@@ -20,8 +20,9 @@ export const DRAIN_DEADLINE_MAX_SECONDS = 604_800;
 export const drainParallelSchema = z.int().min(1).max(DRAIN_PARALLEL_MAX);
 
 /**
- * How a drain ended. `drained`: the host is empty. `stuck`: the remaining VMs fit nowhere now; the drain continues when
- * they do. `expired`: the deadline passed and the remaining VMs stay.
+ * How a drain ended. `drained`: the host is empty, and the VMs that ran there have started elsewhere. `stuck`: VMs fit
+ * nowhere now, or do not start; the drain continues when they do. `expired`: the deadline passed and the remaining VMs
+ * stay.
  */
 export const drainOutcomeSchema = z.enum(['drained', 'stuck', 'expired']);
 
@@ -42,7 +43,7 @@ export const drainSchema = z.strictObject({
   outcome: drainOutcomeSchema.optional(),
   /** VMs left on the host when `outcome` was set. */
   left: z.int().min(0).optional(),
-  /** Which VMs stayed and why, when `outcome` was set. Without one: which sets the drain waits for. */
+  /** Which VMs stayed and why, when `outcome` was set. Without one: the sets and failed VMs that it waits for. */
   message: z.string().max(1024).optional(),
 });
 /** A drain. */

@@ -238,6 +238,8 @@ export const vmSchema = z.strictObject({
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */
   moving: movingSchema.optional(),
+  /** Id of the host on which it ran until a move stopped it, until it starts again; see `machine/move/starts.ts`. */
+  stoppedOn: z.int().min(1).optional(),
   /** Why the last move failed; absent when it succeeded. */
   moveFailure: moveFailureSchema.optional(),
   /**

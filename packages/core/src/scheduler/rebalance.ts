@@ -4,6 +4,7 @@
  */
 
 import { staysPut } from '../machine/move/moving.ts';
+import { failingHosts } from '../machine/move/starts.ts';
 import { misfits, needsOf } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
 import { setHold } from '../machine/set/spare.ts';
@@ -116,9 +117,10 @@ function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[
   const points = (host: Host) =>
     hostPoints(strategy, needs, host, weigh.of(host.id)) + zonePoints(vm, hostZone(host), weigh);
   const here = points(from);
+  const failing = failingHosts(state, vm, 'rebalance');
   let best: { readonly to: Host; readonly gain: number } | undefined;
   for (const to of hosts) {
-    if (to.id === from.id) continue;
+    if (to.id === from.id || failing.has(to.id)) continue;
     const gain = shownPoints(points(to) - here);
     if (gain < GAIN_MIN || (best !== undefined && gain <= best.gain)) continue;
     if (misfits(vm, to, fit).length === 0) best = { to, gain };

@@ -4,6 +4,7 @@
  */
 
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { failingHosts } from '../machine/move/starts.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -70,19 +71,29 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   }
   const free = loadsWithout(state, vm, loads);
   const others = [...state.hosts()].filter(({ id }) => id !== sourceId);
-  const fitting = others.filter((host) => misfits(vm, host, free).length === 0);
+  const failing = failingHosts(state, vm, cause);
+  const open = others.filter(({ id }) => !failing.has(id));
+  const fitting = open.filter((host) => misfits(vm, host, free).length === 0);
   const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   const host = bestOf(wanted, wantedStrategy, fitting, free, state.cluster?.lastTurnHostId ?? 0);
   if (host !== undefined) {
-    const question = { vm: wanted, strategy: wantedStrategy, hosts: others, loads: free, from: state.index };
+    const question = { vm: wanted, strategy: wantedStrategy, hosts: open, loads: free, from: state.index };
     return { type: 'to', host, weigh: (by) => weighAll({ ...question, by }, host) };
   }
   // Only a VM without data on its host may leave without a target.
   if (vm.power === 'stopped' && volumesToCopy(vm, 0).length === 0) return { type: 'release' };
   if (others.length === 0)
     return { type: 'stuck', reason: 'NoHostFits', message: 'cannot move: there is no other host' };
-  const along = relocateTogether(state, vm, cause, others, loads);
+  const along = relocateTogether(state, vm, cause, open, loads);
+  for (const other of along?.type === 'together' ? [] : others) {
+    const why = failing.get(other.id);
+    if (why === undefined) continue;
+    const fits = misfits(vm, other, free).length === 0;
+    if (fits || relocateTogether(state, vm, cause, [other], loads)?.type === 'together') {
+      return { type: 'stuck', reason: 'NoHostFits', message: `waits, because ${why}` };
+    }
+  }
   if (along !== undefined) return along;
   const why = explainUnplaceable(vm, others, free);
   const nowhere = (text = 'it fits on no other host'): string => `fits nowhere else: ${text}`;

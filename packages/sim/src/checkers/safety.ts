@@ -18,6 +18,7 @@ import { ElectionSafety } from './election-safety.ts';
 import { LockRules } from './locks.ts';
 import { LogMatching } from './log-matching.ts';
 import { LogViews } from './log-views.ts';
+import { MovedVmRules } from './moved-vms.ts';
 import { Quorums } from './quorums.ts';
 import { ReferenceMachine, type Watch } from './reference-machine.ts';
 import { SecretRules } from './secrets.ts';
@@ -52,6 +53,7 @@ export class SafetyCheckers implements WorldObserver {
   /** Compares applies with their plans. */
   readonly collections = new CollectionRules();
   readonly #upkeep = new UpkeepRules();
+  readonly #moved = new MovedVmRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -97,6 +99,7 @@ export class SafetyCheckers implements WorldObserver {
         this.sets.applied(changes);
         const isLeaders = proposal?.proposal.command.type === 'rolloutControl';
         if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isLeaders);
+        if (this.#reference !== undefined) this.#moved.applied(changes, this.#reference.state);
         this.sources.applied(changes);
         this.#applied(changes, proposal);
       });

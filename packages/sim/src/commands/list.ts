@@ -20,6 +20,7 @@ import { LINEARIZABILITY } from '../checkers/linearizability.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { SAFE_MEMBERSHIP } from '../checkers/membership.ts';
+import { DRAIN_WAITS, TARGET_STARTS } from '../checkers/moved-vms.ts';
 import { NOT_ENDED } from '../checkers/needless-ends.ts';
 import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
@@ -119,6 +120,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [PAUSE_HOLDS]: 'a paused rollout drains and switches no host',
   [VMS_RETURN]: 'a canary gets a guest, and VMs return to their spread, before a rollout goes on',
   [VOTE_FIRST]: 'a rollout never takes the only voter of several hosts',
+  [DRAIN_WAITS]: 'a host counts as drained only when the VMs that ran there have started elsewhere',
+  [TARGET_STARTS]: 'drains and rebalancing stop no VM for a host on which a moved VM fails to start',
   [SHARED_SLOTS]: 'hosts of rollouts and clients together never have more than the slots of a lock',
   [RESTART_POLICY]: 'a VM that ended restarts as its policy allows, and not after n3x has given up',
   [GUEST_TIME]: 'no wall clock change restarts an unhealthy guest too early',

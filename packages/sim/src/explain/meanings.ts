@@ -340,6 +340,16 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'The rollout went on, although a VM could have returned at any time. Look at the steps after the update.',
     shows: ['entries', 'applies'],
   },
+  'L2 drain-waits': {
+    promise: 'A host counts as drained only when the VMs that ran there have started elsewhere.',
+    broken: 'A drain reported success while its VM was down. Look at the reports about the VM after its move.',
+    shows: ['entries', 'applies'],
+  },
+  'L2 target-starts': {
+    promise: 'Drains and rebalancing stop no VM for a host on which a moved VM fails to start.',
+    broken: 'A running VM was stopped for such a host. Look at the reports of that host before the move.',
+    shows: ['entries', 'applies'],
+  },
   'L2 vote-first': {
     promise: 'The vote moves to another host before a rollout takes the only voter.',
     broken: 'The other hosts are left without a quorum. Look at the configuration when the host got its turn.',

@@ -54,6 +54,17 @@ export const UPKEEP_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'for (const vm of [...better, ...(isProven', replace: 'for (const vm of [...(isProven' }],
   },
   {
+    ...{ name: 'drained-before-start', summary: 'a drain is done before its VMs have started elsewhere', ...COMMON },
+    rewrites: [
+      { find: '({ stoppedOn }) => stoppedOn === hostId', replace: '({ stoppedOn }) => stoppedOn === -hostId' },
+    ],
+  },
+  {
+    ...{ name: 'failing-host-gets-vms', summary: 'a drain sends more VMs to a host on which one fails', ...COMMON },
+    ...{ profile: 'default', budget: 200 },
+    rewrites: [{ find: "status.phase !== 'failed' || hosts.has(host.id)", replace: "status.phase !== 'lost'" }],
+  },
+  {
     ...{ name: 'only-voter-taken', summary: 'a rollout reboots the only voter of two hosts', ...COMMON, hosts: 2 },
     rewrites: [{ find: 'if (others.length === 0 || others.some(', replace: 'if (others.length <= 1 || others.some(' }],
   },

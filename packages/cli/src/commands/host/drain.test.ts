@@ -52,6 +52,17 @@ t.test('a drain is waited for until the host is empty', async (t) => {
   t.match(JSON.parse((await ctl('host', 'drain', 'n1', '-o', 'json')).stdout), { host: 'n1', changed: true });
 });
 
+t.test('a VM that has left and does not start fails the drain', async (t) => {
+  const text = 'does not start on n3 (StartFailed: no hypervisor)';
+  const vms = [{ name: 'web', state: 'stuck', to: 'n3', text, hasLeft: true } as const];
+  const { ctl } = await double(t, [view({ drain: { ...DRAIN, outcome: 'stuck', left: 0 }, moving: 0, moved: 2, vms })]);
+  t.match(await ctl('host', 'drain', 'n1'), {
+    code: 7,
+    stderr:
+      /^ {2}web: does not start on n3 .*\nn3xctl: host n1 is not drained: VM web .*\nhint: .*n3xctl vm migrate web/,
+  });
+});
+
 t.test('what stays is named with its reason', async (t) => {
   const stuck = view({
     drain: { ...DRAIN, outcome: 'stuck', message: 'x' },

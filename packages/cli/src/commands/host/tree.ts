@@ -10,7 +10,7 @@ import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
 
-const DRAINED = { until: 'the host is empty, or no more VMs can move', waits: true } as const;
+const DRAINED = { until: 'its VMs have started elsewhere, or cannot', waits: true } as const;
 
 const HOST_FLAKE = [
   '--flake <flake>',

@@ -6,6 +6,7 @@ import { moveOf } from '../../model/move.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
+import { unstartedFrom } from '../move/starts.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -96,6 +97,11 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   const left = [...tx.state.vmsOnHost(hostId)].length;
   if (outcome === 'drained' && left > 0) {
     return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vms(left)} left`, { name: host.name });
+  }
+  const [unstarted] = outcome === 'drained' ? unstartedFrom(tx.state, hostId) : [];
+  if (unstarted !== undefined) {
+    const message = `host ${host.name} is not drained: VM ${unstarted.name} has not started on its new host`;
+    return no(ERROR_CODES.conflict, message, { name: host.name });
   }
   const message = outcome === undefined && !inForce(tx.state, 6) ? '' : clip(command.message, 1024);
   if (before.outcome === outcome && (before.message ?? '') === message) return unchanged();

@@ -20,6 +20,7 @@ import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
+import { failingHosts, withStartOwed } from './starts.ts';
 
 const FOR: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host is drained',
@@ -82,6 +83,8 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
     if (volumesToCopy(vm, 0).length > 0) return refused(vm, 'has volumes: its move needs a target that takes them');
   } else {
     if (target.id === source.id) return refused(vm, `is on ${source.name} already`);
+    const failing = failingHosts(tx.state, vm, cause).get(target.id);
+    if (failing !== undefined) return refused(vm, `waits: ${failing}`);
     const isJudged = together === 'judged';
     const loads = together === undefined || isJudged ? loadsWithout(tx.state, vm) : together.judge(vm);
     const against = isJudged ? [] : misfits(vm, target, loads);
@@ -117,7 +120,8 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const to = move.targetId === undefined ? '' : ` to ${hostNameOf(tx.state, move.targetId)}`;
   const message = `moves off ${from}${to} ${FOR[move.cause]}`;
-  tx.putVmStatus({ ...vm, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
+  const owed = withStartOwed(tx.state, vm, move);
+  tx.putVmStatus({ ...owed, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
   tx.event(aboutVm(vm.name), 'Moving', message);
 }
 
@@ -159,8 +163,9 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   }
   // Another member may have failed during the build. Members that are only being built elsewhere are asked in their turn.
   const lacks = sparesSets(move.cause) ? setHold(tx.state, [vm], () => false) : undefined;
-  if (lacks !== undefined) {
-    giveUp(tx, vm, lacks.message);
+  const against = lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
+  if (against !== undefined) {
+    giveUp(tx, vm, against);
     return done();
   }
   leave(tx, vm, move);

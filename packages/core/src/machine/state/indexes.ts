@@ -52,6 +52,7 @@ export class VmIndexes implements Loads {
   readonly #projects = new ProjectUses();
   readonly #waiting = new Set<string>();
   readonly #moving = new Set<string>();
+  readonly #unstarted = new Set<string>();
   readonly #withVolumes = new Set<string>();
   readonly #slots = new Map<number, string>();
   readonly #portUsers = new Map<number, number>();
@@ -87,6 +88,11 @@ export class VmIndexes implements Loads {
   /** Names of VMs that are leaving their hosts or will, in no particular order. */
   get moving(): ReadonlySet<string> {
     return this.#moving;
+  }
+
+  /** Names of VMs that a move has stopped and that have not started since, in no particular order. */
+  get unstarted(): ReadonlySet<string> {
+    return this.#unstarted;
   }
 
   /** Names of VMs on other hosts that this host reserves room for, in no particular order. */
@@ -318,6 +324,7 @@ export class VmIndexes implements Loads {
   /** Adds a VM to its host, with its resource usage. */
   #add(vm: Vm): void {
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
+    if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, 1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
@@ -377,6 +384,7 @@ export class VmIndexes implements Loads {
 
   #remove(vm: Vm): void {
     this.#waiting.delete(vm.name);
+    this.#unstarted.delete(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, -1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;

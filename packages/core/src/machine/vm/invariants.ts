@@ -95,6 +95,9 @@ function checkIndexes(state: ClusterState, found: string[]): void {
     if ((vm.moving !== undefined) !== state.indexes.moving.has(vm.name)) {
       found.push(`the index of moving VMs is wrong for ${vm.name}`);
     }
+    if ((vm.stoppedOn !== undefined) !== state.indexes.unstarted.has(vm.name)) {
+      found.push(`the index of VMs that have to start is wrong for ${vm.name}`);
+    }
     if (vm.moving !== undefined) moving += 1;
     const targetId = moveTargetId(vm);
     if (targetId !== undefined) movingTo.set(targetId, [...(movingTo.get(targetId) ?? []), vm]);

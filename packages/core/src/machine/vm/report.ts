@@ -10,6 +10,7 @@ import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
+import { withStartSeen } from '../move/starts.ts';
 import { growthExcesses, heldText } from '../project/quota.ts';
 import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
@@ -87,7 +88,8 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   if (!same(vm.status, status)) {
     const stateVersion = status.built?.stateVersion;
     const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
-    const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(vm) : vm;
+    const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
+    const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
     const grown = heldToQuota(tx, vm, { ...base, status, ...(stateVersion === undefined ? {} : { stateVersion }) });
     const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
     const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);

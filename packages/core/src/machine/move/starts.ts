@@ -1,0 +1,63 @@
+/**
+ * VMs that ran until a drain, an evacuation or a rebalancing stopped them, and that have not started since. Their drain
+ * is not over, and a host on which they fail gets no other running VM. Since command format 6.
+ */
+import type { Move, MoveCause } from '../../model/move.ts';
+import type { Vm, VmStatus } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import { sparesSets } from '../set/spare.ts';
+import type { ClusterState } from '../state/state.ts';
+import { effectiveStatus } from '../vm/effective.ts';
+
+function hasProcess({ pid, phase }: VmStatus): boolean {
+  return pid !== undefined || phase === 'running' || phase === 'unhealthy';
+}
+
+/** The VM as it is stored when its host is told to stop it for `move`. */
+export function withStartOwed(state: ClusterState, vm: Vm, { cause }: Move): Vm {
+  if (!inForce(state, 6) || cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
+  return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
+}
+
+/** The VM after its host has reported `status`. A guest that has ended by itself has started, too. */
+export function withStartSeen(vm: Vm, status: VmStatus): Vm {
+  if (vm.stoppedOn === undefined) return vm;
+  const hasEnded = status.reason === 'Exited' || status.halt !== undefined;
+  if (vm.power === 'running' && !hasProcess(status) && !hasEnded) return vm;
+  const { stoppedOn: _, ...rest } = vm;
+  return rest;
+}
+
+/** The VMs that have left their host, should run, and have not started yet. Sorted by name. */
+export function unstartedVms(state: ClusterState): Vm[] {
+  return [...state.indexes.unstarted]
+    .sort()
+    .flatMap((name) => state.vm(name) ?? [])
+    .filter((vm) => vm.power === 'running' && !vm.deleting && vm.assignment?.hostId !== vm.stoppedOn);
+}
+
+/** Those that the drain of a host waits for. */
+export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
+  return unstartedVms(state).filter(({ stoppedOn }) => stoppedOn === hostId);
+}
+
+/** Where and why such a VM does not start, as text to follow its name; undefined while it is on its way. */
+export function startProblem(state: ClusterState, vm: Vm): string | undefined {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  const { phase, reason, message } = effectiveStatus(vm, host);
+  if (host === undefined) return `has no host: ${message}`;
+  if (phase !== 'lost' && (phase !== 'failed' || vm.moving !== undefined)) return undefined;
+  return `does not start on ${host.name} (${reason}: ${message})`;
+}
+
+/** The hosts that must not get `vm` for this cause, by id, each with the reason in one line. */
+export function failingHosts(state: ClusterState, vm: Vm, cause: MoveCause): ReadonlyMap<number, string> {
+  const hosts = new Map<number, string>();
+  if (!sparesSets(cause) || vm.power !== 'running') return hosts;
+  for (const { name, assignment, status } of unstartedVms(state)) {
+    const host = state.host(assignment?.hostId ?? 0);
+    if (host === undefined || status.phase !== 'failed' || hosts.has(host.id)) continue;
+    hosts.set(host.id, `${host.name} gets no running VM while ${name}, which was moved there, does not start`);
+  }
+  return hosts;
+}

@@ -1,0 +1,64 @@
+/**
+ * L2 for the VMs that drains and rebalancing stop: a drain is over only when they have started again, and a host on
+ * which one fails to start gets no other. The code follows statuses in the log, not the mark that `apply` keeps.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import { isLeaving, moveOf } from '@n3x/core/model/move';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Vm } from '@n3x/core/model/vm';
+import { Violation } from '../world/observer.ts';
+
+/** Names of the rules. */
+export const DRAIN_WAITS = 'L2 drain-waits';
+export const TARGET_STARTS = 'L2 target-starts';
+
+/** The first command format with these rules. */
+const SINCE_FORMAT = 6;
+
+/** Follows moved VMs until they start. */
+export class MovedVmRules {
+  readonly #vms = new Map<string, Vm>();
+  readonly #drained = new Set<number>();
+  /** VMs that a move has stopped and that have not started since, with the host on which they ran. */
+  readonly #down = new Map<string, number>();
+
+  /** Processes the changes of one entry. Throws `Violation`. */
+  applied(changes: readonly ObjectChange[], state: ClusterState): void {
+    if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
+    for (const { kind, name, object } of changes) {
+      if (object?.kind === 'vm') this.#vm(state, object);
+      else if (object?.kind === 'host') this.#host(state, object);
+      else if (kind === 'vm') for (const known of [this.#vms, this.#down]) known.delete(name);
+    }
+  }
+
+  #vm(state: ClusterState, vm: Vm): void {
+    const before = this.#vms.get(vm.name);
+    this.#vms.set(vm.name, vm);
+    const { name, status, assignment } = vm;
+    const isSameRun = assignment !== null && assignment.epoch === before?.assignment?.epoch;
+    const hasStarted = status.pid !== undefined || status.reason === 'Exited' || status.halt !== undefined;
+    if (vm.deleting || vm.power === 'stopped' || (isSameRun && !isLeaving(vm) && hasStarted)) this.#down.delete(name);
+    const move = moveOf(vm);
+    if (before === undefined || move === undefined || isLeaving(before) || !isLeaving(vm)) return;
+    if (move.cause === 'migrate' || vm.power === 'stopped' || before.status.pid === undefined) return;
+    const failed = [...state.vmsOnHost(move.targetId ?? 0)].find(
+      (other) => other.status.phase === 'failed' && (this.#down.get(other.name) ?? move.targetId) !== move.targetId,
+    );
+    if (failed !== undefined && move.cause !== 'evacuate') {
+      const where = state.host(move.targetId ?? 0)?.name;
+      throw new Violation(TARGET_STARTS, `a ${move.cause} stops ${name} for ${where}, where ${failed.name} fails`);
+    }
+    this.#down.set(name, assignment?.hostId ?? 0);
+  }
+
+  #host(state: ClusterState, { id, name, drain }: Host): void {
+    const wasDrained = this.#drained.delete(id);
+    if (drain?.outcome !== 'drained') return;
+    this.#drained.add(id);
+    const [down] = [...this.#down].find(([, hostId]) => hostId === id) ?? [];
+    if (wasDrained || down === undefined) return;
+    throw new Violation(DRAIN_WAITS, `${name} is drained, although ${down} is ${state.vm(down)?.status.phase}`);
+  }
+}
