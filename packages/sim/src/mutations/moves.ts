@@ -72,7 +72,7 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 20, ...MOVES, profile: 'calm' },
     rewrites: [
       {
-        find: 'let room = drain.parallel - emptying(state, host.id);',
+        find: 'let room = drain.parallel - emptying(state, host.id) - starting;',
         replace: 'let room = 99;',
       },
       {
