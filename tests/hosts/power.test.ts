@@ -37,7 +37,25 @@ await t.test('a frozen VM goes on when its host runs alone', async (t) => {
   t.notMatch(await last.must(['n3xctl', 'cluster', 'status']), /runs alone/);
 });
 
-await t.test('after a shutdown, the cluster and its VM come back with the hosts', async (t) => {
+await t.test('a reboot with --drain moves what can move, and the other VMs wait', async (t) => {
+  await lab.isWhole();
+  const hostOf = (vm: string) => lab.watch.running(vm)[0]?.host;
+  await until('web runs', timeoutMs, async () => hostOf('web') !== undefined);
+  const name = hostOf('web') ?? '';
+  const other = name === 'n1' ? n2 : n1;
+  await createVm(lab, 'db', { args: ['--failover', 'stay', '--host', name] });
+  t.match(await other.ctl(['host', 'reboot', name, '--drain'], { timeoutMs }), {
+    code: 0,
+    stdout: `host ${name}: rebooted and undrained\n`,
+    stderr: `wait for ${name}: db\n`,
+  });
+  await until('both run', timeoutMs, async () => hostOf('db') === name && hostOf('web') !== undefined);
+  t.not(hostOf('web'), name);
+});
+
+await t.test('a shutdown leaves out a host that has just died, and the cluster comes back with its VM', async (t) => {
+  await lab.isWhole();
+  await n2.crash();
   // The shutdown may end n3xctl before it prints, so only the hosts tell the result.
   await n1.ctl(['cluster', 'shutdown', '--yes'], { timeoutMs });
   await Promise.all(lab.hosts.map((host) => host.isOff()));

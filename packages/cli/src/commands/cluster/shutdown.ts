@@ -1,19 +1,25 @@
 /** Powers all hosts off. It stores nothing, so the cluster comes back with its hosts. */
-import type { HostView } from '@n3x/core/api/schemas';
-import { describeError, ERROR_CODES } from '@n3x/core/base/errors';
+import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
+import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { ConnectionError } from '../../client/connection-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { printable } from '../../output/table.ts';
 import { follow, isPassing } from '../../wait/poll.ts';
 
-/** Hosts named in one line. */
-const SHOWN_HOSTS = 8;
+/** Hosts or VMs named in one line. */
+const SHOWN = 8;
+/** Time limit in ms for the list of VMs, which only a warning needs. */
+const LIST_MS = 3_000;
 /** Time in ms without a connection after which n3xd counts as gone. */
 const SILENCE_MS = 3_000;
+
+/** A power failure may have taken the quorum already. */
+const query = { consistency: 'stale' } as const;
 
 /** A host that can power off. */
 interface Ready {
@@ -21,7 +27,7 @@ interface Ready {
   readonly bootId: string;
 }
 
-const listed = (names: readonly string[]): string => firstFew(names, SHOWN_HOSTS);
+const listed = (names: readonly string[]): string => firstFew(names, SHOWN);
 
 /** `cluster shutdown [--yes] [--wait]`. */
 export async function shutdown(
@@ -30,62 +36,92 @@ export async function shutdown(
   options: { readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  // A power failure may have taken the quorum already.
-  const query = { consistency: 'stale' } as const;
-  const { cluster, hosts, local } = await context.call('getCluster', { query });
-  const ready = await check(context, hosts);
+  const { status, ready } = await check(context).catch(noneOff);
+  const { cluster, hosts, local } = status;
   const names = ready.map(({ host }) => host.name);
   const unreachable = hosts.map(({ name }) => name).filter((name) => !names.includes(name));
   if (unreachable.length > 0) context.warn([`these hosts are unreachable, and get no order: ${listed(unreachable)}`]);
+  const frozen = await warnOfFrozen(context, status, ready);
   const warning = `This shuts down all guests of cluster ${cluster.name}, and powers off ${listed(names)}. n3x cannot power them on again.`;
   await agree(context, warning, cluster.name, options.yes === true);
 
   // The voters keep the quorum while the others announce their shutdown. The answering host passes all orders on.
   const turnOf = ({ host }: Ready) => (host.id === local.hostId ? 2 : host.membership === 'learner' ? 0 : 1);
-  const failures: string[] = [];
+  const failures = new Map<string, string>();
   for (const turn of [0, 1, 2]) {
     const due = ready.filter((one) => turnOf(one) === turn);
     // The power may be running out, so a host that fails does not keep the others on.
-    failures.push(...(await Promise.all(due.map((one) => powerOff(context, one)))).flat());
+    const keep = ({ host }: Ready, error: unknown) => failures.set(host.name, printable(describeError(error)));
+    await Promise.all(due.map((one) => powerOff(context, one).catch((error: unknown) => keep(one, error))));
   }
-  if (failures.length > 0) {
-    const message = `these hosts may still be on, and all others shut down: ${listed(failures)}`;
-    throw new CommandFailure(ERROR_CODES.refused, message, { hint: 'run "systemctl poweroff" on each of them' });
+  if (failures.size > 0) {
+    const off = names.filter((name) => !failures.has(name));
+    const on = [...[...failures].map(([name, why]) => `${name} (${why})`), ...unreachable];
+    const message = `these hosts may still be on: ${listed(on)}; these shut down: ${listed(off) || 'none'}`;
+    throw new CommandFailure(ERROR_CODES.refused, message, {
+      hint: 'run "systemctl poweroff" on each host that is still on',
+      details: { hosts: off, failed: [...failures.keys()], unreachable, frozen },
+    });
   }
   const text = () =>
     `cluster ${cluster.name}: ${listed(names)} shut${names.length === 1 ? 's' : ''} down; the VMs start again when the hosts do\n`;
-  await context.show({ hosts: names, unreachable }, { names, text });
+  await context.show({ hosts: names, unreachable, frozen }, { names, text });
   if (options.wait === true) await waitForSilence(context);
 }
 
-/** The hosts that answer. Throws unless each reachable host can power off. */
-async function check(context: Context, hosts: readonly HostView[]): Promise<Ready[]> {
+/** Throws an error from before the first order, and says that all hosts are still on. */
+function noneOff(error: unknown): never {
+  if (error instanceof Error) error.message = `no host was powered off: ${error.message}`;
+  throw error;
+}
+
+/** Finds the hosts that answer. Throws unless there is one, and each of them can power off. */
+async function check(context: Context): Promise<{ status: ClusterStatus; ready: Ready[] }> {
+  const status = await context.call('getCluster', { query });
   const deadline = context.requestDeadline();
   const ask = async (host: HostView): Promise<Ready[]> => {
     const { name, reachable, trouble } = host;
     if (!reachable && trouble === undefined) return [];
     try {
-      const { bootId, problem } = await context.call('getHostPower', { deadline, params: { name } });
+      // Pinned, so that a silent host does not change which host answers.
+      const { bootId, problem } = await context.call('getHostPower', { deadline, params: { name }, pinned: true });
       if (problem === null) return [{ host, bootId }];
-      throw new CommandFailure(ERROR_CODES.refused, `nothing was changed: host ${name} ${printable(problem)}`);
+      throw new N3xError(ERROR_CODES.refused, `host ${name} ${printable(problem)}`);
     } catch (error) {
-      if (!reachable && isPassing(error)) return [];
+      // A host that has just died still counts as reachable.
+      if (isPassing(error)) return [];
       throw error;
     }
   };
-  return (await Promise.all(hosts.map(ask))).flat();
+  const ready = (await Promise.all(status.hosts.map(ask))).flat();
+  if (ready.length === 0) throw new N3xError(ERROR_CODES.unreachable, 'none of them answers');
+  return { status, ready };
 }
 
-/** Gives the order. Returns why it failed, if it did. */
-async function powerOff(context: Context, { host: { name }, bootId }: Ready): Promise<string[]> {
-  // Each order has its own time, so that a short --timeout cannot end the shutdown halfway.
-  const request = { deadline: new Deadline(REQUEST_TIMEOUT_MS), params: { name }, body: { bootId }, pinned: true };
+/** Names the VMs whose guests cannot shut down, and returns them. It never holds up the shutdown for long. */
+async function warnOfFrozen(context: Context, status: ClusterStatus, ready: readonly Ready[]): Promise<string[]> {
+  // The status may still show a leader that has just lost its voters.
+  const hasQuorum = ready.filter(({ host }) => host.membership === 'voter').length >= status.quorum.needed;
+  const names = new Set<string | null>(ready.map(({ host }) => host.name));
   try {
-    await context.call('powerOffHost', request);
-    return [];
+    const { items } = await context.call('listVms', { query, deadline: new Deadline(LIST_MS), pinned: true });
+    const frozen = items.filter((vm) => names.has(vm.hostName) && freezesSoon(vm, status.local, hasQuorum));
+    const found = frozen.map(({ name }) => name);
+    if (found.length > 0) context.warn([`${KILLED_FROZEN}: ${listed(found)}`]);
+    return found;
   } catch (error) {
-    return [`${name} (${printable(describeError(error))})`];
+    context.warn([
+      `frozen VMs are killed without a shutdown, and cannot be listed: ${printable(describeError(error))}`,
+    ]);
+    return [];
   }
+}
+
+/** Gives the order. */
+async function powerOff(context: Context, { host: { name }, bootId }: Ready): Promise<void> {
+  // Each order has its own time, so that a short --timeout cannot end the shutdown halfway.
+  const deadline = new Deadline(REQUEST_TIMEOUT_MS);
+  await context.call('powerOffHost', { deadline, params: { name }, body: { bootId }, pinned: true });
 }
 
 async function waitForSilence(context: Context): Promise<void> {

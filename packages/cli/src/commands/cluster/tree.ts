@@ -54,7 +54,8 @@ export function addCluster(program: Command, terminal: Terminal): void {
     destructive: true,
     work: { until: 'n3xd no longer answers' },
     examples: ['n3xctl cluster shutdown', 'n3xctl cluster shutdown --yes'],
-    notes: `Nothing happens unless every reachable host can do it. It also works without a quorum.
+    notes: `Hosts that do not answer are named and left out. Nothing happens unless all others can do it.
+It also works without a quorum, but then frozen VMs are killed without a shutdown.
 The VMs that ran start again by themselves when the hosts are back.`,
     load: async () => (await import('./shutdown.ts')).shutdown,
   }).option(...YES);

@@ -1,6 +1,6 @@
 /** `host reboot`, `host run-alone` and `cluster shutdown`. */
 import type { HostPowerView } from '@n3x/core/api/power-routes';
-import type { HostView, LocalStatus } from '@n3x/core/api/schemas';
+import type { HostView, LocalStatus, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
@@ -14,6 +14,14 @@ async function double(t: Test) {
     local: makeStatus().local as LocalStatus,
     host: {} as Partial<HostView>,
     power: {} as Record<string, Partial<HostPowerView>>,
+    /** Hosts that count as reachable, and do not answer. */
+    dead: [] as string[],
+    reachable: 3,
+    vms: [
+      makeVm({ name: 'db', hostName: 'n2', failover: 'stay' }),
+      makeVm({ name: 'web', hostName: 'n2', failover: 'restart' }),
+      makeVm({ name: 'other', hostName: 'n1' }),
+    ] as VmView[],
   };
   const hosts = [
     makeHost(),
@@ -22,21 +30,22 @@ async function double(t: Test) {
     makeHost({ id: 4, name: 'n4', membership: 'learner' }),
   ];
   const done = { changed: true, index: 8 };
-  const vms = [
-    makeVm({ name: 'db', hostName: 'n2', failover: 'stay' }),
-    makeVm({ name: 'web', hostName: 'n2', failover: 'restart' }),
-    makeVm({ name: 'other', hostName: 'n1' }),
-  ];
   const drain = { mode: 'drain', parallel: 4, index: 7, startedAtMs: EPOCH_MS, total: 0, outcome: 'drained' } as const;
   const empty = { moved: 0, moving: 0, waiting: 0, stuck: 0, volumes: [], vms: [], index: 9, stale: false };
   api
     .on('getLocal', () => world.local)
     .on('getCluster', () =>
-      makeStatus({ hosts, local: world.local, ...(world.local.leaderId === 0 && { leader: null }) }),
+      makeStatus({
+        hosts,
+        local: world.local,
+        quorum: { voters: 3, needed: 2, reachable: world.reachable, note: null },
+        ...(world.local.leaderId === 0 && { leader: null }),
+      }),
     )
     .on('getHost', () => makeHost({ name: 'n2', ...world.host }))
-    .on('listVms', () => ({ items: vms, index: 8, stale: true }))
+    .on('listVms', () => ({ items: world.vms, index: 8, stale: true }))
     .on('getHostPower', ({ params: { name: host = '' } }) => {
+      if (world.dead.includes(host)) throw apiError(ERROR_CODES.unreachable, `cannot reach host ${host}`);
       const bootId = `boot-${api.seen('rebootHost').length}`;
       return { host, bootId, problem: null, obstacle: null, ...world.power[host] };
     })
@@ -50,7 +59,9 @@ async function double(t: Test) {
     api.requests.flatMap(({ operation, params }) =>
       /^(get|list)/.test(operation) ? [] : `${operation} ${params['name'] ?? ''}`.trim(),
     );
-  return { api, world, changes, ctl: (line: string) => runCli([...line.split(' '), '--socket', api.socket]) };
+  const stick = () =>
+    api.on('getDrain', () => ({ host: 'n2', drain: { ...drain, outcome: 'stuck' as const }, ...empty }));
+  return { api, world, changes, stick, ctl: (line: string) => runCli([...line.split(' '), '--socket', api.socket]) };
 }
 
 t.test('a reboot is refused before anything is drained', async (t) => {
@@ -91,7 +102,7 @@ t.test('a shutdown needs consent, and every reachable host', async (t) => {
   const { world, ctl, changes } = await double(t);
   t.match(await ctl('cluster shutdown'), { code: 2, stderr: /powers off n1, n2, n4.*\n.*--yes/ });
   world.power['n4'] = { problem: 'has no systemd' };
-  t.match(await ctl('cluster shutdown --yes'), { code: 7, stderr: /nothing was changed: host n4 has no systemd/ });
+  t.match(await ctl('cluster shutdown --yes'), { code: 7, stderr: /no host was powered off: host n4 has no systemd/ });
   t.same(changes(), []);
 });
 
@@ -108,8 +119,74 @@ t.test('hosts without a vote go first, and the answering host last, even if one 
     if (host === 'n4') throw apiError(ERROR_CODES.unreachable, 'cannot reach host n4');
     return { host, changed: true };
   });
-  t.match(await ctl('cluster shutdown --yes'), { code: 7, stderr: /may still be on.*: n4 \(cannot reach host n4\)/ });
+  t.match(await ctl('cluster shutdown --yes'), {
+    code: 7,
+    stderr: /may still be on: n4 \(cannot reach host n4\), n3; these shut down: n1, n2\n/,
+  });
   t.same(changes().slice(3), order);
+});
+
+t.test('a host that has just died does not keep the others on', async (t) => {
+  const { api, world, ctl, changes } = await double(t);
+  world.dead = ['n1', 'n2', 'n4'];
+  t.match(await ctl('cluster shutdown --yes'), { stdout: /^$/, stderr: /no host was powered off: none of them/ });
+  world.dead = ['n4'];
+  t.match(await ctl('cluster shutdown --yes'), { code: 0, stdout: /n1, n2 shut down/, stderr: /order: n3, n4\n$/ });
+  t.same(changes(), ['powerOffHost n2', 'powerOffHost n1']);
+  api.on('listVms', () => {
+    throw apiError(ERROR_CODES.refused, 'no list');
+  });
+  t.match(await ctl('cluster shutdown --yes'), { code: 0, stderr: /cannot be listed: no list/ });
+});
+
+t.test('without a quorum, a shutdown and a reboot name the VMs that are killed', async (t) => {
+  const { world, ctl } = await double(t);
+  world.dead = ['n2'];
+  t.match(await ctl('cluster shutdown --yes'), { code: 0, stderr: /killed without a shutdown: other\n$/ });
+  world.local = { ...world.local, runsAlone: true };
+  t.notMatch((await ctl('cluster shutdown --yes')).stderr, /killed/);
+  world.dead = [];
+  world.reachable = 2;
+  t.match(await ctl('host reboot n2 --force --no-wait'), { stderr: /wait for a quorum: web\n$/ });
+  world.local = { ...world.local, leaderId: 0 };
+  t.match(await ctl('host reboot n2 --force --no-wait'), { stderr: /without a shutdown: web\n.*wait for n2: db\n$/ });
+});
+
+t.test('--drain goes on if only VMs are left that their settings keep there', async (t) => {
+  const { world, ctl, changes, stick } = await double(t);
+  stick();
+  const { spec } = makeVm();
+  const movable = { ...spec, disposable: true };
+  world.vms = [
+    makeVm({ name: 'db', hostName: 'n2', failover: 'stay', spec: { ...movable, failover: 'stay' } }),
+    makeVm({ name: 'pin', hostName: 'n2', spec: { ...movable, placement: { ...spec.placement, host: 'n2' } } }),
+    makeVm({ name: 'own', hostName: 'n2', failover: 'stay' }),
+  ];
+  t.match(await ctl('host reboot n2 --drain'), { code: 0, stdout: /and undrained/, stderr: /for n2: db, pin, own\n$/ });
+  world.vms.push(makeVm({ name: 'big', hostName: 'n2', spec: movable }));
+  t.match(await ctl('host reboot n2 --drain'), {
+    code: 7,
+    stderr: /host n2 was not rebooted: .*not empty.*\nhint: repeat .*leave out --drain.*host undrain n2/,
+  });
+  t.same(changes(), ['drainHost n2', 'rebootHost n2', 'undrainHost n2', 'drainHost n2']);
+});
+
+t.test('a refusal after the drain says that there was no reboot', async (t) => {
+  const { api, ctl } = await double(t);
+  api.on('rebootHost', () => {
+    throw apiError(ERROR_CODES.refused, 'n2 votes');
+  });
+  t.match(await ctl('host reboot n2 --drain'), { code: 7, stderr: /not rebooted: n2 votes\nhint: .*undrain n2/ });
+});
+
+t.test('a repeated reboot says that the host is already going down', async (t) => {
+  const { api, world, ctl } = await double(t);
+  api.on('rebootHost', () => ({ host: 'n2', changed: false }));
+  t.match(await ctl('host reboot n2 --no-wait'), { code: 0, stderr: /^note: host n2 is already shutting down\n$/ });
+  world.dead = ['n2'];
+  t.match(await ctl('host reboot n2'), { stderr: /cannot reach host n2/ });
+  world.host = { shutdownIndex: 7 };
+  t.match(await ctl('host reboot n2'), { stderr: /^n3xctl: host n2 is already shutting down, or off\n/ });
 });
 
 t.test('run-alone refuses a host with a quorum, and says what it risks', async (t) => {

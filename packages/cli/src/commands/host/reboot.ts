@@ -1,12 +1,16 @@
 /** Reboots a host, and says what becomes of its VMs. */
-import { ERROR_CODES } from '@n3x/core/base/errors';
+import type { HostPowerView } from '@n3x/core/api/power-routes';
+import type { VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
+import { isDisposable } from '@n3x/core/model/vm';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
-import { CommandFailure } from '../../output/error-report.ts';
+import { CommandFailure, Interrupted, reportOf } from '../../output/error-report.ts';
+import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { printable } from '../../output/table.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
-import { follow } from '../../wait/poll.ts';
+import { follow, isPassing } from '../../wait/poll.ts';
 
 /** VMs named in one note. */
 const SHOWN_VMS = 8;
@@ -32,7 +36,7 @@ export async function reboot(context: Context, args: readonly string[], options:
   const { client } = context;
   const params = { name };
   const request = () => ({ deadline: context.requestDeadline(), params });
-  const { bootId, problem, obstacle } = await client.call('getHostPower', request());
+  const { bootId, problem, obstacle } = await powerOf(context, name);
   if (problem !== null) throw new CommandFailure(ERROR_CODES.refused, `host ${name} ${printable(problem)}`);
   if (obstacle !== null && !force) {
     throw new CommandFailure(ERROR_CODES.refused, `${obstacle}; try again later, or add --force`);
@@ -42,10 +46,17 @@ export async function reboot(context: Context, args: readonly string[], options:
     throw new UsageError(`this command would end with ${name}, and could not undrain it: run this on another host`);
   }
   const undrains = options.drain === true && (await drain(context, name));
-  const fates = await fatesOf(context, name);
-  const body = { force, bootId };
-  const answer = await client.call('rebootHost', { ...request(), body });
-  for (const fate of fates) context.tell(fate);
+  const stop = (error: unknown): never => {
+    throw options.drain ? notRebooted(context, name, error) : error;
+  };
+  const { fates, losses } = await fatesOf(context, name).catch(stop);
+  const answer = await client.call('rebootHost', { ...request(), body: { force, bootId } }).catch((error: unknown) => {
+    // After any other error, the host may have the order.
+    if (isRefusal(error)) stop(error);
+    throw error;
+  });
+  context.warn(losses);
+  for (const fate of answer.changed ? fates : [`host ${name} is already shutting down`]) context.tell(fate);
   const waits = options.wait !== false && !isHere;
   if (waits) await waitForBoot(context, name, bootId);
   if (undrains) await client.call('undrainHost', request());
@@ -53,33 +64,88 @@ export async function reboot(context: Context, args: readonly string[], options:
   await context.show({ ...answer, back: waits }, { names: [name], text: () => `host ${name}: ${done}\n` });
 }
 
-/** Empties the host. Returns whether it took VMs before, and so should take them again. */
-async function drain(context: Context, name: string): Promise<boolean> {
-  const request = () => ({ deadline: context.requestDeadline(), params: { name } });
-  const { cordonedSinceMs } = await context.call('getHost', { ...request() });
-  await context.call('drainHost', { ...request(), body: {} });
-  const wasOpen = cordonedSinceMs === undefined;
-  if (wasOpen) context.tell(`if this command ends early, ${name} gets no VMs until "n3xctl host undrain ${name}"`);
-  await waitForDrain(context, name, context.deadline(WAIT_TIMEOUT_MS));
-  return wasOpen;
+function isRefusal(error: unknown): boolean {
+  return error instanceof N3xError && error.code === ERROR_CODES.refused;
 }
 
-/** What happens to the VMs that should run on the host. */
-async function fatesOf(context: Context, name: string): Promise<string[]> {
+/** Asks the host whether it can reboot. If it is silent after an orderly shutdown, the error says so. */
+async function powerOf(context: Context, name: string): Promise<HostPowerView> {
+  const params = { name };
+  try {
+    return await context.call('getHostPower', { params });
+  } catch (error) {
+    if (!(error instanceof N3xError) || !isPassing(error)) throw error;
+    // Without an answer, the first error says enough.
+    const host = await context.call('getHost', { params, query }).catch(() => undefined);
+    if (host?.shutdownIndex === undefined) throw error;
+    throw new CommandFailure(error.code, `host ${name} is already shutting down, or off`, {
+      hint: `wait for its boot, or power it on; see: n3xctl host show ${name}`,
+    });
+  }
+}
+
+/** Whether its own settings keep a VM on its host in a drain. */
+function isBound(vm: VmView): boolean {
+  const { host, strategy } = vm.spec.placement;
+  if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
+  return vm.spec.failover === 'stay' || (vm.spec.source.kind === 'flake' && !isDisposable(vm));
+}
+
+/** Moves all VMs away that can move. Returns whether the host took VMs before, and so should take them again. */
+async function drain(context: Context, name: string): Promise<boolean> {
+  const params = { name };
+  try {
+    const wasOpen = (await context.call('getHost', { params })).cordonedSinceMs === undefined;
+    await context.call('drainHost', { params, body: {} });
+    if (wasOpen) context.tell(`if this command ends early, ${name} gets no VMs until "n3xctl host undrain ${name}"`);
+    await waitForDrain(context, name, context.deadline(WAIT_TIMEOUT_MS)).catch(async (error: unknown) => {
+      if (!isRefusal(error)) throw error;
+      const { items } = await context.call('listVms');
+      if (!items.every((vm) => vm.hostName !== name || isBound(vm))) throw error;
+    });
+    return wasOpen;
+  } catch (error) {
+    throw notRebooted(context, name, error);
+  }
+}
+
+/** The error of a `--drain` that ends before the reboot, with the ways on. */
+function notRebooted(context: Context, name: string, error: unknown): unknown {
+  const { message, log, details } = reportOf(error);
+  const text = `host ${name} was not rebooted: ${message}`;
+  const hint = `repeat this command to go on, or leave out --drain to shut the remaining VMs down; "n3xctl host undrain ${name}" ends the drain`;
+  if (error instanceof Interrupted) return new Interrupted(text, hint);
+  if (error instanceof N3xError) {
+    return new CommandFailure(error.code, text, { hint, details: { ...details }, ...(log && { log }) });
+  }
+  context.warn([`host ${name} was not rebooted: ${hint}`]);
+  return error;
+}
+
+/** What happens to the VMs that should run on the host. `losses` is about guests that cannot shut down. */
+async function fatesOf(context: Context, name: string): Promise<{ fates: string[]; losses: string[] }> {
+  const { leader, local, quorum, hosts } = await context.call('getCluster', { query });
   const { items } = await context.call('listVms', { query });
-  const vms = items.filter(({ hostName, power }) => hostName === name && power === 'running');
-  // A mirror has every write, and a replica has not.
-  const waits = ({ failover, volumes = [] }: (typeof vms)[number]) =>
-    failover === 'stay' || volumes.some(({ mirror }) => mirror === undefined);
-  const line = (start: string, some: typeof vms) => {
-    const names = some.map((vm) => vm.name);
-    return names.length === 0 ? [] : [`${start}: ${firstFew(names, SHOWN_VMS)}`];
+  const here = items.filter(({ hostName, power }) => hostName === name && power === 'running');
+  const hasQuorum = leader !== null && quorum.reachable >= quorum.needed;
+  const votes = hosts.some((host) => host.name === name && host.membership === 'voter');
+  // An only voter passes its vote on.
+  const keepsQuorum = hasQuorum && (!votes || quorum.voters === 1 || quorum.reachable > quorum.needed);
+  const fateOf = (vm: VmView): string => {
+    if (freezesSoon(vm, local, hasQuorum)) return KILLED_FROZEN;
+    // A mirror has every write, and a replica has not.
+    const hasData = vm.volumes?.some(({ mirror }) => mirror === undefined) === true;
+    if (vm.failover === 'stay' || hasData || vm.spec.placement.host === name) {
+      return `these VMs shut down, and wait for ${name}`;
+    }
+    return `these VMs shut down, and ${keepsQuorum ? 'then start on another host if one has room' : 'wait for a quorum'}`;
   };
-  const others = vms.filter((vm) => !waits(vm));
-  return [
-    ...line(`these VMs shut down, and wait for ${name}`, vms.filter(waits)),
-    ...line('these VMs shut down, and then start on another host if one has room', others),
-  ];
+  const notes = { fates: [] as string[], losses: [] as string[] };
+  for (const [fate, vms] of Map.groupBy(here, fateOf)) {
+    const names = vms.map((vm) => vm.name);
+    notes[fate === KILLED_FROZEN ? 'losses' : 'fates'].push(`${fate}: ${firstFew(names, SHOWN_VMS)}`);
+  }
+  return notes;
 }
 
 /** Waits until the host has booted again, and the cluster knows that it is back. */
