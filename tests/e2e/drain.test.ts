@@ -123,7 +123,7 @@ await t.test('a drain goes on when the leader dies, and says what stays', async 
 await t.test('a VM is migrated to where a user wants it', async (t) => {
   const refused = await n1.ctl(['vm', 'migrate', 'web-1', '--to', 'n1']);
   t.match(refused, { code: 7, stderr: /^n3xctl: VM web-1 cannot go to n1: it is cordoned\./ });
-  t.match(await n1.ctl(['vm', 'migrate', 'web-1', '--to', 'n9']), { code: 3, stderr: /did you mean n1\?/ });
+  t.match(await n1.ctl(['vm', 'migrate', 'web-1', '--to', 'm1']), { code: 3, stderr: /did you mean n1\?/ });
   t.equal((await n1.ctl(['host', 'undrain', 'n1'])).stdout, 'host n1: undrained\n');
   const moved = await n2.ctl(['vm', 'migrate', 'web-1', '--to', 'n1', '--wait'], { timeoutMs: MOVES_MS });
   t.equal(moved.code, 0, moved.stderr);

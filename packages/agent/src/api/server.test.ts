@@ -81,7 +81,9 @@ t.test('the cluster, its hosts and its history', async (t) => {
   t.match((await call(socket, 'GET', '/v1/hosts/n2')).json, { name: 'n2', leader: false, vms: 0 });
   t.match(await call(socket, 'GET', '/v1/hosts/n3'), {
     status: 404,
-    json: { error: { code: 'N3X_NOT_FOUND', message: 'host n3 does not exist: did you mean n1?' } },
+    json: {
+      error: { code: 'N3X_NOT_FOUND', message: 'host n3 does not exist: `n3xctl host list` shows those that do' },
+    },
   });
   const events = await call(socket, 'GET', '/v1/events?limit=1');
   t.equal(events.at('items.length'), 1, 'the newest only');
@@ -203,10 +205,10 @@ t.test('a wish that cannot be is refused in one line, and nothing changes', asyn
     const name = `ok-${ref.replace(/[^a-z]/g, '-')}x`;
     t.equal((await call(socket, 'POST', '/v1/vms', { name, spec: { source } })).status, 201, ref);
   }
-  const nowhere = { ...FLAKE_SPEC, placement: { host: 'n3' } };
+  const nowhere = { ...FLAKE_SPEC, placement: { host: 'm1' } };
   t.match(await call(socket, 'POST', '/v1/vms', { name: 'web', spec: nowhere }), {
     status: 404,
-    json: { error: { message: /host n3.*did you mean n1\?$/ } },
+    json: { error: { message: /host m1.*did you mean n1\?$/ } },
   });
   t.equal(host.commands.length, 7);
   t.ok((cluster.state?.index ?? 0) > (before ?? 0));

@@ -33,7 +33,7 @@ t.test('a pool has a type, and settings for replicas', async (t) => {
   t.match(pools[1], { keys: { type: 'directory' } });
   t.match(problems(`${pool}replicate = "1s"`), [/ pools\[0\].replicate: replicas need at least 5s/]);
   t.match(problems(`${pool}replicas = 0`), [/ pools\[0\].replicas: /]);
-  t.match(problems(`${pool}replicat = "5m"`), [/unknown key, did you mean "replicate"/]);
+  t.match(problems(`${pool}replicte = "5m"`), [/unknown key, did you mean "replicate"/]);
   t.match(problems(`${pool}type = "btrfs"`), [/ pools\[0\].type: .*directory/]);
 });
 

@@ -27,6 +27,7 @@ function subjectOf({ loaded, member }: Diagnosed, backend: Backend): Subject {
     state: member?.view?.state,
     hasQuorum: member?.shell.status.hasQuorum === true,
     isConnected: (hostId: number) => member?.contacts.to(hostId).connected === true,
+    isFrozen: (vm: string) => (member?.processes.frozenSinceMs(vm) ?? null) !== null,
   };
   return { config: loaded.config, exec, root: '/', running };
 }

@@ -41,9 +41,12 @@ export class Interrupted extends CommandFailure {
   }
 }
 
+/** The ways out when the quorum is lost. */
+export const NO_QUORUM_WAYS =
+  '--stale still shows what this host knows; if the other hosts are off, see run-alone in "n3xctl manual failures"; if they are lost forever: "n3xd recover --help"';
+
 const HINTS: Readonly<Partial<Record<string, string>>> = {
-  [ERROR_CODES.noQuorum]:
-    '--stale still shows what this host knows; if the missing servers are lost forever: "n3xd recover --help"',
+  [ERROR_CODES.noQuorum]: `without a quorum, VMs that may fail over are frozen; ${NO_QUORUM_WAYS}`,
 };
 
 function oneLine(text: string): string {

@@ -6,7 +6,9 @@ t.test('finds the slip of a hand', async (t) => {
   t.equal(nearest('wbe', ['db', 'web']), 'web', 'two swapped');
   t.equal(nearest('listn', ['raft', 'listen']), 'listen', 'one missing');
   t.equal(nearest('Memory', ['memory']), 'memory', 'case');
-  t.equal(nearest('n9', ['n1', 'n2']), 'n1', 'the first of equals');
+  t.equal(nearest('n9', ['n1', 'n2']), undefined, 'no guess among equals');
+  t.equal(nearest('wbe', ['web', 'web']), 'web', 'one name twice');
+  t.equal(nearest('server9', ['server10', 'server11', 'server1', 'server12']), 'server1', 'closer than equals');
   t.equal(nearest('zebra', ['web', 'db']), undefined, 'nothing close');
   t.equal(nearest('', ['a']), undefined);
   t.equal(nearest('x'.repeat(65), ['x'.repeat(65)]), undefined, 'too long to compare');

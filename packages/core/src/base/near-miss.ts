@@ -36,20 +36,21 @@ export function editDistance(a: string, b: string, limit: number): number {
 
 /**
  * The candidate closest to `name`, if it is close enough to be a typo: at most one change in three characters, and
- * never more than three. Case is ignored. The first of equally close candidates wins.
+ * never more than three. Case is ignored. Undefined if several are equally close.
  */
 export function nearest(name: string, candidates: Iterable<string>): string | undefined {
   if (name.length === 0 || name.length > MAX_LENGTH) return undefined;
   const wanted = name.toLowerCase();
   let limit = Math.min(3, Math.max(1, Math.floor(wanted.length / 3)));
-  let found: string | undefined;
+  const found = new Set<string>();
   for (const candidate of candidates) {
     if (candidate.length > MAX_LENGTH) continue;
     const distance = editDistance(wanted, candidate.toLowerCase(), limit);
     if (distance > limit) continue;
-    found = candidate;
-    if (distance === 0) return found;
-    limit = distance - 1;
+    if (distance === 0) return candidate;
+    if (distance < limit) found.clear();
+    found.add(candidate);
+    limit = distance;
   }
-  return found;
+  return found.size === 1 ? [...found][0] : undefined;
 }

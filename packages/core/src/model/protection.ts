@@ -24,7 +24,7 @@ export const maxLossSecondsSchema = z
   .max(366 * 86_400);
 
 /** What users are told when they give a VM a limit for lost data. */
-export const LEASE_NOTE = 'with --max-loss, a VM runs under a lease: it ends whenever the cluster has no quorum';
+export const LEASE_NOTE = 'with --max-loss, a VM runs under a lease: it is frozen while the cluster has no quorum';
 
 /** The settings of one volume. An absent field takes its default. */
 export const protectionSchema = z.strictObject({

@@ -8,7 +8,7 @@ import type { Issue } from '@n3x/core/model/issues';
 import { poolNames } from '@n3x/core/model/pool';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
-import type { VmSpec } from '@n3x/core/model/vm';
+import { isFenced, type VmSpec } from '@n3x/core/model/vm';
 import { invalid } from '../calls/problems.ts';
 import { maxLossNotes } from './max-loss.ts';
 
@@ -54,6 +54,9 @@ export function notesOn(state: ClusterState, spec: VmSpec): { notes?: string[] }
     notes.push("the guest gets its secrets only if its flake imports n3x's nixosModules.guest-secrets");
   }
   if (spec.maxLossSeconds !== undefined) notes.push(LEASE_NOTE, ...maxLossNotes(state, spec));
+  if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
+    notes.push('--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart');
+  }
   return notes.length === 0 ? {} : { notes };
 }
 

@@ -47,7 +47,13 @@ async function finding(subject: Subject, id: keyof typeof CHECKS, ...others: Par
 t.test('a replica is fine, late, or out of reach', async (t) => {
   const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
   const local = new TestHost(new TestCluster(), 1).local();
-  const running = { local: { ...local, hostId: 1 }, state: lab.state, hasQuorum: true, isConnected: () => true };
+  const running = {
+    local: { ...local, hostId: 1 },
+    state: lab.state,
+    hasQuorum: true,
+    isConnected: () => true,
+    isFrozen: () => false,
+  };
   const subject = { ...(await hostOf(t)), running };
   t.match(await finding(subject, 'replicas'), /^warn: VM db has no replica of the last \d+ s \$ n3xctl vm show db/);
   lab.wallMs = Date.now();
@@ -153,7 +159,7 @@ t.test('the manual lists every check', async (t) => {
 t.test('a host that does not keep up, or is off, is named with the cause', async (t) => {
   const { state } = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
   const local = { ...new TestHost(new TestCluster(), 1).local(), initialised: true, hostId: 1 };
-  const running = { local, state, hasQuorum: true, isConnected: () => true };
+  const running = { local, state, hasQuorum: true, isConnected: () => true, isFrozen: () => false };
   const subject = { ...(await hostOf(t)), running };
   const host = state.host(2);
   if (host === undefined) throw new Error('no second host');
@@ -163,4 +169,26 @@ t.test('a host that does not keep up, or is off, is named with the cause', async
   t.match(await finding(subject, 'members'), /^bad: .*check the MTU.* \$ ssh \S+ n3xctl doctor/);
   state.put({ ...host, reachable: false, shutdownIndex: 3 });
   t.match(await finding(subject, 'members'), /^warn: \S+ is off after an orderly shutdown/);
+});
+
+t.test('a link without a carrier is not taken for a wrong address', async (t) => {
+  const local = { ...new TestHost(new TestCluster(), 1).local(), addresses: ['/ip4/192.0.2.7/tcp/7000'] };
+  const running = { local, state: undefined, hasQuorum: false, isConnected: () => false, isFrozen: () => false };
+  const look = async (flags: string[], address?: string) => {
+    const shown = JSON.stringify([{ ifname: 'eth0', flags, addr_info: [{ local: address }] }]);
+    return await finding({ ...(await hostOf(t, {}, shown)), running }, 'address');
+  };
+  t.match(await look(['NO-CARRIER', 'UP'], '192.0.2.7'), /eth0 has no carrier: check the cable.* \$ ip -brief link$/);
+  t.match(await look([], '192.0.2.7'), /eth0 is down.* \$ ip -brief link$/);
+  t.match(await look(['NO-CARRIER', 'UP']), /lacks that address, and has no carrier on eth0/);
+  t.match(await look(['UP', 'LOWER_UP'], '192.0.2.8'), /no longer has that address: change listen.announce/);
+});
+
+t.test('frozen VMs are named', async (t) => {
+  const { state } = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
+  const local = { ...new TestHost(new TestCluster(), 1).local(), initialised: true, hostId: 1 };
+  const running = { local, state, hasQuorum: false, isConnected: () => false, isFrozen: () => true };
+  const host = await hostOf(t);
+  t.match(await finding({ ...host, running }, 'frozen'), /^bad: these VMs are frozen .*: db \$ n3xctl manual/);
+  t.same(await CHECKS.frozen(new Survey({ ...host, running: { ...running, isFrozen: () => false } })), []);
 });

@@ -7,7 +7,7 @@ import { UsageError } from '../../arguments/usage-error.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
-import { CommandFailure, reportOf } from '../../output/error-report.ts';
+import { CommandFailure, NO_QUORUM_WAYS } from '../../output/error-report.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 
 /** Longest token, in characters, that is read from standard input. */
@@ -85,7 +85,7 @@ async function explainNoQuorum(context: Context, error: unknown): Promise<never>
   // Without an answer, the first error says enough.
   const meanwhile = await asked.then(withoutQuorumText, () => undefined);
   if (meanwhile === undefined) throw error;
-  const hint = `${meanwhile}; ${reportOf(error).hint}`;
+  const hint = `${meanwhile}; ${NO_QUORUM_WAYS}`;
   throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
 }
 

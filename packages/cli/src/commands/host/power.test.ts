@@ -215,6 +215,10 @@ t.test('without a quorum, the status says what the VMs do', async (t) => {
     throw apiError(ERROR_CODES.noQuorum, 'no quorum');
   });
   t.match(await ctl('cluster status --timeout 2s'), { code: 5, stderr: /hint: n1 runs alone.*--stale/ });
+  api.on('listVms', () => {
+    throw apiError(ERROR_CODES.noQuorum, 'no quorum');
+  });
+  t.match(await ctl('vm list --timeout 2s'), { code: 5, stderr: /hint: .*are frozen.*run-alone.*manual failures/ });
 });
 
 t.test('with --wait, a shutdown ends when n3xd is gone', async (t) => {

@@ -103,6 +103,13 @@ const quorum = ofMember((member) => {
   ];
 });
 
+const frozen = ofMember(({ isFrozen }, { vms }) => {
+  const names = vms.map(({ name }) => name).filter(isFrozen);
+  if (names.length === 0) return [];
+  const message = `these VMs are frozen until this host has a lease again: ${some(names)}`;
+  return [bad(message, "n3xctl manual 'operations/failures#the-quorum-is-lost'", ...names)];
+});
+
 const failover = ofMember(async ({ state, local }) => {
   const { hosts, uncovered } = await readCoverage(state);
   const [first] = uncovered.includes(local.name) ? [local.name] : uncovered;
@@ -147,4 +154,4 @@ const recoveryKey = ofMember(({ state, cluster }) => {
 });
 
 /** The checks by id. */
-export const CLUSTER_CHECKS = { versions, members, quorum, failover, backup, 'recovery-key': recoveryKey };
+export const CLUSTER_CHECKS = { versions, members, quorum, frozen, failover, backup, 'recovery-key': recoveryKey };

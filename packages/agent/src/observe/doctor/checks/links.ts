@@ -1,5 +1,7 @@
 /** Checks that compare this host with the others. */
 import { isIP } from 'node:net';
+import { z } from 'zod';
+import { run } from '../../../drivers/network/programs.ts';
 import { isNowhere } from '../../../transport/announce.ts';
 import { machineNetwork } from '../../../transport/machine-network.ts';
 import { endpointOf } from '../../../transport/probe.ts';
@@ -75,6 +77,28 @@ const mtu: Check = (survey) =>
     return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
   });
 
+const linksSchema = z.array(
+  z.object({
+    ifname: z.string(),
+    flags: z.array(z.string()),
+    addr_info: z.array(z.object({ local: z.string().optional() })).default([]),
+  }),
+);
+
+/** Why the host cannot use its `missing` addresses, if a link may be the cause. Node leaves such links out. */
+async function deadLink({ subject }: Survey, missing: readonly string[]): Promise<string | undefined> {
+  // Without `ip`, the finding only lacks this cause.
+  const shown = await run(subject.exec, ['ip', '-json', 'address', 'show']).catch(() => '[]');
+  const links = linksSchema.parse(JSON.parse(shown));
+  const owner = links.find((link) => link.addr_info.some(({ local = '' }) => missing.includes(local)));
+  if (owner?.flags.includes('UP') === false) return `its interface ${owner.ifname} is down: bring it up`;
+  if (owner !== undefined) return `its interface ${owner.ifname} has no carrier: check the cable and the switch`;
+  // A network manager may remove the address with the carrier.
+  const unplugged = links.filter(({ flags }) => flags.includes('NO-CARRIER')).map(({ ifname }) => ifname);
+  if (unplugged.length === 0) return undefined;
+  return `lacks that address, and has no carrier on ${some(unplugged)}: check the cable, or else change listen.announce`;
+}
+
 const address: Check = async (survey) => {
   const addresses = ownAddresses(survey.subject);
   const hosts = addresses.map((one) => endpointOf(one).host);
@@ -93,10 +117,11 @@ const address: Check = async (survey) => {
   if (foreign.length === 0 || peers.some(({ back }) => back === 'open'))
     return [ok(`this host announces ${some(hosts)}`)];
   const isProven = survey.subject.running !== undefined && peers.some(({ back }) => back !== undefined);
+  const cause = await deadLink(survey, foreign);
   return [
     (isProven ? bad : warn)(
-      `this host announces ${some(foreign)}, but no longer has that address: change listen.announce`,
-      survey.edit,
+      `this host announces ${some(foreign)}, but ${cause ?? 'no longer has that address: change listen.announce'}`,
+      cause === undefined ? survey.edit : 'ip -brief link',
     ),
   ];
 };

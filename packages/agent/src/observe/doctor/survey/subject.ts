@@ -15,6 +15,8 @@ export interface Running {
   readonly state: ClusterState | undefined;
   readonly hasQuorum: boolean;
   isConnected(hostId: number): boolean;
+  /** Whether the dead-man's switch has frozen this VM here. */
+  isFrozen(vm: string): boolean;
 }
 
 /** The host under examination. */
