@@ -1,18 +1,18 @@
 /**
- * Two things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they are had while there
+ * Three things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they are had while there
  * is work. The flags are set here and not on the command line, so that they hold however n3xd is started.
  *
  * - The young generation of the heap grows a little with all that ever survived in it: some 20 MiB.
- * - TurboFan, the last of the compilers, takes some 8 MiB, most of them its own code in Node's program file. It waits for work
- *   that lasts, since starting and joining a cluster is none. What runs often is counted meanwhile, so that it goes on from there.
+ * - The optimizing compilers Maglev and TurboFan take some 8 MiB each, much of it their own code in Node's program file. They wait
+ *   for work that lasts, since starting and joining a cluster is none. What runs often is counted meanwhile.
  */
 import { setFlagsFromString } from 'node:v8';
 
 const LOOK_MS = 1_000;
 /** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 3 %. */
 const BUSY = 0.2;
-/** Looks in a row that find it busy before TurboFan is used. */
-const LASTING_LOOKS = 4;
+/** Looks in a row that find it busy before each compiler is used. */
+const LOOKS = { maglev: 2, turbofan: 4 };
 
 /** Sets a flag when what it depends on changes. */
 function flag(on, off) {
@@ -28,6 +28,8 @@ function flag(on, off) {
 export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
+  // Node 20 and 22 keep Maglev off.
+  const maglev = flag(Number.parseInt(process.versions.node, 10) >= 24 ? '--maglev' : '--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
   let before;
   let busyLooks = 0;
@@ -38,7 +40,8 @@ export function keepHeapSmallWhileIdle() {
     before = process.cpuUsage();
     busyLooks = isBusy ? busyLooks + 1 : 0;
     growth(isBusy);
-    turbofan(busyLooks >= LASTING_LOOKS);
+    maglev(busyLooks >= LOOKS.maglev);
+    turbofan(busyLooks >= LOOKS.turbofan);
   };
   setInterval(look, LOOK_MS).unref();
 }
