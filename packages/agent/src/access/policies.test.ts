@@ -30,7 +30,7 @@ t.test('Cedar and the table of roles agree', async (t) => {
     );
   }
   t.notOk(byRoles(OPS, ['admin'], { action: 'vm.unknown' }).allowed);
-  t.doesNotThrow(() => checkPolicy('roles', Object.values(rolePolicies()).join('\n')));
+  await t.resolves(checkPolicy('roles', Object.values(rolePolicies()).join('\n')));
   const [major = 0, minor = 0] = loadCedar().getCedarLangVersion().split('.').map(Number);
   t.equal(POLICY_LANGUAGE, 100 * major + minor);
 });

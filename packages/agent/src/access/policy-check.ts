@@ -2,7 +2,7 @@
 import type { DetailedError } from '@cedar-policy/cedar-wasm/nodejs';
 import { cedarSchema } from '@n3x/core/access/cedar-text';
 import { N3xError } from '@n3x/core/base/errors';
-import { loadCedar } from './cedar-module.ts';
+import { validateApart } from './cedar-module.ts';
 
 /** Most open brackets, and most operators of one statement. Cedar's stack overflows at some 150 levels. */
 const DEPTH_MAX = 16;
@@ -35,13 +35,11 @@ function lengthOf({ sourceLocations }: DetailedError): number {
   return place === undefined ? Number.MAX_SAFE_INTEGER : place.end - place.start;
 }
 
-function problemOf(text: string): string | undefined {
+async function problemOf(text: string): Promise<string | undefined> {
   if (isTooComplex(text)) {
     return `a statement has more than ${DEPTH_MAX} levels or ${OPERATORS_MAX} operators: split it, or use a set`;
   }
-  // Use a separate instance, so that a bad text cannot break the instance that decides.
-  const cedar = loadCedar();
-  const answer = cedar.validate({ schema: cedarSchema(), policies: { staticPolicies: text } });
+  const { validation: answer, parts } = await validateApart(cedarSchema(), text);
   // Warnings count too: a `forbid` that can never apply protects nothing.
   const errors =
     answer.type === 'failure'
@@ -50,15 +48,14 @@ function problemOf(text: string): string | undefined {
   // One mistake causes several errors. The shortest place is the most exact.
   const [error] = errors.toSorted((a, b) => lengthOf(a) - lengthOf(b));
   if (error !== undefined) return describe(text, error);
-  const parts = cedar.policySetTextToParts(text);
   return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';
 }
 
-/** Throws `N3X_INVALID`, with line and column, unless the text fits the schema. */
-export function checkPolicy(name: string, text: string): void {
+/** Rejects with `N3X_INVALID`, with line and column, unless the text fits the schema. */
+export async function checkPolicy(name: string, text: string): Promise<void> {
   let problem: string | undefined;
   try {
-    problem = problemOf(text);
+    problem = await problemOf(text);
   } catch (cause) {
     if (!(cause instanceof RangeError) && !(cause instanceof Error && cause.name === 'RuntimeError')) throw cause;
     problem = 'it is too complex for Cedar: split it';
