@@ -1,5 +1,6 @@
-/** Outages of all three hosts at once, with guests that count. `N3X_OUTAGE_SECONDS` lists how long the cables are out. */
+/** Outages of one host and of all three, with guests that count. `N3X_OUTAGE_SECONDS` lists how long the cables are out. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { HostView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { until } from '../e2e/until.ts';
 import { monotonicMs } from '../lab/watch-report.ts';
@@ -57,6 +58,39 @@ await t.test('all hosts lose their power: the VMs come back with them, and the v
   await Promise.all(lab.hosts.map((host) => host.boot()));
   await stage.back();
   for (const { vm, boot } of before) t.not(lab.watch.heard(vm)?.boot, boot, `${vm} has booted again`);
+  t.same(lab.watch.violations, []);
+});
+
+await t.test('a host with a full /run cannot arm its switch: it loses its VMs, says why, and recovers', async (t) => {
+  const host = hostOf('web');
+  const fence = async () => (await host.json<HostView>(['host', 'show', host.name])).facts?.fence;
+  await host.must(['sh', '-c', 'mount -o remount,size=$(($(df -k --output=used /run | tail -1) + 1024))k /run']);
+  // Room that comes free is taken at once.
+  const filler = 'while :; do cat /dev/zero >>/run/filler 2>/dev/null; sleep 0.1; done';
+  await host.must(['systemd-run', '--unit=filler', 'sh', '-c', filler]);
+  await until('web runs elsewhere', WAIT_MS, async () =>
+    lab.watch.running('web').some((one) => one.host !== host.name),
+  );
+  t.match(await fence(), { works: false, message: /cannot arm.*(no space|ENOSPC)/i });
+  await host.must(['sh', '-c', 'mount -o remount,size=20% /run && systemctl stop filler && rm /run/filler']);
+  await until('its switch works again', WAIT_MS, async () => (await fence())?.works === true);
+  await stage.back();
+  t.same(lab.watch.violations, []);
+});
+
+await t.test('the only voter passes its vote on before it powers off', async (t) => {
+  const asked = hostOf('web');
+  const voters = async () => {
+    const { items } = await asked.json<{ items: HostView[] }>(['host', 'list']);
+    return items.filter(({ membership }) => membership === 'voter').map(({ name }) => name);
+  };
+  await asked.must(['n3xctl', 'cluster', 'set', 'voters=1']);
+  const [name = ''] = await until('one host votes', WAIT_MS, async () => (await voters()).length === 1 && voters());
+  const [voter, others] = [lab.host(name), lab.hosts.filter((host) => host.name !== name)];
+  await voter.powerOff();
+  for (const host of others) t.equal((await host.ctl(['cluster', 'set', 'voters=3'])).code, 0, 'there is a quorum');
+  await voter.boot();
+  await stage.back();
   t.same(lab.watch.violations, []);
 });
 

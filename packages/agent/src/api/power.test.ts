@@ -52,6 +52,14 @@ t.test('a reboot that the quorum cannot spare needs force', async (t) => {
   t.same(systemd.orders, ['reboot']);
 });
 
+t.test('of two orders at once for voters, one is refused', async (t) => {
+  const { post, systemd } = await lab(t);
+  const [first, second] = await Promise.all([post('hosts/n2/reboot'), post('hosts/n3/reboot')]);
+  t.same(first, { host: 'n2', changed: true });
+  t.match(second, refused(/^n3 votes, and n2 is away.*--force$/));
+  t.same(systemd.orders, ['reboot']);
+});
+
 t.test('a host is not rebooted during its turn in a rollout', async (t) => {
   const { post, cluster, must, systemd } = await lab(t);
   const { addresses = [], settings, facts } = cluster.state?.host(2) ?? {};

@@ -8,7 +8,7 @@ import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
 import { namedPins } from '@n3x/core/host/vm/sources';
-import { RESTART_WAIT_MS } from '@n3x/core/lease/restart-lease';
+import { RESTART_WAIT_MS, staysFor } from '@n3x/core/lease/restart-lease';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { readyHosts } from '@n3x/core/machine/standby/readiness';
@@ -349,14 +349,17 @@ export class Member {
    */
   async holdLease(journal: Journal): Promise<void> {
     this.shell.handle({ type: 'restarting' });
-    const deadline = performance.now() + RESTART_WAIT_MS;
-    while (this.shell.restartLease === 'none' || this.shell.restartLease === 'waiting') {
-      if (performance.now() >= deadline) break;
+    const beganMs = performance.now();
+    while (staysFor(this.shell.restartLease, performance.now() - beganMs)) {
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
     const { restartLease } = this.shell;
     if (restartLease === 'held') journal.log('info', 'restart.leaseHeld', { seconds: this.#restartSeconds() });
-    else if (restartLease !== 'unneeded') {
+    else if (restartLease === 'yielding') {
+      journal.log('warn', 'restart.voteKept', {
+        message: 'no other host took the vote: there is no quorum until it is back',
+      });
+    } else if (restartLease !== 'unneeded') {
       const why =
         restartLease === 'failed'
           ? 'the dead-man’s switch could not be armed for a longer lease'

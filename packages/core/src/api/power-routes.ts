@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
-import { READ } from './route-errors.ts';
+import { CHANGE } from './route-errors.ts';
 
 const params = z.strictObject({ name: nameSchema });
 const ON_HOST = ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_CONFLICT', 'N3X_VERSION'] as const;
@@ -49,7 +49,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     params,
     body: z.strictObject({ force: z.boolean().default(false), bootId }),
     answer: { type: 'json', schema: powerAnswerSchema },
-    errors: [...new Set([...READ, ...ON_HOST]), 'N3X_REFUSED', 'N3X_DRIVER'],
+    errors: [...new Set([...CHANGE, ...ON_HOST]), 'N3X_DRIVER'],
   },
   powerOffHost: {
     method: 'POST',

@@ -22,6 +22,8 @@ import { type ControlOptions, type Decision, heard, type LeaderView } from './de
 import { bestExchange, type Contender, chooseVoters } from './voters.ts';
 
 const KEY = 'membership';
+/** Time in ms for a new voter to apply its promotion. Until then it cannot take over. */
+const APPLIED_MS = 200;
 
 /** The input that all rules below share. */
 interface Look {
@@ -124,7 +126,7 @@ function rebalanced(look: Look, contenders: readonly Contender[], chosen: readon
   return [...chosen.filter((one) => one !== exchange.out), exchange.in].map(({ id }) => id);
 }
 
-/** The host that should vote in place of a single voter whose turn in a rollout has come. */
+/** The host that should vote in place of a single voter that shuts down, or whose turn in a rollout has come. */
 function heirOf(look: Look, contenders: readonly Contender[], chosen: readonly Contender[]): NodeId[] | undefined {
   const { state, view, options } = look;
   const [only] = chosen;
@@ -150,6 +152,12 @@ function successor(look: Look, target: readonly NodeId[]): NodeId | undefined {
     most = match;
   }
   return best;
+}
+
+/** Whether to try a transfer now. A leader that shuts down has no time for a pause, or for an attempt that must fail. */
+function isTransferDue({ state, view, nowMs, options }: Look): boolean {
+  if (state.host(view.selfId)?.shutdownIndex !== undefined) return nowMs - view.confSinceMs >= APPLIED_MS;
+  return view.transferTriedMs === null || nowMs - view.transferTriedMs >= options.transferPauseMs;
 }
 
 /** The change from the current voters to `target`; undefined when there is nothing to change. */
@@ -185,7 +193,7 @@ function obituaries(look: Look, target: readonly NodeId[]): Decision[] {
 
 /** The next step towards the right set of voters. */
 function planVoters(look: Look): Decision[] {
-  const { state, view, nowMs, options, isSafe } = look;
+  const { state, view, isSafe } = look;
   const { voters } = view.confState;
   const wanted = state.cluster?.settings.voters ?? voters.length;
   const contenders = contendersOf(look);
@@ -196,10 +204,7 @@ function planVoters(look: Look): Decision[] {
   if (changesTo(look, target) === undefined) target = rebalanced(look, contenders, chosen) ?? target;
   if (!target.includes(view.selfId)) {
     const to = successor(look, target);
-    if (to !== undefined) {
-      const due = view.transferTriedMs === null || nowMs - view.transferTriedMs >= options.transferPauseMs;
-      return due ? [{ type: 'transferLeader', key: KEY, to }] : [];
-    }
+    if (to !== undefined) return isTransferDue(look) ? [{ type: 'transferLeader', key: KEY, to }] : [];
     // No other voter could take over yet. The new voters join the leader first, and the leader is removed in the next
     // step.
     target = [...target, view.selfId];

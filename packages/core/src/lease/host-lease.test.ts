@@ -27,6 +27,18 @@ t.test('a lease counts once the state is as new as the leader was', (t) => {
   t.end();
 });
 
+t.test('a switch is broken after three failures in a row, from the end of the lease until it arms again', (t) => {
+  const lease = new HostLease('b1');
+  lease.armed(6_000, null);
+  for (const deadlineMs of [7_500, 9_000]) lease.armed(deadlineMs, 'no space left');
+  t.notOk(lease.isBroken(6_000));
+  lease.armed(9_500, 'no space left');
+  t.same([lease.isBroken(5_999), lease.isBroken(6_000)], [false, true]);
+  lease.armed(20_000, null);
+  t.notOk(lease.isBroken(20_000));
+  t.end();
+});
+
 t.test('an answer to an earlier run of the daemon, to an older request or twice counts for nothing', (t) => {
   const lease = new HostLease('b1');
   lease.renew(1_000);

@@ -13,6 +13,8 @@ const UNANSWERED_MAX = 64;
 const EARLIER_MAX = 16;
 /** Time in ms between two requests while there is no lease. */
 const RETRY_MS = 500;
+/** Failures in a row after which the switch counts as broken. */
+const BROKEN_AFTER = 3;
 
 /** State of the lease. All times are in ms on the boot clock. */
 export interface LeaseState {
@@ -21,6 +23,10 @@ export interface LeaseState {
   readonly untilMs: number;
   /** Why the dead-man's switch could not be armed last time; null when it could. */
   readonly problem: string | null;
+  /** Whether the switch keeps failing, and the lease has ended over that. */
+  readonly isBroken?: boolean;
+  /** Whether the log has this host as shut down. Others then count on its fenced VMs being off, whatever its lease. */
+  readonly isShutDown?: boolean;
 }
 
 /** A grant of the leader, with its deadline on this host's clock. */
@@ -58,6 +64,7 @@ export class HostLease {
   #arming: number | null = null;
   #armedMs = Number.NEGATIVE_INFINITY;
   #problem: string | null = null;
+  #failures = 0;
 
   /** `bootId` identifies this run. `formerMs` is the deadline that the switch was armed for when the run began. */
   constructor(bootId: string, formerMs = Number.NEGATIVE_INFINITY) {
@@ -81,9 +88,14 @@ export class HostLease {
     this.#formerMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Why the switch could not be armed last time; null when it could. */
+  /** Why the switch could not be armed lately; null when it could. */
   get problem(): string | null {
     return this.#problem;
+  }
+
+  /** Whether the switch keeps failing, and the lease has ended over that. */
+  isBroken(nowMs: number): boolean {
+    return this.#failures >= BROKEN_AFTER && nowMs >= this.#armedMs;
   }
 
   /** The next request, if it is due. It must be sent immediately. */
@@ -182,7 +194,9 @@ export class HostLease {
   /** Handles the answer of the switch. */
   armed(deadlineMs: number, problem: string | null): void {
     if (this.#arming === deadlineMs) this.#arming = null;
-    this.#problem = problem;
+    // The first of several failures names the cause, and the others often only its effects.
+    this.#problem = problem === null ? null : (this.#problem ?? problem);
+    this.#failures = problem === null ? 0 : this.#failures + 1;
     if (problem !== null) {
       // Drop the grant instead of retrying immediately. The next one comes soon.
       if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#formerMs) this.#drop();

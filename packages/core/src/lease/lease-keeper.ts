@@ -9,6 +9,7 @@
 
 import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import { assignedAt } from '../model/frozen.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
@@ -158,6 +159,7 @@ export class LeaseKeeper {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
         if (reachable && fresh.has(assignedAt(vm))) continue;
+        if (awaitsBoot(vm, host)) continue;
         const graceSeconds = graceSecondsOf(state, vm, host);
         if (this.#nowMs < Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + graceSeconds * 1000) continue;
         const command = {

@@ -17,8 +17,10 @@
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { FROZEN } from '../model/frozen.ts';
 import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
 import type { RestartCause } from '../model/restarting.ts';
+import { isFenced } from '../model/vm.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { Ports } from '../ports/ports.ts';
 import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';
@@ -79,8 +81,11 @@ export class Leases {
     this.#restart = new RestartLease(hostId, bootId);
   }
 
-  get view(): LeaseState {
-    return { nowMs: this.#nowMs, untilMs: this.#own.untilMs, problem: this.#own.problem };
+  /** The lease as workers need it. `runsAlone` is that of `LeaseRun`. */
+  view(state: ClusterState, runsAlone: boolean): LeaseState {
+    const isShutDown = state.host(this.#hostId)?.shutdownIndex !== undefined && !runsAlone;
+    const { untilMs, problem } = this.#own;
+    return { nowMs: this.#nowMs, untilMs, problem, isShutDown, isBroken: this.#own.isBroken(this.#nowMs) };
   }
 
   /** Whether this host had fenced VMs at the last run. */
@@ -141,7 +146,7 @@ export class Leases {
       this.#own.hurry();
     }
     if (runsAlone) this.#grantSelf(state);
-    const request = leader === NONE || runsAlone ? undefined : this.#own.renew(this.#nowMs);
+    const request = leader === NONE || runsAlone || this.#givesUp(state) ? undefined : this.#own.renew(this.#nowMs);
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
     else if (request !== undefined) {
       const tellsDisk = leadership.isDiskSlow && inForce(state, 6);
@@ -152,7 +157,8 @@ export class Leases {
     this.#readState(state, voters);
     const [isNeeded, work] = [this.#isNeeded, this.#work];
     this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
-    if (!isNeeded && !this.#own.isFormer) return;
+    // Only an attempt shows that a broken switch works again.
+    if (!isNeeded && !this.#own.isFormer && !this.#own.isBroken(this.#nowMs)) return;
     const isRestarting = state.host(this.#hostId)?.restarting !== undefined;
     const deadlineMs = this.#own.wantsArmed(leadership.applied.index, this.#nowMs, isRestarting);
     if (deadlineMs !== undefined) this.#ports.fence.arm(deadlineMs);
@@ -180,6 +186,17 @@ export class Leases {
   /** The leader's decisions about expired leases. */
   plan(state: ClusterState, leadership: Leadership): LeaseDecision[] {
     return this.#keeper.plan(state, leadership.node.term);
+  }
+
+  /**
+   * Whether to let the lease end, so that others get the VMs. Each renewal would keep them on a host that cannot run them.
+   * A guest that still executes may have outlived a dead switch, so its host must keep the lease.
+   */
+  #givesUp(state: ClusterState): boolean {
+    if (!this.#isNeeded || !this.#own.isBroken(this.#nowMs)) return false;
+    return [...state.vmsOnHost(this.#hostId)].every(
+      ({ spec, status }) => !isFenced(spec) || status.pid === undefined || status.reason === FROZEN,
+    );
   }
 
   /** An ordinary short lease, which ends before a leader that comes back can give a VM away. */

@@ -7,6 +7,7 @@ import { restartLeaseSeconds } from '../model/restart-lease.ts';
 import type { RestartCause } from '../model/restarting.ts';
 import { isFenced } from '../model/vm.ts';
 import type { NodeId } from '../raft/types.ts';
+import type { LeaseState } from './host-lease.ts';
 
 /** Whether the host has announced that its n3xd goes. */
 function isGoing({ restarting, shutdownIndex, reachable }: Host): boolean {
@@ -24,6 +25,15 @@ export function losesQuorum(state: ClusterState, voters: readonly NodeId[], also
     else if (host?.reachable === true) staying += 1;
   }
   return going > 0 && staying * 2 <= voters.length;
+}
+
+/** Whether the host has announced its shutdown, and the quorum would go with it although a host that stays could vote. */
+export function awaitsHeir(state: ClusterState, hostId: NodeId): boolean {
+  const self = state.host(hostId);
+  if (self?.shutdownIndex === undefined || self.membership !== 'voter') return false;
+  const others = [...state.hosts()].filter(({ id }) => id !== hostId);
+  if (others.filter(({ membership }) => membership === 'voter').length > 1) return false;
+  return others.some((host) => host.reachable && host.settings.role !== 'agent' && !isGoing(host));
 }
 
 /** Whether the host has a fenced VM that runs or should run. */
@@ -50,10 +60,22 @@ export function plannedWork(state: ClusterState, hostId: NodeId, voters: readonl
   // Its own announcement is from before its restart, and is about to end.
   if (self !== undefined && isGoing(self)) return undefined;
   if (losesQuorum(state, voters)) return 'quorum';
-  if (restartLeaseSeconds(state.cluster?.settings) === 0) return undefined;
+  return switchesLive(state, hostId) ? 'switch' : undefined;
+}
+
+/** Whether the host has its turn for a live switch, and the cluster grants a longer lease for that. */
+function switchesLive(state: ClusterState, hostId: NodeId): boolean {
+  if (!inForce(state, 6) || restartLeaseSeconds(state.cluster?.settings) === 0) return false;
   for (const rollout of state.table('rollout').all()) {
     const one = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
-    if (one?.way === 'live' && (one.step === 'switching' || one.step === 'keeping')) return 'switch';
+    if (one?.way === 'live' && (one.step === 'switching' || one.step === 'keeping')) return true;
   }
-  return undefined;
+  return false;
+}
+
+/** Whether a live switch has to wait, because the dead-man's switch is not yet armed for the longer lease. */
+export function awaitsLease(state: ClusterState, hostId: NodeId, { nowMs, untilMs, isBroken }: LeaseState): boolean {
+  if (isBroken === true || !switchesLive(state, hostId) || !needsLease(state, hostId)) return false;
+  const holdMs = state.host(hostId)?.restarting?.holdMs;
+  return holdMs === undefined || untilMs - nowMs < holdMs / 2;
 }

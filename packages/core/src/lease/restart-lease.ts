@@ -12,19 +12,26 @@ import { restartLimits } from '../model/restart-lease.ts';
 import type { RestartCause } from '../model/restarting.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { HostLease } from './host-lease.ts';
-import { losesQuorum, othersAreCovered } from './planned-work.ts';
+import { awaitsHeir, losesQuorum, othersAreCovered } from './planned-work.ts';
 
-/** Longest time in ms for which a daemon that stops waits in the state `waiting`. */
+/** Longest time in ms for which a daemon that stops waits for leases, and for its vote to move. */
 export const RESTART_WAIT_MS = 3_000;
+const YIELD_WAIT_MS = 8_000;
 /** Time in ms that the other hosts get to learn of their promises, before the quorum goes. */
 const LEARN_MS = 300;
 
 /**
  * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, for itself or for the
- * hosts that need its vote. `held`: the switch is armed for its end. `unneeded`: no VM here runs under a lease, or the
+ * hosts that need its vote. `yielding`: its vote moves to another host. `held`: the switch is armed for its end. `unneeded`: no VM here runs under a lease, or the
  * cluster grants no restart leases. `failed`: the switch could not be armed.
  */
-export type RestartLeaseState = 'none' | 'waiting' | 'held' | 'unneeded' | 'failed';
+export type RestartLeaseState = 'none' | 'waiting' | 'yielding' | 'held' | 'unneeded' | 'failed';
+
+/** Whether a daemon that stops should wait on in this state, after `waitedMs`. */
+export function staysFor(state: RestartLeaseState, waitedMs: number): boolean {
+  if (state === 'yielding') return waitedMs < YIELD_WAIT_MS;
+  return (state === 'none' || state === 'waiting') && waitedMs < RESTART_WAIT_MS;
+}
 
 /** Input of a run. */
 export interface RestartLook {
@@ -62,6 +69,7 @@ export class RestartLease {
   /** Since when the other hosts have their promises; null while some lack them. */
   #coveredMs: number | null = null;
   #holdsQuorum = false;
+  #isYielding = false;
   #areGuestsOff = false;
   #isReleased = false;
 
@@ -71,6 +79,7 @@ export class RestartLease {
   }
 
   get state(): RestartLeaseState {
+    if (this.#isYielding) return 'yielding';
     return this.#holdsQuorum ? 'waiting' : this.#state;
   }
 
@@ -99,6 +108,8 @@ export class RestartLease {
     if (this.#state === 'waiting' && (look.current || !mayWait)) this.#go(last, look);
     if (this.#areGuestsOff && look.current) this.#release(look);
     this.#holdsQuorum = look.current && (this.#othersNeedTime(look) || (this.#areGuestsOff && !this.#isReleased));
+    // The state is not current while the leader changes, which is part of moving the vote.
+    this.#isYielding = last.cause === 'shutdown' && awaitsHeir(look.state, this.#hostId);
   }
 
   /** Proposes the request, or takes its promise. */

@@ -178,7 +178,7 @@ export class HostLoop {
 
   /** The lease of this host, for display. Undefined while no VM needs it. */
   get lease(): LeaseState | undefined {
-    return this.#leases.isNeeded ? this.#leases.view : undefined;
+    return this.#leases.isNeeded ? this.#leases.view(this.state, this.#alone.isOrdered) : undefined;
   }
 
   /** Whether this host follows the input `runAlone`. Check it after a {@link flush}. */
@@ -275,7 +275,7 @@ export class HostLoop {
       alone,
       nowMs: this.#nowMs,
       wallMs: this.#wallMs,
-      lease: this.#leases.view,
+      lease: this.#leases.view(this.state, this.#alone.isOrdered),
     };
     for (const worker of this.#workers) worker.run(turn);
     this.#leases.run({
@@ -290,7 +290,7 @@ export class HostLoop {
     this.#address.run({
       address: this.state.cluster?.settings.address || undefined,
       isLeader: this.#consensus.isLeader,
-      nowMs: this.#leases.view.nowMs,
+      nowMs: turn.lease.nowMs,
       prove: (done) => this.#askMajority(done),
       hold: (address, untilMs) => this.#ports.networks.hold(address, untilMs),
     });

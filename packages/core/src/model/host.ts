@@ -130,6 +130,8 @@ export const hostSchema = z.strictObject({
   restarting: restartingSchema.optional(),
   /** Index of the entry in which it announced its shutdown. Absent once it is back. */
   shutdownIndex: z.int().min(1).optional(),
+  /** Set once all its guests have ended in that shutdown. No fenced VM starts there while it is set. */
+  guestsOff: z.literal(true).optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
   /** Absent when there are none. */

@@ -39,7 +39,7 @@ function hasNoRoom(state: ClusterState, { host: { id }, vm: { name } }: Run): bo
   const [vm, host] = [state.vm(name), state.host(id)];
   if (vm === undefined || host === undefined) return true;
   const against = vm.assignment === null ? misfits(vm, host, state.indexes) : [];
-  return against.some(({ rule }) => rule !== 'unreachable' && rule !== 'restarting');
+  return against.some(({ rule }) => !['unreachable', 'restarting', 'fence'].includes(rule));
 }
 
 /** Watches why guests end. */

@@ -2,12 +2,16 @@
  * S6: a rollout never takes more hosts than its limit, never takes a voter that the cluster cannot spare, and ends with
  * every touched host updated or returned. Checked on the machines themselves, not on what they report.
  */
+
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Rollout, shareOf } from '@n3x/core/model/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { isFenced } from '@n3x/core/model/vm';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
+import { PLANNED_WORK } from './single-faults.ts';
 
 /** Names of the rules. */
 export const ROLLOUT_LIMIT = 'S6 rollout-limit';
@@ -67,6 +71,7 @@ export class RolloutRules implements WorldObserver {
       return;
     }
     this.#changing.set(token, host);
+    needLongerLease(this.#view.host(host.id), token);
     this.#shared();
     const state = this.#view.state();
     for (const rollout of state?.table('rollout').all() ?? []) {
@@ -127,7 +132,7 @@ export class RolloutRules implements WorldObserver {
       this.#builtAs(object);
       if (object.step === 'switching' && object.token === index) this.#taken(object);
       else if (object.token !== undefined && ['updated', 'returned', 'tried'].includes(object.step))
-        this.#ended(object);
+        this.#ended(object, object.token);
     }
   }
 
@@ -147,7 +152,7 @@ export class RolloutRules implements WorldObserver {
   #cordoned({ rollout, hostId, host, drained, step }: RolloutHost): void {
     const key = `${rollout}.${hostId}`;
     if (drained === true) this.#drained.add(key);
-    else if (this.#drained.delete(key) && !isTaken({ step }) && this.#view.state()?.host(hostId)?.drain !== undefined) {
+    else if (!isTaken({ step }) && this.#drained.delete(key) && this.#view.state()?.host(hostId)?.drain !== undefined) {
       throw new Violation(ROLLOUT_TRUTH, `${host} is still drained after its part in ${rollout}`);
     }
   }
@@ -197,7 +202,7 @@ export class RolloutRules implements WorldObserver {
   }
 
   /** The machine starts the system that its report names, also after a power cut. */
-  #ended({ hostId, host, step, back, from, to, token = 0 }: RolloutHost): void {
+  #ended({ hostId, host, step, back, from, to }: RolloutHost, token: number): void {
     const systems = this.#view.host(hostId)?.system.systems;
     if (systems === undefined || this.#over.has(token)) return;
     this.#over.add(token);
@@ -211,6 +216,17 @@ export class RolloutRules implements WorldObserver {
       `${host} is reported as ${step}, but runs ${systems.running} and starts ${systems.next} next, not ${expected}`,
     );
   }
+}
+
+/** A live switch may interrupt the network, so it begins only under a longer lease if a guest depends on one. */
+function needLongerLease(host: SimulatedHost | undefined, token: number): void {
+  const state = host?.loop?.state;
+  if (host === undefined || state === undefined || !inForce(state, 6) || !host.fence.holds) return;
+  if (state.cluster?.settings.restartLeaseSeconds === 0 || state.host(host.id)?.restarting !== undefined) return;
+  if (![...state.table('rollouthost').all()].some((one) => one.token === token && one.way === 'live')) return;
+  const exposed = [...state.vmsOnHost(host.id)].find(({ spec, status }) => isFenced(spec) && status.pid !== undefined);
+  if (exposed === undefined) return;
+  throw new Violation(PLANNED_WORK, `${host.name} begins a live switch, and ${exposed.name} has only a normal lease`);
 }
 
 /** Why the rollouts have not settled; undefined when they have. */
@@ -230,7 +246,9 @@ export function whyRolloutsNotDone(
     }
     if (now !== 'paused' && now !== 'planned') return `rollout ${name} is ${now}`;
     // A pause holds for a host that is draining.
-    const busy = taken.find(({ step }) => step === 'switching' || step === 'keeping');
+    const busy = taken.find(
+      ({ step }) => step === 'switching' || step === 'keeping' || (step === 'draining' && now !== 'paused'),
+    );
     if (busy !== undefined) return `${busy.host} is ${busy.step} for rollout ${name}`;
   }
   for (const id of living) {

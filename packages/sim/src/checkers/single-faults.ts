@@ -4,6 +4,7 @@
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { restartOf } from '@n3x/core/model/care';
 import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
@@ -13,6 +14,7 @@ import type { RunOptions } from '../run-types.ts';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
+import { VOTE_FIRST } from './upkeep.ts';
 
 /** Names of the rules. */
 export const UNDISTURBED = 'L2 undisturbed';
@@ -75,7 +77,8 @@ export class SingleFaults implements WorldObserver {
     if (!isAlone || !('host' in fault || isSwitch)) return;
     const name = 'host' in fault ? (fault.host === 'leader' ? leader.name : fault.host) : 'all';
     const hit = hosts.filter((host) => name === 'all' || host.name === name);
-    const isBorne = voters.filter((id) => !hit.some((host) => host.id === id)).length * 2 > voters.length;
+    const staying = voters.filter((id) => fault.type === 'broken-switch' || !hit.some((host) => host.id === id));
+    const isBorne = staying.length * 2 > voters.length;
     const isPlanned = fault.type === 'shutdown' || (fault.type === 'stop' && lastsMs(fault) <= RESTART_MS);
     this.#episode = { fault, hit, isBorne, isPlanned, endMs };
     this.#judged++;
@@ -105,6 +108,13 @@ export class SingleFaults implements WorldObserver {
   applied({ command }: Proposal): void {
     const episode = this.#episode;
     if (episode === undefined || command.type !== 'vmFailover') return;
+    const vm = this.#state()?.vm(command.name);
+    if (episode.isPlanned && vm !== undefined && hasLocalData(vm)) {
+      throw new Violation(
+        PLANNED_WORK,
+        `VM ${vm.name} loses the host with its data in an orderly ${episode.fault.type}`,
+      );
+    }
     const isHit = episode.fault.type !== 'partition' && episode.hit.some(({ id }) => id === command.hostId);
     if (!isHit && (episode.isBorne || episode.isPlanned || episode.fault.type === 'partition')) {
       throw new Violation(UNDISTURBED, `VM ${command.name} is taken from host ${command.hostId}, which has no fault`);
@@ -116,6 +126,7 @@ export class SingleFaults implements WorldObserver {
     const [episode, state, before] = [this.#episode, this.#state(), this.#down];
     this.#down = new Map();
     if (episode === undefined || state === undefined || this.#world().timeline.nowMs >= episode.endMs) return;
+    if (episode.fault.type === 'shutdown' && episode.hit.length === 1) needVoter(state, episode.hit);
     for (const host of episode.hit) {
       for (const vm of state.vmsOnHost(host.id)) {
         const rule = isDown(vm, host) ? ruleFor(vm, host, episode) : undefined;
@@ -128,6 +139,18 @@ export class SingleFaults implements WorldObserver {
   }
 }
 
+/** A host that has shut down has left the others a quorum, if one of them may vote. */
+function needVoter(state: ClusterState, [host]: readonly SimulatedHost[]): void {
+  if (host === undefined || host.isUp || !inForce(state, 6) || state.host(host.id)?.membership !== 'voter') return;
+  const others = [...state.hosts()].filter(({ id, settings }) => id !== host.id && settings.role !== 'agent');
+  if (others.length === 0 || others.filter(({ membership }) => membership === 'voter').length > 1) return;
+  throw new Violation(VOTE_FIRST, `${host.name} has shut down, and taken the quorum with it`);
+}
+
+function hasLocalData(vm: Vm): boolean {
+  return vmVolumes(vm).some(({ mirror }) => mirror === undefined);
+}
+
 function isDown(vm: Vm, { driver }: SimulatedHost): boolean {
   const found = driver.vms.get(vm.name);
   return vm.power === 'running' && !vm.deleting && !isHalted(vm) && (found?.process === undefined || found.frozen);
@@ -138,9 +161,11 @@ function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Epi
   const found = host.driver.vms.get(vm.name);
   if (isFenced(vm.spec)) {
     // A guest that has ended by itself waits for its restart, and a host that shuts down for its last guest.
-    const mayWait = found?.lastExit !== undefined || (isPlanned && host.isUp);
-    const isLost = fault.type !== 'stuck-disk' || found?.frozen === true || found === undefined;
-    return isBorne && isLost && !mayWait && (vm.spec.hostLossGraceSeconds ?? 0) === 0 ? RUNS_ELSEWHERE : undefined;
+    const mayWait = found?.lastExit !== undefined || (isPlanned && (host.isUp || hasLocalData(vm)));
+    const isLost =
+      (fault.type !== 'stuck-disk' && fault.type !== 'broken-switch') || found?.frozen === true || found === undefined;
+    const hasGrace = (vm.spec.hostLossGraceSeconds ?? 0) > 0 && fault.type !== 'shutdown';
+    return isBorne && isLost && !mayWait && !hasGrace ? RUNS_ELSEWHERE : undefined;
   }
   const isCutOff = fault.type === 'isolate' || fault.type === 'partition';
   const known = host.loop?.state.vm(vm.name);

@@ -33,9 +33,11 @@ function placesOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
   return Array.from({ length: set.replicas }, (_, ordinal) => state.vm(`${set.name}-${ordinal}`));
 }
 
-/** Whether another member of the VM's set is not ready. */
+/** Whether the VM serves, and its set has as many other members down as it allows. */
 export function lacksOthers(state: ClusterState, vm: Vm): boolean {
-  return placesOf(state, vm).some((other) => other?.name !== vm.name && !isUp(state, other));
+  const down = placesOf(state, vm).filter((other) => !isUp(state, other)).length;
+  const most = state.table('vmset').get(vm.memberOf?.set ?? '')?.maxUnavailable ?? 1;
+  return isUp(state, vm) && down >= most;
 }
 
 /** What one rollout has done to VMs. */

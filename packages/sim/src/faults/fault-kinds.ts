@@ -49,6 +49,8 @@ export const LASTING_FAULTS = [
   'failing-driver',
   'hanging-driver',
   'full-driver',
+  /** The dead-man's switch takes no new deadline. */
+  'broken-switch',
 ] as const;
 
 /** Faults of one host that happen at one moment. */

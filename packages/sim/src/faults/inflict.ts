@@ -202,6 +202,9 @@ export class Nemesis {
       case 'full-driver':
         this.#lasts(this.#others, host.driver.trouble(fault.type), fault.forMs);
         return;
+      case 'broken-switch':
+        this.#lasts(this.#others, host.fence.break(), fault.forMs);
+        return;
       case 'rot':
         if (this.#help.mayLose(host)) host.disk.rot();
         return;

@@ -66,6 +66,7 @@ const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
     downMs: lasting(draw),
   }),
   smallPackets: (draw) => ({ type: 'small-packets', host: someone(draw), forMs: lasting(draw) }),
+  brokenSwitch: (draw) => ({ type: 'broken-switch', host: someone(draw), forMs: lasting(draw) }),
   power: (draw) => ({ type: 'power', host: someone(draw), downMs: lasting(draw) }),
   stall: (draw) => ({ type: 'stall', host: someone(draw), forMs: lasting(draw) }),
   slowDisk: (draw) => ({ type: 'slow-disk', host: someone(draw), forMs: lasting(draw) }),

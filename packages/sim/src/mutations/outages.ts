@@ -45,6 +45,15 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: "if (behind !== undefined) return behind === 'unknown' ? undefined : behind;", replace: '' }],
   },
   {
+    ...{ name: 'broken-switch-keeps-vms', summary: 'a host that cannot arm its switch renews its lease', ...SINGLE },
+    rewrites: [{ find: ' || this.#givesUp(state) ?', replace: ' ?' }],
+  },
+  {
+    ...{ name: 'only-voter-shuts-down', summary: 'the only voter keeps its vote when it shuts down', ...SINGLE },
+    hosts: 2,
+    rewrites: [{ find: 'if (state.host(hostId)?.shutdownIndex !== undefined) return true;', replace: '' }],
+  },
+  {
     ...{ name: 'shutdown-unannounced', summary: 'a host that shuts down relies on its normal lease', ...SINGLE },
     rewrites: [{ find: "const isShutdown = cause === 'shutdown' &&", replace: 'const isShutdown = false &&' }],
   },
@@ -63,6 +72,11 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'from?.reachable === true || isPlanned;', replace: 'from?.reachable === true;' }],
   },
   {
+    ...{ name: 'data-host-lost-at-shutdown', summary: 'a VM loses its place while its host reboots', ...SINGLE },
+    workload: 'replicated',
+    rewrites: [{ find: 'if (awaitsBoot(vm, host)) continue;', replace: '' }],
+  },
+  {
     ...{ name: 'never-alone', summary: 'a host without a quorum restarts no VM', ...SINGLE, budget: 300 },
     rewrites: [{ find: 'const alone = !current && this.#alone.mayAct;', replace: 'const alone = false;' }],
   },
@@ -74,7 +88,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
         find: 'if (this.#areGuestsOff && look.current) this.#release(look);',
         replace: 'if (look.current) this.#release(look);',
       },
-      { find: 'leader === NONE || runsAlone ?', replace: "leader === NONE || this.#restart.state === 'held' ?" },
+      { find: 'runsAlone || this.#givesUp(state) ?', replace: "this.#restart.state === 'held' ?" },
     ],
   },
   {

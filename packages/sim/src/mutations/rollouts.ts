@@ -23,9 +23,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'rollout-forgets-other-rollouts', summary: 'voters away for a rollout count as well', ...COMMON },
-    rewrites: [
-      { find: '!reachable || lost.includes(id) || taken.has(id)', replace: '!reachable || lost.includes(id)' },
-    ],
+    rewrites: [{ find: 'lost.includes(id) || taken.has(id)', replace: 'lost.includes(id)' }],
   },
   {
     ...{ name: 'system-kept-unasked', summary: 'a host keeps a new system without asking the cluster', ...COMMON },

@@ -65,6 +65,11 @@ export const UPKEEP_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: "status.phase !== 'failed' || hosts.has(host.id)", replace: "status.phase !== 'lost'" }],
   },
   {
+    ...{ name: 'switch-before-lease', summary: 'a live switch does not wait for its longer lease', ...COMMON },
+    ...{ workload: 'rollouts', profile: 'default' },
+    rewrites: [{ find: "step.action.type !== 'activate' || !awaitsLease(", replace: 'true || !awaitsLease(' }],
+  },
+  {
     ...{ name: 'only-voter-taken', summary: 'a rollout reboots the only voter of two hosts', ...COMMON, hosts: 2 },
     rewrites: [{ find: 'if (others.length === 0 || others.some(', replace: 'if (others.length <= 1 || others.some(' }],
   },

@@ -83,6 +83,7 @@ export const profileFileSchema = z.strictObject({
       fullDriver: perMinute,
       shutdown: perMinute,
       smallPackets: perMinute,
+      brokenSwitch: perMinute,
     })
     .partial()
     .optional(),

@@ -16,6 +16,7 @@ export interface FaultRates {
   readonly shutdown?: number;
   /** Large messages to one host are lost. */
   readonly smallPackets?: number;
+  readonly brokenSwitch?: number;
   readonly stall?: number;
   readonly partition?: number;
   readonly cut?: number;
@@ -269,6 +270,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
       stop: 3,
       stuckDisk: 2,
       smallPackets: 2,
+      brokenSwitch: 1,
       isolate: 2,
       stall: 1,
       crash: 1,

@@ -2,7 +2,7 @@
  * Stops a daemon in an orderly way, as for an upgrade or a shutdown of its host. The daemon first requests a longer lease, waiting for a limited
  * time, and hands over leadership. Then this checks that the machine keeps the promised lease.
  */
-import { RESTART_WAIT_MS } from '@n3x/core/lease/restart-lease';
+import { staysFor } from '@n3x/core/lease/restart-lease';
 import type { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -100,11 +100,10 @@ export class OrderlyStop {
   /** Waits for the leases, and hands over leadership. Calls `lost` in place of `left` if the daemon has ended meanwhile. */
   #leave(loop: HostLoop, left: () => void, lost: () => void = () => undefined): void {
     const host = this.#host;
-    const endMs = host.clock.nowMs + RESTART_WAIT_MS;
+    const beganMs = host.clock.nowMs;
     const look = (): void => {
-      const waits = loop.restartLease === 'none' || loop.restartLease === 'waiting';
       if (host.loop !== loop) lost();
-      else if (waits && host.clock.nowMs < endMs) this.#after(LOOK_MS, look);
+      else if (staysFor(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(LOOK_MS, look);
       else {
         host.input({ type: 'handOver' });
         this.#after(LOOK_MS, () => (host.loop === loop ? left() : lost()));

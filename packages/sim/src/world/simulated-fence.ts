@@ -24,7 +24,8 @@ export class SimulatedFence {
   readonly #random: Random;
   readonly #goesOff: (lateMs: number) => unknown;
   /** How many of a thousand attempts to arm it fail. */
-  #failPermille: number;
+  readonly #failPermille: number;
+  #faults = 0;
   #deadlineMs = Number.NEGATIVE_INFINITY;
   #incarnation = 0;
   /** Increases with each deadline, which cancels earlier checks. */
@@ -45,9 +46,10 @@ export class SimulatedFence {
     this.#goesOff = goesOff;
   }
 
-  /** Changes how often arming fails. */
-  set failPermille(value: number) {
-    this.#failPermille = value;
+  /** Lets every attempt to arm it fail, until the returned function is called. */
+  break(): () => void {
+    this.#faults++;
+    return () => this.#faults--;
   }
 
   /** Whether VMs under the switch may start now. */
@@ -66,7 +68,7 @@ export class SimulatedFence {
     return {
       arm: (deadlineMs) => {
         const [from, to] = ARM_MS;
-        const fails = this.#random.below(1_000) < this.#failPermille;
+        const fails = this.#random.below(1_000) < this.#failPermille || this.#faults > 0;
         this.#time.after(from + this.#random.below(to - from), () => {
           if (incarnation !== this.#incarnation) return;
           if (!fails) this.#arm(deadlineMs);

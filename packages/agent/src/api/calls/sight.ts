@@ -37,7 +37,7 @@ function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
   const seen = connected === host.reachable ? host : { ...host, reachable: connected, reachableSinceMs: sinceMs };
   if (!connected || seen.shutdownIndex === undefined) return seen;
   // After a shutdown of the cluster, the first hosts cannot record that they are back.
-  const { shutdownIndex: _index, restarting: _restarting, ...back } = seen;
+  const { shutdownIndex: _index, guestsOff: _off, restarting: _restarting, ...back } = seen;
   return back;
 }
 

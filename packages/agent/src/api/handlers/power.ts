@@ -1,4 +1,4 @@
-/** Reboots and shutdowns of hosts, and a host that runs alone. None of them changes the state of the cluster. */
+/** Reboots and shutdowns of hosts, and a host that runs alone. */
 import { requireLoneHost } from '@n3x/core/api/alone-refusal';
 import { hostPowerSchema, powerAnswerSchema } from '@n3x/core/api/power-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -6,11 +6,16 @@ import { N3xError } from '@n3x/core/base/errors';
 import { hostOf, whyNeeded } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
+import { LOCK_SLOTS_MAX } from '@n3x/core/model/lock';
 import { isTaken } from '@n3x/core/model/rollout-host';
 import type { PowerAction } from '../../drivers/host/host-shutdown.ts';
 import type { Call } from '../calls/call.ts';
 import { knownHost } from '../calls/unknown-object.ts';
 import { answerOf } from './on-host.ts';
+
+const REBOOT_LOCK = 'n3x-reboot';
+/** Time in ms from an order until its host has announced the shutdown. No host is back sooner. */
+const ANNOUNCED_MS = 5_000;
 
 /** Why the host should not reboot now, in one line. */
 function obstacleOf(state: ClusterState, host: Host): string | undefined {
@@ -19,11 +24,27 @@ function obstacleOf(state: ClusterState, host: Host): string | undefined {
     if (part !== undefined && isTaken(part)) return `${host.name} has its turn in rollout ${rollout.name}`;
   }
   // The leader still hears these hosts.
-  const going = [...state.hosts()].filter(
-    ({ shutdownIndex, restarting }) => shutdownIndex !== undefined || (restarting && restarting.cause === undefined),
-  );
+  const going = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
   const ids = going.map(({ id }) => id);
   return whyNeeded(state, host, ids);
+}
+
+/**
+ * Counts a voter as away until it has announced its shutdown itself, so that two orders at once cannot both pass. Returns why
+ * the log refuses that.
+ */
+async function claimTurn(call: Call<'rebootHost'>, { id, name, membership }: Host): Promise<string | undefined> {
+  const { backend } = call;
+  if (membership !== 'voter' || (id === backend.local().hostId && backend.power.problem !== undefined))
+    return undefined;
+  const claim = { name: REBOOT_LOCK, holder: name, hostId: id, reason: 'host reboot', ttlMs: ANNOUNCED_MS };
+  try {
+    await call.command({ type: 'lockAcquire', ...claim, slots: LOCK_SLOTS_MAX, wait: false });
+    return undefined;
+  } catch (error) {
+    if (error instanceof N3xError && error.code === 'N3X_REFUSED') return error.message;
+    throw error;
+  }
 }
 
 /** `GET /v1/hosts/:name/power` */
@@ -53,7 +74,8 @@ async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'reboot
   const { name } = call.params;
   if (!call.body.force && call.caller.arrival.isForwarded !== true) {
     const state = await call.stateFor('linearizable');
-    const obstacle = obstacleOf(state, knownHost(state, name));
+    const host = knownHost(state, name);
+    const obstacle = obstacleOf(state, host) ?? (await claimTurn(call, host));
     if (obstacle !== undefined) {
       throw new N3xError('N3X_REFUSED', `${obstacle}; try again later, or add --force`, { details: { name } });
     }

@@ -25,7 +25,7 @@ function proposals(outcome: SystemOutcome): unknown[] {
   const worker = new SystemWorker({ id: 1, ports, offer: (key, command) => void offered.set(key, command) });
   worker.handle({ type: 'systemObserved', system: { running: OLD, next: OLD } }, 0);
   for (let nowMs = 0; nowMs < 1_000_000; nowMs += 100_000) {
-    worker.run({ state, nowMs, current: true });
+    worker.run({ state, nowMs, wallMs: 0, current: true, lease: { nowMs, untilMs: 0, problem: null } });
     for (const token of begun.splice(0)) worker.handle({ type: 'systemDone', token, outcome }, nowMs);
   }
   return [...offered.values()];

@@ -1,6 +1,7 @@
 /** The worker that changes the NixOS system of a host for rollouts. While it cannot act, the timer on the host decides. */
 
 import type { BackoffLimits } from '../../base/backoff.ts';
+import { awaitsLease } from '../../lease/planned-work.ts';
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -8,7 +9,7 @@ import type { Rollout } from '../../model/rollout.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ObservedSystem, SystemAction, SystemOutcome } from '../../ports/system.ts';
 import { Attempts } from '../attempts.ts';
-import { type Turn, Worker } from '../worker.ts';
+import { type WholeTurn, Worker } from '../worker.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
 const RETRY: BackoffLimits = [2_000, 60_000];
@@ -18,7 +19,7 @@ const LANE = 'system';
 const ARM_ATTEMPTS = 5;
 
 /** One action at a time. */
-export class SystemWorker extends Worker<'system', SystemAction> {
+export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
   #system: ObservedSystem | undefined;
   /** The last failure. It delays the same action, and ends a change that cannot begin. */
   readonly #failed = new Attempts<{ readonly outcome: SystemOutcome & { ok: false } }>(RETRY);
@@ -45,13 +46,14 @@ export class SystemWorker extends Worker<'system', SystemAction> {
     return this.#system !== undefined;
   }
 
-  protected reconcile({ state, nowMs }: Turn): void {
+  protected reconcile({ state, nowMs, lease }: WholeTurn): void {
     if (this.#system === undefined) return;
     this.#endUnwanted(state);
     const step = nextSystemStep(state, this.host.id, this.#system);
     if (step === undefined || !this.#isFree(step)) return;
     if (step.type === 'report') this.#report(step.rollout, step.report);
-    else this.#perform(state, step, nowMs);
+    else if (step.action.type !== 'activate' || !awaitsLease(state, this.host.id, lease))
+      this.#perform(state, step, nowMs);
   }
 
   /** Ends a build for a rollout that is over for this host. The next rollout would wait for it. */

@@ -20,6 +20,17 @@ function reasons(host: Host): string[] {
   return [...host.cluster.state.events()].filter(({ about }) => about.name === 'web').map(({ reason }) => reason);
 }
 
+t.test('a lease starts nothing that is fenced while the log has the host as shut down', async (t) => {
+  const host = new Host();
+  host.run('web');
+  host.lease = { ...HELD, isShutDown: true };
+  host.settle();
+  t.same([host.vm().status.reason, host.vm().status.pid], ['HostShutDown', undefined]);
+  host.lease = HELD;
+  host.settle();
+  t.type(host.vm().status.pid, 'number');
+});
+
 t.test('without a lease nothing is started that is fenced; with one it is, whatever the restart policy', async (t) => {
   const host = new Host();
   host.run('web', { restart: { policy: 'never' } });

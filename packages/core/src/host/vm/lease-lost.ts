@@ -18,13 +18,16 @@ const LOST: Seen = {
   message: "its host lost its lease, and the dead-man's switch ended the VM: it starts again once its host has a lease",
 };
 
+const SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'it has shut down with its host' };
+
 /** Why a VM that is built must not start yet; undefined if its host's lease allows it. */
 export function unleased(
   { spec, status }: Vm,
   { leaseLost }: ObservedVm,
-  { nowMs, untilMs, problem }: LeaseState,
+  { nowMs, untilMs, problem, isShutDown }: LeaseState,
 ): Seen | undefined {
-  const waits = isFenced(spec) && nowMs >= untilMs;
+  if (isFenced(spec) && isShutDown === true && problem === null) return SHUT_DOWN;
+  const waits = isFenced(spec) && (nowMs >= untilMs || isShutDown === true);
   if (waits && problem !== null) {
     return {
       phase: 'failed',
@@ -55,7 +58,7 @@ export function mayThaw(vm: Vm, { frozen, managed }: ObservedVm, { nowMs, untilM
 }
 
 /** Rules that a host which has just returned meets soon. */
-const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting']);
+const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting', 'fence']);
 
 /** Whether a frozen process is kept although its VM has no host: no other host has taken it, and it may come back here. */
 export function awaitsReturn(state: ClusterState, hostId: number, { name, frozen, managed }: ObservedVm): boolean {

@@ -1,5 +1,6 @@
 /** The worker for a host's VMs. It also reports the host's own facts. */
 
+import type { LeaseState } from '../../lease/host-lease.ts';
 import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -102,7 +103,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   protected reconcile({ state, current, nowMs, wallMs, lease }: WholeTurn): void {
-    if (current) this.#reportHost(state);
+    if (current) this.#reportHost(state, lease);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
     if (this.#observed === null) return;
@@ -162,14 +163,16 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.wake();
   }
 
-  #reportHost(state: ClusterState): void {
+  #reportHost(state: ClusterState, { isBroken, problem }: LeaseState): void {
     const host = state.host(this.host.id);
     if (host === undefined || this.#info === null || state.cluster === undefined) return;
     const others = this.#others(state) ?? host.facts?.others;
-    // A restart of n3xd must not make the host lose its trunk for a moment.
+    // A restart of n3xd must not make the host lose its trunk or its switch for a moment.
     const trunk = host.facts?.trunk;
+    const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
     const facts = {
       ...this.#info.facts,
+      ...(fence === undefined ? {} : { fence }),
       ...(others === undefined || others === 'none' ? {} : { others }),
       ...(this.#networks.facts ?? (trunk === undefined ? {} : { trunk })),
     };

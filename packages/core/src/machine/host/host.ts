@@ -218,6 +218,7 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   tx.put({ ...rest, reachable, reachableSinceMs, ...(trouble === undefined ? {} : { trouble }) });
   if (reachable) tx.event(aboutHost(host), 'HostBack', before === undefined ? 'heard from again' : 'keeps up again');
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
+  else if (host.guestsOff === true) tx.event(aboutHost(host), 'HostOff', 'has shut down');
   else tx.event(aboutHost(host), 'HostLost', 'not heard from by the leader', 'warning');
   return done();
 }

@@ -13,7 +13,10 @@ import type { HostCommand } from './commands.ts';
 /** The reason and the text of the event about a promise, which the time of the lease follows. */
 const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, string]>> = {
   restart: ['Restarting', 'n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within'],
-  shutdown: ['ShuttingDown', 'the host shuts down: its VMs go elsewhere once their guests are off, or after'],
+  shutdown: [
+    'ShuttingDown',
+    'the host shuts down: VMs that need not wait for it go elsewhere once their guests are off, or after',
+  ],
   switch: ['LeaseExtended', 'it activates another system: its VMs run on, even if it is cut off for up to'],
   quorum: ['LeaseExtended', 'hosts go down that the quorum needs: its VMs run on without a quorum for up to'],
 };
@@ -71,14 +74,14 @@ export function applyHostRestartOver(
   if (host === undefined || (host.restarting?.index ?? host.shutdownIndex) !== index) return unchanged();
   const { restarting, ...rest } = host;
   if (cause === 'back') {
-    const { shutdownIndex, ...up } = rest;
+    const { shutdownIndex, guestsOff: _, ...up } = rest;
     tx.put(up);
     const wasAway = shutdownIndex !== undefined || restarting?.cause === undefined;
     if (wasAway) tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
     return done();
   }
   if (restarting === undefined) return unchanged();
-  tx.put(rest);
+  tx.put(cause === 'off' ? { ...rest, guestsOff: true } : rest);
   if (cause === 'off') tx.event(aboutHost(host), 'GuestsOff', 'all its guests have ended');
   else {
     const message = `n3xd was to be back within ${secondsText(restarting.waitMs)}, and its longer lease has run out`;

@@ -48,8 +48,9 @@ export function isRebooting(state: ClusterState, hostId: number): boolean {
   return false;
 }
 
-/** Whether a rollout wants another host to vote in place of this one. */
+/** Whether another host should vote in place of this one, for its shutdown or its turn in a rollout. */
 export function yieldsVote(state: ClusterState, hostId: number): boolean {
+  if (state.host(hostId)?.shutdownIndex !== undefined) return true;
   for (const rollout of state.table('rollout').all()) {
     if (rollout.finishedAtMs === undefined && hostOf(state, rollout, hostId)?.yields === true) return true;
   }
@@ -110,7 +111,10 @@ export function whyNeeded(state: ClusterState, host: Host, lost: readonly number
   if (voters.length === 1) return undefined;
   const taken = takenHosts(state);
   const others = voters.filter(({ id }) => id !== host.id);
-  const away = others.filter(({ id, reachable }) => !reachable || lost.includes(id) || taken.has(id));
+  const away = others.filter(
+    ({ id, reachable, shutdownIndex }) =>
+      !reachable || shutdownIndex !== undefined || lost.includes(id) || taken.has(id),
+  );
   const majority = Math.floor(voters.length / 2) + 1;
   const left = others.length - away.length;
   if (left >= majority && (away.length === 0 || left > majority)) return undefined;

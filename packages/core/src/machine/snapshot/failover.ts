@@ -18,6 +18,7 @@ import { isReadyOn } from '../standby/readiness.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { awaitsBoot } from '../vm/failover.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { roomProblem } from '../volume/room.ts';
@@ -54,6 +55,7 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
   if (host?.reachable === true) {
     return `its host ${host.name} is up. To move it without loss: \`n3xctl vm migrate ${name}\`. If its disk is lost, stop the VM first`;
   }
+  if (isFenced(vm.spec) && host !== undefined && awaitsBoot(vm, host)) return undefined;
   if (isFenced(vm.spec)) return `it may still run on ${host?.name}: wait until the lease of that host has ended`;
   return `it runs without a lease, so it may still run on ${host?.name}. Make sure that this host is off, and run \`n3xctl host remove ${host?.name}\` first`;
 }

@@ -37,7 +37,7 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
     ...vm.status,
     phase: 'lost',
     reason: 'HostLost',
-    message: `${who} ${how}; last seen ${vm.status.phase}`,
+    message: host?.guestsOff === true ? `${who} ${how}` : `${who} ${how}; last seen ${vm.status.phase}`,
     sinceMs: host === undefined ? vm.status.sinceMs : Math.max(host.reachableSinceMs, vm.status.sinceMs),
   };
 }

@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { takenFrom } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
-import { isFenced, type Vm } from '../../model/vm.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -15,7 +15,7 @@ import { graceSecondsOf } from './grace.ts';
 import { removeVm } from './vm.ts';
 
 /** Takes a VM off a host where it no longer runs. */
-function takeOff(tx: Transaction, vm: Vm, from: string): void {
+function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): void {
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
     removeVm(tx, vm);
@@ -25,13 +25,20 @@ function takeOff(tx: Transaction, vm: Vm, from: string): void {
   const rest = withoutMove(vm);
   const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...status } = vm.status;
   const waits = vm.power === 'running';
-  const message = `its lease on ${from} has run out${waits ? ': it waits for another host' : ''}`;
+  const why = isPlanned ? `${from} was shut down` : `its lease on ${from} has run out`;
+  const message = `${why}${waits ? ': it waits for another host' : ''}`;
   const former = inForce(tx.state, 6) ? takenFrom(vm) : undefined;
   tx.putVmStatus(
     { ...unsettleVolumes(rest), assignment: null, ...(former === undefined ? {} : { takenFrom: former }) },
     { ...status, phase: waits ? 'pending' : 'stopped', reason: 'HostLost', message },
   );
-  tx.event(about, 'FailedOver', message, 'warning');
+  tx.event(about, 'FailedOver', message, isPlanned ? 'info' : 'warning');
+}
+
+/** Whether a VM keeps its place on a host that was shut down in order, because its newest data is there. */
+export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain }: Host): boolean {
+  if (guestsOff !== true || reachable || drain?.mode === 'evacuate') return false;
+  return !vm.deleting && vm.moving === undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
 }
 
 /** `vmFailover` in an entry of `term`. */
@@ -57,7 +64,7 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(tx.state, vm, host ?? {})) {
     return no(ERROR_CODES.conflict, `VM ${name} has a longer grace now, and may run on meanwhile`, { name });
   }
-  takeOff(tx, vm, hostName(host, hostId));
+  takeOff(tx, vm, hostName(host, hostId), host?.guestsOff === true);
   return done();
 }
 

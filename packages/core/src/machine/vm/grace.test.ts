@@ -32,6 +32,16 @@ t.test('the host counts the grace short, so that it is over first with any clock
   t.ok(graceMsOnHost(cluster.state, now()) > 270_000);
 });
 
+t.test('no grace counts from the end of the guests in a shutdown until the host is back', async (t) => {
+  const { cluster, waits, failOver } = lab();
+  const { index } = cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b', cause: 'shutdown' });
+  t.equal(waits(), 300);
+  cluster.apply({ type: 'hostRestartOver', hostId: 1, index, cause: 'off' });
+  t.equal(waits(), 0);
+  cluster.apply({ type: 'hostRestartOver', hostId: 1, index, cause: 'back' });
+  t.match(failOver(0), { ok: false }, 'a decision from before the return is refused');
+});
+
 t.test('a shorter grace counts from the next process on', async (t) => {
   const { waits, update, report } = lab();
   report(100);

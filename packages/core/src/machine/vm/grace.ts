@@ -9,10 +9,14 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Seconds that the leader waits after the lease of `host` before it takes the VM off. */
-export function graceSecondsOf(state: ClusterState, vm: Vm, { drain }: Pick<Host, 'drain'>): number {
+export function graceSecondsOf(
+  state: ClusterState,
+  vm: Vm,
+  { drain, guestsOff }: Pick<Host, 'drain' | 'guestsOff'>,
+): number {
   // Before format 6 no VM ran during its grace, so an evacuation could skip it.
   const isWaived = inForce(state, 6) ? drain?.isOff === true : drain?.mode === 'evacuate';
-  return isWaived ? 0 : Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
+  return isWaived || guestsOff === true ? 0 : Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
 }
 
 /** Time in ms, on its host's clock, that the VM keeps running after the dead-man's switch has fired. */
