@@ -20,7 +20,8 @@ const ROUNDS = 7;
 /** Time in ms between two memory checks of n3xctl. */
 const LOOK_MS = 5;
 
-const N3XCTL = new URL('../../packages/cli/bin/n3xctl.mjs', import.meta.url).pathname;
+/** Path of n3xctl. */
+export const N3XCTL = new URL('../../packages/cli/bin/n3xctl.mjs', import.meta.url).pathname;
 
 /** Creates the stopped VMs `vm-0` and so on. */
 export async function createVms(socket: string, count: number): Promise<void> {

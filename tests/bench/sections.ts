@@ -46,7 +46,8 @@ export const SECTIONS = {
   },
   turns: {
     title: 'Longest turns',
-    about: 'For how long the first request to a route that reads keeps n3xd from other work, with 5,000 stopped VMs.',
+    about:
+      'For how long the first request to a route, or a command that changes something, keeps n3xd from other work, with 5,000 stopped VMs.',
   },
   memory: {
     title: 'Memory',
