@@ -1,12 +1,12 @@
 /** Outages of one host and of all three, with guests that count. `N3X_OUTAGE_SECONDS` lists how long the cables are out. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { HostView } from '@n3x/core/api/schemas';
+import type { HostView, VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { until } from '../e2e/until.ts';
 import { monotonicMs } from '../lab/watch-report.ts';
 import { countAnew, stageOf } from './fault.ts';
 import { Lab } from './lab.ts';
-import { createVm, digestOf } from './vm.ts';
+import { createVm, digestOf, writtenBy } from './vm.ts';
 
 const SECONDS = (process.env['N3X_OUTAGE_SECONDS'] ?? '10').split(',').map(Number);
 const WAIT_MS = 120_000;
@@ -51,6 +51,27 @@ for (const seconds of SECONDS) {
     t.same(lab.watch.violations, []);
   });
 }
+
+await t.test('a guest that is frozen while it writes leaves its volume alone, and then writes on', async (t) => {
+  await createVm(lab, 'log', { bytes: 1, writes: true, args: ['--failover', 'restart'] });
+  const [host, [before]] = [hostOf('log'), lab.watch.running('log')];
+  await until('it writes', WAIT_MS, async () => (await writtenBy(host, 'log')) > 0);
+  await host.cable(false);
+  await until('it is frozen', WAIT_MS, async () => lab.watch.running('log').length === 0);
+  const written = await writtenBy(host, 'log');
+  const other = lab.hosts.find((one) => one !== host) ?? host;
+  await until(
+    'it has lost its host',
+    WAIT_MS,
+    async () => (await other.ask<VmView>('/v1/vms/log')).assignment === null,
+  );
+  t.equal(await writtenBy(host, 'log'), written);
+  await host.cable(true);
+  await until('it writes on', WAIT_MS, async () => (await writtenBy(host, 'log')) > written);
+  t.match(lab.watch.running('log'), [{ pid: before?.pid, startTicks: before?.startTicks }]);
+  await host.must(['n3xctl', 'vm', 'delete', 'log', '--yes', '--wait']);
+  await stage.back();
+});
 
 await t.test('all hosts lose their power: the VMs come back with them, and the volume is whole', async (t) => {
   const before = lives();

@@ -15,6 +15,8 @@ export interface VmOptions {
   readonly hasLogin?: boolean;
   /** Gives it a volume with so many MiB that are written once. */
   readonly bytes?: number;
+  /** Lets it write to that volume without a pause. */
+  readonly writes?: boolean;
   /** Further arguments of `vm create`. */
   readonly args?: readonly string[];
 }
@@ -23,7 +25,7 @@ export interface VmOptions {
 export async function createVm(
   lab: Lab,
   name: string,
-  { hasLogin = false, bytes = 0, args = [] }: VmOptions = {},
+  { hasLogin = false, bytes = 0, writes = false, args = [] }: VmOptions = {},
 ): Promise<void> {
   const [first] = lab.hosts;
   if (first === undefined) throw new Error('a lab without hosts');
@@ -31,6 +33,7 @@ export async function createVm(
     `tiny.count=${LAB_ADDRESS}:${lab.watch.port}`,
     ...(hasLogin ? ['tiny.login'] : []),
     ...(bytes > 0 ? [`tiny.bytes=${bytes}`] : []),
+    ...(writes ? ['tiny.write'] : []),
   ];
   await first.write({
     'etc/n3x/guest.nix': `{ microvm.kernelParams = [ ${parameters.map((one) => `"${one}"`).join(' ')} ]; }\n`,
@@ -65,4 +68,9 @@ export async function digestOf(host: Host, vm: string): Promise<string> {
   const image = await imageOf(host, vm);
   const printed = await host.must(['sh', '-c', 'debugfs -R "cat /bytes" "$1" 2>/dev/null | sha256sum', 'sh', image]);
   return printed.slice(0, 64);
+}
+
+/** The last number that a VM with `writes` has written to its volume; 0 before the first. */
+export async function writtenBy(host: Host, vm: string): Promise<number> {
+  return Number((await host.run(['debugfs', '-c', '-R', 'cat /count', await imageOf(host, vm)])).stdout);
 }

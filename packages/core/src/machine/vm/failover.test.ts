@@ -1,6 +1,7 @@
 import t from 'tap';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
+import { awaitsBoot } from './failover.ts';
 
 /** A cluster with a VM on its second host, and the command to take it off there. */
 function lab(changes: Parameters<SampleCluster['create']>[1] = {}) {
@@ -26,6 +27,20 @@ t.test('a VM whose lease has run out waits for another host, and its old one kno
   t.match(cluster.apply(command), { ok: true, changed: false }, 'once is enough');
   t.same(checkInvariants(cluster.state), []);
   t.end();
+});
+
+t.test('a VM with a volume awaits a host that was shut down, unless that is given up or back', async (t) => {
+  const { cluster } = lab();
+  const [vm, up] = [cluster.state.vm('web'), cluster.state.host(2)];
+  if (vm === undefined || up === undefined) throw new Error('the sample is incomplete');
+  const off = { ...up, reachable: false, guestsOff: true } as const;
+  t.notOk(awaitsBoot(vm, off));
+  cluster.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] } });
+  const db = cluster.state.vm('db') ?? vm;
+  t.ok(awaitsBoot(db, off));
+  t.notOk(awaitsBoot(db, { ...off, membership: 'leaving' }));
+  t.notOk(awaitsBoot(db, { ...off, reachable: true }));
+  t.notOk(awaitsBoot(db, { ...up, reachable: false }));
 });
 
 t.test('the decision of a leader of another term, or about another assignment, is void', (t) => {

@@ -36,7 +36,8 @@ function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): voi
 }
 
 /** Whether a VM keeps its place on a host that was shut down in order, because its newest data is there. */
-export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain }: Host): boolean {
+export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: Host): boolean {
+  if (membership === 'leaving' || membership === 'lost') return false;
   if (guestsOff !== true || reachable || drain?.mode === 'evacuate') return false;
   return !vm.deleting && vm.moving === undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
 }
