@@ -330,7 +330,7 @@ class Run {
       this.#access.start();
     }
     if (workload.brokenAgents === true) {
-      this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents);
+      this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents, this.#rules);
       this.#agents.start();
     }
     const secrets = secretUsers(world, this.#random.fork('secrets'), this.#trace);

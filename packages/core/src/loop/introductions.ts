@@ -70,7 +70,9 @@ export class Introductions {
       this.introduce(state, from);
     }
     if (!mayLead(state, this.#conf(), from) || !this.mayLead(state, from)) return;
-    if (message.index <= Math.max(state.index, this.#introduced?.index ?? 0)) return;
+    // A host may correct its own introduction, whose index may have been wrong.
+    const known = this.#introduced?.from === from && this.#introduced.index > index ? null : this.#introduced;
+    if (index <= Math.max(state.index, known?.index ?? 0)) return;
     this.#introduced = { ...message, from };
     this.#introducedAtMs = nowMs;
     this.update(state);

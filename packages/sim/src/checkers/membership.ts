@@ -52,7 +52,12 @@ export class MembershipRules implements WorldObserver {
 
   /** An event on a link. */
   network({ type, from, to }: NetworkEvent): void {
-    if (type === 'delivered') this.#arrived.set(linkKey(from, to), this.#options.nowMs());
+    if (type === 'delivered') this.arrived(from, to);
+  }
+
+  /** A message has reached a host, over a link or straight from a workload. */
+  arrived(from: NodeId, to: NodeId): void {
+    this.#arrived.set(linkKey(from, to), this.#options.nowMs());
   }
 
   writing(host: ObservedHost, { entries = [] }: StorageWrite): void {

@@ -9,6 +9,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { vmSpecSchema } from '@n3x/core/model/vm';
 import type { AgentRules } from '../checkers/agents.ts';
+import type { MembershipRules } from '../checkers/membership.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
@@ -50,14 +51,16 @@ export class Agents extends Recurring {
   readonly counts = { roleChanges: 0 };
   readonly #trace: Trace;
   readonly #rules: AgentRules;
+  readonly #membership: MembershipRules;
   /** The last host of the setup. It is an agent for the whole run, so even a stale state has its role right. */
   readonly #alwaysAgent: number | undefined;
   #sequence = 1;
 
-  constructor(world: World, random: Random, trace: Trace, rules: AgentRules) {
+  constructor(world: World, random: Random, trace: Trace, rules: AgentRules, membership: MembershipRules) {
     super(world, random, PAUSE_MS);
     this.#trace = trace;
     this.#rules = rules;
+    this.#membership = membership;
     this.#alwaysAgent = world.hosts.at(-1)?.id;
   }
 
@@ -117,6 +120,7 @@ export class Agents extends Recurring {
       return { type: 'normal', data: encodeProposal({ format, requestId, atMs: to.clock.wallMs, command }) } as const;
     });
     const message = { type: 'MsgProp', from, to: to.id, term: 0, entries } as const;
+    this.#membership.arrived(agent.id, to.id);
     to.input({ type: 'received', from: agent.id, message: { type: 'raft', message } });
   }
 
