@@ -56,13 +56,13 @@ function canTake(host: Host | undefined): boolean {
 function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | undefined {
   const { id, purpose, holders } = snapshot;
   if (isPending(snapshot)) return `snapshot ${id} is still pending`;
-  if (purpose === 'move') return `snapshot ${id} has outlived its move`;
   const volumes = volumesFor(state, snapshot);
   const isNeeded = (volume: VmVolume | StoredVolume) =>
     volume.origin?.type === 'snapshot' && volume.origin.snapshot === id;
   const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
   if (all.some((volume) => isNeeded(volume) || ('replaced' in volume && volume.replaced?.snapshot === id)))
     return undefined;
+  if (purpose === 'move') return `snapshot ${id} has outlived its move`;
   if (volumes.length === 0) return `snapshot ${id} has outlived its volumes`;
   const missing = holders.find(
     ({ hostId, missing }) => missing === true && living.get(hostId)?.volumes.disk.snapshots.has(id),
