@@ -35,11 +35,11 @@ function lengthOf({ sourceLocations }: DetailedError): number {
   return place === undefined ? Number.MAX_SAFE_INTEGER : place.end - place.start;
 }
 
-async function problemOf(text: string): Promise<string | undefined> {
+async function problemOf(text: string, signal?: AbortSignal): Promise<string | undefined> {
   if (isTooComplex(text)) {
     return `a statement has more than ${DEPTH_MAX} levels or ${OPERATORS_MAX} operators: split it, or use a set`;
   }
-  const { validation: answer, parts } = await validateApart(cedarSchema(), text);
+  const { validation: answer, parts } = await validateApart(cedarSchema(), text, signal);
   // Warnings count too: a `forbid` that can never apply protects nothing.
   const errors =
     answer.type === 'failure'
@@ -51,11 +51,11 @@ async function problemOf(text: string): Promise<string | undefined> {
   return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';
 }
 
-/** Rejects with `N3X_INVALID`, with line and column, unless the text fits the schema. */
-export async function checkPolicy(name: string, text: string): Promise<void> {
+/** Rejects with `N3X_INVALID`, with line and column, unless the text fits the schema. See also {@link validateApart}. */
+export async function checkPolicy(name: string, text: string, signal?: AbortSignal): Promise<void> {
   let problem: string | undefined;
   try {
-    problem = await problemOf(text);
+    problem = await problemOf(text, signal);
   } catch (cause) {
     if (!(cause instanceof RangeError) && !(cause instanceof Error && cause.name === 'RuntimeError')) throw cause;
     problem = 'it is too complex for Cedar: split it';

@@ -102,7 +102,7 @@ function unknownNames(state: ClusterState, text: string): string[] {
 async function setPolicy(call: Call<'setPolicy'>): Promise<RouteResult<'setPolicy'>> {
   const { name } = call.params;
   const { text, check } = call.body;
-  await checkPolicy(name, text);
+  await checkPolicy(name, text, call.signal);
   const notes = unknownNames(call.stateNow(), text);
   if (check) return { changed: false, index: call.stateNow().index, notes };
   const { changed, index } = await call.command({ type: 'policySet', name, text, language: POLICY_LANGUAGE });
