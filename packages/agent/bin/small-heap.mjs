@@ -2,9 +2,11 @@
  * Three things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they are had while there
  * is work. The flags are set here and not on the command line, so that they hold however n3xd is started.
  *
- * - The young generation of the heap grows a little with all that ever survived in it: some 20 MiB.
- * - The optimizing compilers Maglev and TurboFan take some 8 MiB each, much of it their own code in Node's program file. They wait
- *   for work that lasts, since starting and joining a cluster is none. What runs often is counted meanwhile.
+ * - The young generation of the heap grows a little with all that ever survived in it.
+ * - The optimizing compilers Maglev and TurboFan take memory once they have run. They wait for lasting work, so starting and
+ *   joining a cluster should not turn them on. V8 keeps counting which code runs often.
+ *
+ * docs/measurements.md has the memory of an idle n3xd.
  */
 import { setFlagsFromString } from 'node:v8';
 
@@ -28,7 +30,7 @@ function flag(on, off) {
 export function keepHeapSmallWhileIdle() {
   setFlagsFromString('--force-emit-interrupt-budget-checks');
   const growth = flag('--semi-space-growth-factor=2', '--semi-space-growth-factor=1');
-  // Node 20 and 22 keep Maglev off.
+  // n3xd is measured on Node 24, so Maglev stays off on older versions.
   const maglev = flag(Number.parseInt(process.versions.node, 10) >= 24 ? '--maglev' : '--no-maglev', '--no-maglev');
   const turbofan = flag('--turbofan', '--no-turbofan');
   let before;

@@ -14,7 +14,7 @@ import { knownHost } from '../calls/unknown-object.ts';
 import { answerOf } from './on-host.ts';
 
 const REBOOT_LOCK = 'n3x-reboot';
-/** Time in ms from an order until its host has announced the shutdown. No host is back sooner. */
+/** Time in ms that a host gets to announce its shutdown after an order. */
 const ANNOUNCED_MS = 5_000;
 
 /** Why the host should not reboot now, in one line. */
@@ -30,8 +30,8 @@ function obstacleOf(state: ClusterState, host: Host): string | undefined {
 }
 
 /**
- * Counts a voter as away until it has announced its shutdown itself, so that two orders at once cannot both pass. Returns why
- * the log refuses that.
+ * Counts a voter as away for `ANNOUNCED_MS`, so that the quorum check of a second order sees it. After that, it counts as away
+ * only if it has announced its shutdown or is unreachable. Returns the reason if the log refuses the claim.
  */
 async function claimTurn(call: Call<'rebootHost'>, { id, name, membership }: Host): Promise<string | undefined> {
   const { backend } = call;
