@@ -117,7 +117,7 @@ export class Context {
     return this.#client;
   }
 
-  /** Calls an operation as {@link ApiClient.call} does. The default deadline is that of a request. */
+  /** Calls an operation as {@link ApiClient.call} does. The deadline defaults to {@link requestDeadline}. */
   call<Id extends ClientOperation>(operation: Id, options: Partial<CallOptions<Id>> = {}): Promise<RouteResult<Id>> {
     return this.client.call(operation, { deadline: this.requestDeadline(), ...options });
   }

@@ -12,7 +12,7 @@ import { isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { LOOKS_PER_HOST } from './moves.ts';
 
-/** One VM on a host that is being drained, or one that has left it and has not started yet. */
+/** A VM that is still on the draining host, or has left it and has not started yet. */
 export interface DrainedVm {
   readonly name: string;
   /** `moving`: it is leaving. `waiting`: its turn will come. `stuck`: it fits nowhere else now, or its set cannot spare it. */
@@ -39,7 +39,7 @@ export interface DrainProgress {
   readonly stuck: number;
   /** Uids of volumes on the host that belong to no VM. A drain does not move them. At most 256. */
   readonly volumes: readonly string[];
-  /** Those that have left come first. Sorted by name, at most 256. */
+  /** VMs that have left the host come first. Sorted by name, at most 256. */
   readonly vms: readonly DrainedVm[];
 }
 

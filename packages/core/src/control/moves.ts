@@ -77,7 +77,7 @@ interface Progress {
   readonly awaited: ReadonlySet<string>;
   /** Number of VMs that have left, and have not started yet. */
   readonly unstarted: number;
-  /** Those of them that do not start, with reasons. */
+  /** The VMs that have left and fail to start, with reasons. */
   readonly failed: readonly string[];
   /** Number of VMs that are not moving, whether examined or not. */
   readonly rest: number;

@@ -101,8 +101,8 @@ export class Play {
   }
 
   /**
-   * Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. `awaited`: the
-   * VMs whose guests get ready like those that have moved, because a drain waits for that.
+   * Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. The guests of
+   * moved VMs and of the VMs in `awaited` become ready, because a drain waits for them.
    */
   *#settle(patience: number, awaited: readonly string[] = []): Steps<void> {
     const { state, atMs } = this.#sandbox;

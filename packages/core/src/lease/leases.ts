@@ -81,7 +81,7 @@ export class Leases {
     this.#restart = new RestartLease(hostId, bootId);
   }
 
-  /** The lease as workers need it. `runsAlone` is that of `LeaseRun`. */
+  /** The lease as workers need it. For `runsAlone`, see {@link LeaseRun}. */
   view(state: ClusterState, runsAlone: boolean): LeaseState {
     const isShutDown = state.host(this.#hostId)?.shutdownIndex !== undefined && !runsAlone;
     const { untilMs, problem } = this.#own;

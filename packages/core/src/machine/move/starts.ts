@@ -19,7 +19,7 @@ export function withStartOwed(state: ClusterState, vm: Vm, { cause }: Move): Vm 
   return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
 }
 
-/** The VM after its host has reported `status`. A guest that has ended by itself has started, too. */
+/** The VM after its host has reported `status`. A guest that has exited or halted also counts as started. */
 export function withStartSeen(vm: Vm, status: VmStatus): Vm {
   if (vm.stoppedOn === undefined) return vm;
   const hasEnded = status.reason === 'Exited' || status.halt !== undefined;
@@ -36,7 +36,7 @@ export function unstartedVms(state: ClusterState): Vm[] {
     .filter((vm) => vm.power === 'running' && !vm.deleting && vm.assignment?.hostId !== vm.stoppedOn);
 }
 
-/** Those that the drain of a host waits for. */
+/** The unstarted VMs that have left this host. The host's drain waits for them. */
 export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
   return unstartedVms(state).filter(({ stoppedOn }) => stoppedOn === hostId);
 }
