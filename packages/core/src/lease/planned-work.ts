@@ -27,12 +27,17 @@ export function losesQuorum(state: ClusterState, voters: readonly NodeId[], also
   return going > 0 && staying * 2 <= voters.length;
 }
 
-/** Whether the host has announced its shutdown, and the quorum would go with it although a host that stays could vote. */
+/**
+ * Whether a voter that shuts down should wait for the vote to move: to a host that stays, or to the end of a move that has
+ * begun. Two voters that went off halfway would both be needed for a quorum.
+ */
 export function awaitsHeir(state: ClusterState, hostId: NodeId): boolean {
   const self = state.host(hostId);
   if (self?.shutdownIndex === undefined || self.membership !== 'voter') return false;
   const others = [...state.hosts()].filter(({ id }) => id !== hostId);
-  if (others.filter(({ membership }) => membership === 'voter').length > 1) return false;
+  const [second, third] = others.filter(({ membership }) => membership === 'voter');
+  if (third !== undefined) return false;
+  if (second?.reachable === true) return true;
   return others.some((host) => host.reachable && host.settings.role !== 'agent' && !isGoing(host));
 }
 

@@ -2,7 +2,7 @@ import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { HostLease } from './host-lease.ts';
-import { plannedWork } from './planned-work.ts';
+import { awaitsHeir, plannedWork } from './planned-work.ts';
 import { RestartLease } from './restart-lease.ts';
 
 /** Host 1 with a lease until 6,000, and what its run proposes. */
@@ -144,4 +144,20 @@ t.test('the only voter stays until a host that loses the quorum with it has its 
   run(2, 2_000);
   t.equal(cluster.state.host(2)?.restarting?.cause, 'quorum');
   t.same([run(1, 2_050), run(1, 2_400)], ['waiting', 'unneeded'], 'and has had time to learn of it');
+});
+
+t.test('two hosts that shut down while the vote moves stay until one of them votes alone', async (t) => {
+  const cluster = new SampleCluster();
+  cluster.join('n2');
+  cluster.members([1], [2]);
+  const waiting = () => [1, 2].filter((id) => awaitsHeir(cluster.state, id));
+  const shutDown = (hostId: number) =>
+    cluster.apply({ type: 'hostRestarting', hostId, bootId: 'b', cause: 'shutdown' });
+  shutDown(1);
+  t.same(waiting(), [1]);
+  cluster.members([1, 2], []);
+  shutDown(2);
+  t.same(waiting(), [1, 2]);
+  cluster.members([1], [2]);
+  t.same(waiting(), []);
 });

@@ -86,7 +86,7 @@ export class MembershipRules implements WorldObserver {
     this.#needMajority(host, before, `${text}, but cannot hear a majority of the old voters`);
     this.#needMajority(host, [...after], `${text}, but cannot hear a majority of the new voters`);
     for (const id of added) this.#needFit(host, id, status.commitIndex, text);
-    if (after.size >= before.length) for (const id of dropped) this.#needReason(host, id, text);
+    if (after.size >= before.length) for (const id of dropped) this.#needReason(host, id, before.length, text);
   }
 
   #silentMs(id: NodeId, leader: ObservedHost): number {
@@ -111,11 +111,12 @@ export class MembershipRules implements WorldObserver {
 
   /**
    * A voter is removed without reducing their number. Then it must be leaving, have another role, or have been silent
-   * for the grace period.
+   * for the grace period. There are two voters only while a single vote moves, and it must not move to a host that shuts down.
    */
-  #needReason(leader: ObservedHost, id: NodeId, text: string): void {
+  #needReason(leader: ObservedHost, id: NodeId, voters: number, text: string): void {
     const host = leader.loop?.state.host(id);
     if (host === undefined || host.membership === 'leaving' || host.settings.role === 'agent') return;
+    if (voters === 2 && host.shutdownIndex !== undefined) return;
     const graceMs = this.#options.settings.replaceAfterSeconds * 1_000 * CLOCK_ERROR;
     const silent = this.#silentMs(id, leader);
     if (silent >= graceMs) return;
