@@ -362,6 +362,18 @@ t.test('a restart goes from VM to VM, the highest number first', (t) => {
   t.end();
 });
 
+t.test('a VM on a silent host may still serve, so it is not restarted while the set cannot spare it', async (t) => {
+  const lab = new Lab();
+  lab.make();
+  lab.settle();
+  lab.apply({ type: 'vmSetPower', name: 'web-0', power: 'stopped' });
+  lab.cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
+  lab.apply(run('restart'));
+  t.same(nextSteps(lab.cluster.state, lab.set), [{ type: 'restart', ordinal: 0 }]);
+  lab.lead();
+  t.same(nextSteps(lab.cluster.state, lab.set), []);
+});
+
 t.test('of a set that is deleted the volumes may stay', (t) => {
   const lab = new Lab();
   const volumes = [{ name: 'data', sizeMib: 64, mountPoint: '/data' }];

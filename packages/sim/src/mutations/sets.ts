@@ -14,8 +14,8 @@ export const SET_MUTATIONS: readonly Mutation[] = [
         replace: 'if (unproven.length > 99) {',
       },
       {
-        find: 'if (place.available && down.length + 1 > maxUnavailable) {',
-        replace: 'if (place.available && down.length > 99) {',
+        find: 'if (place.mayServe && down.length + 1 > maxUnavailable) {',
+        replace: 'if (place.mayServe && down.length > 99) {',
       },
     ],
   },
@@ -27,8 +27,8 @@ export const SET_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 40, ...SETS, profile: 'default' },
     rewrites: [
       {
-        find: 'if (place.available && down.length + 1 > maxUnavailable) {',
-        replace: 'if (place.available && down.filter((other) => other.unproven).length + 1 > maxUnavailable) {',
+        find: 'if (place.mayServe && down.length + 1 > maxUnavailable) {',
+        replace: 'if (place.mayServe && down.filter((other) => other.unproven).length + 1 > maxUnavailable) {',
       },
     ],
   },

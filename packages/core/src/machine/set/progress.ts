@@ -6,6 +6,7 @@ import { firstFew } from '../../base/first-few.ts';
 import { isLeaving } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { isMember, memberName, templateRevision, type VmSet } from '../../model/vm-set.ts';
+import { inForce } from '../in-force.ts';
 import { setQuotaExcess } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
@@ -20,6 +21,8 @@ export interface Place {
   readonly taken: boolean;
   /** Whether its guest is ready as far as n3x knows, and no pending change will stop it. */
   readonly available: boolean;
+  /** Whether it is available, or was when its host was last heard. It may serve on there. */
+  readonly mayServe: boolean;
   /** Whether it was updated or restarted and its guest has not been ready since. */
   readonly unproven: boolean;
   /** Whether it has the current revision. */
@@ -61,11 +64,18 @@ function isStopped(vm: Vm): boolean {
 
 /** Whether its guest is ready as far as n3x knows, and no pending change will stop it. */
 export function isAvailable(state: ClusterState, vm: Vm): boolean {
-  if (vm.deleting || isLeaving(vm) || vm.assignment === null || vm.power !== 'running' || isRestarting(vm))
-    return false;
-  const { revision } = vm;
-  if (revision !== undefined && revision.state !== 'ready') return false;
+  if (vm.assignment === null || !isUndisturbed(vm)) return false;
   return effectivePhase(vm, state.host(vm.assignment.hostId)) === 'running';
+}
+
+function isUndisturbed(vm: Vm): boolean {
+  if (vm.deleting || isLeaving(vm) || vm.power !== 'running' || isRestarting(vm)) return false;
+  return vm.revision === undefined || vm.revision.state === 'ready';
+}
+
+function wasAvailable(state: ClusterState, vm: Vm): boolean {
+  if (vm.assignment === null || !isUndisturbed(vm) || !inForce(state, 6)) return false;
+  return vm.status.phase === 'running';
 }
 
 function placeOf(state: ClusterState, set: VmSet, ordinal: number): Place {
@@ -73,11 +83,12 @@ function placeOf(state: ClusterState, set: VmSet, ordinal: number): Place {
   const found = state.vm(name);
   if (!isMember(set, found)) {
     const none = { available: false, unproven: false, updated: false, restarted: false, asWanted: false } as const;
-    return { ordinal, name, vm: undefined, taken: found !== undefined, ...none };
+    return { ordinal, name, vm: undefined, taken: found !== undefined, mayServe: false, ...none };
   }
   const available = isAvailable(state, found);
   return {
     ...{ ordinal, name, vm: found, taken: false, available },
+    mayServe: available || wasAvailable(state, found),
     unproven: isUnproven(found) || isRestarting(found),
     updated: found.memberOf.template === set.current && !found.deleting,
     restarted: (found.memberOf.restarts ?? 0) >= (set.restarts ?? 0),
@@ -136,7 +147,7 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
   }
   // Taking down a member that is already down does not make things worse.
   const down = others.filter((other) => !other.available);
-  if (place.available && down.length + 1 > maxUnavailable) {
+  if (place.mayServe && down.length + 1 > maxUnavailable) {
     return `${named(down)} ${down.length === 1 ? 'is' : 'are'} unavailable, and at most ${maxUnavailable} may be at once`;
   }
   return undefined;
