@@ -1,5 +1,6 @@
 import t from 'tap';
 import { standbyView } from '../forecast/standby.ts';
+import { StandbyWorker } from '../host/standby/worker.ts';
 import { applyConfState } from '../machine/apply.ts';
 import { SampleCluster, sampleFacts } from '../machine/sample.ts';
 import type { HostFacts } from '../model/host.ts';
@@ -169,4 +170,21 @@ t.test('nothing is chosen while a host of the cluster has an earlier build', asy
   if (lab.state.cluster !== undefined) lab.state.put({ ...lab.state.cluster, commandFormat: 5 });
   t.equal(lab.settle(), 0);
   t.match(standbyView(lab.state, lab.vm('web'))?.warning, /once all of them run this version/);
+});
+
+t.test('a host cancels a copy as soon as it learns that the VM needs another runner', async (t) => {
+  const lab = new Lab(2);
+  lab.run('web');
+  t.same(lab.hosts('web'), [2]);
+  const calls: string[] = [];
+  const standby = { perform: () => calls.push('perform'), cancel: () => calls.push('cancel') };
+  const worker = new StandbyWorker({ id: 2, ports: { standby, journal: {} as never }, offer: () => undefined });
+  const turn = { state: lab.state, current: true, nowMs: 0 };
+  worker.handle({ type: 'standbyObserved', held: [] }, 0);
+  worker.run(turn);
+  worker.run(turn);
+  t.same(calls, ['perform']);
+  lab.built('web', '/nix/store/other');
+  worker.run(turn);
+  t.same(calls, ['perform', 'cancel'], 'without a tick');
 });

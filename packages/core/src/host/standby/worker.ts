@@ -2,6 +2,7 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
+import type { Vm } from '../../model/vm.ts';
 import { CANCELLED, type DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { NOT_COPIED, OVER_LIMIT, type StandbyAction } from '../../ports/standby.ts';
@@ -23,8 +24,14 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   /** Index of the state in which nothing was left to do; -1 while there is work. */
   #settledAt = -1;
-  /** It only polls, so log entries in between cost nothing here. */
-  protected override readonly schedule: Schedule = { revision: () => 0 };
+  /** It polls, so log entries in between cost nothing here. Only a change of the VM that it copies cannot wait. */
+  protected override readonly schedule: Schedule = { revision: (state) => this.#copied(state)?.modifiedIndex ?? 0 };
+
+  /** The VM whose copy is in progress. After a rollback, the copy would replace the runner that the VM needs. */
+  #copied(state: ClusterState): Vm | undefined {
+    for (const { type, name } of this.running.values()) if (type === 'hold') return state.vm(name);
+    return undefined;
+  }
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'standbyDone') this.#done(input.token, input.outcome, nowMs);
