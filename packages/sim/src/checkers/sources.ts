@@ -17,8 +17,15 @@ export class SourceRules {
   readonly #shared = new Set<string>();
   /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */
   readonly #versions = new Map<string, string | undefined>();
-  /** Builds that may have begun before the cluster had sources, by VM and generation. Each host used its own then. */
-  readonly #early = new Set<string>();
+  /**
+   * The lines of builds that may have begun before the cluster had sources, by VM and generation. Each host used its
+   * own sources then. A line is a VM or a set between two rebuilds.
+   */
+  readonly #early = new Map<string, string>();
+  /** The versions in those builds, by line. The line keeps them. */
+  readonly #inherited = new Set<string>();
+  /** Number of rebuilds up to each revision of a set. */
+  readonly #rebuilds = new Map<string, number>();
   #hasSources = true;
   #builds = 0;
 
@@ -30,6 +37,10 @@ export class SourceRules {
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
+      if (object?.kind === 'vmset') {
+        for (const { number, rebuilds = 0 } of object.revisions)
+          this.#rebuilds.set(`${object.uid}/${number}`, rebuilds);
+      }
       if (object?.kind !== 'cluster') continue;
       this.#hasSources = object.commandFormat >= SOURCES_SINCE;
       for (const source of Object.values(object.sources ?? {})) this.#shared.add(source?.pin.stored ?? '');
@@ -39,15 +50,23 @@ export class SourceRules {
 
   #vm({ name, uid, status: { built }, revision, memberOf }: Vm): void {
     const generation = revision?.generation ?? 1;
-    if (!this.#hasSources) this.#early.add(`${uid}/${generation}`);
-    if (built?.generation !== generation || this.#early.has(`${uid}/${generation}`)) return;
+    const line =
+      memberOf === undefined
+        ? `${uid}/${revision?.rebuilds ?? 0}`
+        : `${memberOf.uid}/${this.#rebuilds.get(`${memberOf.uid}/${memberOf.template}`)}`;
+    if (!this.#hasSources) this.#early.set(`${uid}/${generation}`, line);
+    if (built === undefined) return;
+    const early = this.#early.get(`${uid}/${built.generation}`);
+    if (early !== undefined) for (const { stored } of built.pins) this.#inherited.add(`${early}/${stored}`);
+    if (built.generation !== generation || early !== undefined) return;
     this.#builds += 1;
     const [owner, whose] =
       memberOf === undefined
         ? [`${uid}/${built.rebuilds}`, 'its build before had']
         : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
     for (const pin of built.pins) {
-      if (pin.role !== undefined && !this.#shared.has(pin.stored ?? '')) {
+      const isKnown = this.#shared.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
+      if (pin.role !== undefined && !isKnown) {
         throw new Violation(SOURCES, `${name} is built from ${pin.stored}, which the cluster never had`);
       }
       const before = this.#first(owner, pin);

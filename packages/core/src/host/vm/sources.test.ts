@@ -199,6 +199,25 @@ t.test('all members of a set get the same sources, whenever they are created', a
   t.equal(host.member(1, 'update', 3), 'v2 v2 v3');
 });
 
+t.test('a set from before format 6 keeps its sources, also if a member without a build is updated first', async (t) => {
+  const host = new Builder();
+  const { cluster } = host;
+  host.createSet(WITH_MODULE);
+  host.member(0, 'create', 1);
+  // Earlier formats recorded no pins for a set.
+  const set = cluster.state.table('vmset').get('app');
+  for (const revision of set?.revisions ?? []) delete revision.pins;
+  host.moveOn('v2');
+  host.latest = 'v3';
+  cluster.apply({ type: 'vmSetStep', name: 'app', uid: 's1', step: { type: 'create', ordinal: 1 } });
+  cluster.assign('app-1');
+  const template = { ...WITH_MODULE, memoryMib: 300 };
+  cluster.apply({ type: 'vmSetUpdate', name: 'app', template, rebuild: false });
+  t.same([host.member(1, 'update', 2), host.member(0, 'update', 2)], ['v1 v1 v1', 'v1 v1 v1']);
+  cluster.apply({ type: 'vmSetUpdate', name: 'app', template, rebuild: true });
+  t.equal(host.member(0, 'update', 3), 'v2 v2 v3');
+});
+
 t.test('a member that was created after a rebuild follows its set back', async (t) => {
   const host = new Builder();
   host.createSet(WITH_MODULE);

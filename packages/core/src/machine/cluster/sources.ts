@@ -29,18 +29,22 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
 }
 
 /**
- * The pins of a set's revision. A set from before format 6 has none on record, so a member's pins count. Confined
- * hosts have no say in what other hosts build.
+ * The pins of a set's revision. A set from before format 6 has none on record, so a member's pins count: of this
+ * revision, or else of one that no rebuild separates from it. Confined hosts have no say in what other hosts build.
  */
 export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
   if (revision.pins !== undefined) return revision.pins;
+  let related: readonly Pin[] | undefined;
   for (let ordinal = 0; ordinal < set.span; ordinal++) {
     const vm = state.vm(memberName(set.name, ordinal));
-    if (!isMember(set, vm) || vm.memberOf.template !== revision.number) continue;
+    if (!isMember(set, vm)) continue;
+    const its = templateRevision(set, vm.memberOf.template);
+    if (its === undefined || its.rebuilds !== revision.rebuilds) continue;
     const pins = vm.assignment !== null && isConfined(state, vm.assignment.hostId) ? undefined : ownPins(vm);
-    if (pins !== undefined) return pins;
+    if (pins !== undefined && its.number === revision.number) return pins;
+    related ??= pins;
   }
-  return [];
+  return related ?? [];
 }
 
 /** The pins of a new revision: the previous revision's, or the cluster's for a new set and for a rebuild. */
