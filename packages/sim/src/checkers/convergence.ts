@@ -5,7 +5,7 @@ import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import { nextFormat } from '@n3x/core/machine/cluster/formats';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
-import { isHalted, type Vm } from '@n3x/core/model/vm';
+import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { World } from '../world/world.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
@@ -115,6 +115,16 @@ function whyDrainsNotDone(state: ClusterState, living: readonly Host[]): string 
   return undefined;
 }
 
+/** Whether a volume of the VM is to be made from a snapshot that is on the disk of no living member. */
+function hasLostOrigin(world: World, state: ClusterState, vm: Vm): boolean {
+  const living = world.hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
+  return vmVolumes(vm).some(
+    ({ origin }) =>
+      origin?.type === 'snapshot' &&
+      living.every(({ volumes }) => volumes.disk.snapshots.get(origin.snapshot)?.isWhole !== true),
+  );
+}
+
 function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: RestartRules): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is still moving';
@@ -137,6 +147,9 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   if (isInTheWay === true && where.length === 0) return undefined;
   // Users have left its host on a system that runs no guest.
   if (world.hostById(vm.assignment?.hostId ?? 0)?.driver.bootsGuests === false) return undefined;
+  // No host can start it, but it must say so.
+  if (phase === 'failed' && reason === 'RestoreFailed' && where.length === 0 && hasLostOrigin(world, state, vm))
+    return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
   if (where.length !== 1) return `runs on ${where.length} hosts`;
   return vm.status.observedRestarts === vm.restarts ? undefined : 'still needs a restart';

@@ -6,6 +6,7 @@ import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
+import { originProblem } from '@n3x/core/machine/snapshot/find';
 import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -53,7 +54,10 @@ function restoringView(state: ClusterState, { origin, place, problem }: Owned['v
     .table('snapshot')
     .get(origin.snapshot)
     ?.targets.find(({ hostId }) => hostId === place?.hostId);
-  return { snapshot: origin.snapshot, problem: problem ?? target?.problem ?? null };
+  return {
+    snapshot: origin.snapshot,
+    problem: originProblem(state, { origin, place }) ?? problem ?? target?.problem ?? null,
+  };
 }
 
 /** The fields about snapshots and replicas that have a value. */

@@ -175,7 +175,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const hold = (vm: Vm) =>
     mirrorHold(state, vm, hostId, input.mirrors) ??
-    volumeHold(vm, hostId, input.volumes) ??
+    volumeHold(state, vm, hostId, input.volumes) ??
     snapshotHold(state, vm, hostId) ??
     networkHold(state, vm, input.networks) ??
     secretHold(state, vm, hostId);

@@ -84,7 +84,7 @@ class Lab extends JudgedCluster {
 
   hold(hostId: number) {
     const { volumes, copies } = this.disk(hostId);
-    return volumeHold(this.vm, hostId, { observed: volumes, copies, failure: () => undefined });
+    return volumeHold(this.state, this.vm, hostId, { observed: volumes, copies, failure: () => undefined });
   }
 
   /** Whether a host lets another one read. */

@@ -3,6 +3,8 @@
  * one. So a VM starts only after each volume was found, its creation is in the log, and it has the stamp of its last
  * writer.
  */
+import { originProblem } from '../../machine/snapshot/find.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { AttachedVolume, VmVolume } from '../../model/volume.ts';
 import type { ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
@@ -54,7 +56,13 @@ export function volumeProblem(
   return undefined;
 }
 
-function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): VolumeHold | undefined {
+function holdOf(
+  state: ClusterState,
+  vm: Vm,
+  hostId: number,
+  volume: VmVolume,
+  view: VolumeView,
+): VolumeHold | undefined {
   // mirrors/gate.ts decides about these.
   if (volume.mirror !== undefined) return undefined;
   if (view.observed === null) return { phase: 'building', reason: 'CreatingVolumes', message: 'looks for its volumes' };
@@ -69,6 +77,11 @@ function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): Vol
     return { phase: 'failed', reason: 'VolumeElsewhere', message };
   }
   if (volume.origin !== undefined) {
+    const gone = originProblem(state, volume);
+    if (gone !== undefined) {
+      const message = `volume ${volume.name} cannot be restored, because ${gone}, or, ${wayOut(vm.name, volume.name)}`;
+      return { phase: 'failed', reason: 'RestoreFailed', message };
+    }
     if (volume.problem !== undefined) return { phase: 'failed', reason: 'RestoreFailed', message: volume.problem };
     return { phase: 'building', reason: 'RestoringVolumes', message: `restores its volume ${volume.name}` };
   }
@@ -89,9 +102,9 @@ function holdOf(vm: Vm, hostId: number, volume: VmVolume, view: VolumeView): Vol
 }
 
 /** Why the VM must not start with its current volumes; undefined when it may. */
-export function volumeHold(vm: Vm, hostId: number, view: VolumeView): VolumeHold | undefined {
+export function volumeHold(state: ClusterState, vm: Vm, hostId: number, view: VolumeView): VolumeHold | undefined {
   for (const volume of vmVolumes(vm)) {
-    const hold = holdOf(vm, hostId, volume, view);
+    const hold = holdOf(state, vm, hostId, volume, view);
     if (hold !== undefined) return hold;
   }
   return undefined;

@@ -38,7 +38,11 @@ class Disks {
   }
 
   hold(found: ReadonlyMap<string, ObservedVolume> | null = this.found) {
-    return volumeHold(this.vm, 1, { observed: found, copies: this.copies, failure: () => undefined });
+    return volumeHold(this.cluster.state, this.vm, 1, {
+      observed: found,
+      copies: this.copies,
+      failure: () => undefined,
+    });
   }
 
   /** One look; what is to be told is applied. */

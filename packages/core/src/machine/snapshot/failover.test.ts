@@ -2,6 +2,7 @@
 import t from 'tap';
 import { planPlacement } from '../../control/placement.ts';
 import { REPLICA_HOST_GRACE_MS } from '../../control/replica-hosts.ts';
+import { volumeHold } from '../../host/volumes/gate.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster, said } from './test-cluster.ts';
@@ -209,6 +210,45 @@ t.test('a second failover before the first start uses the same replica', async (
       ['n1', replica],
     ],
   );
+});
+
+/** `db` continues on n3, which has yet to fetch the replica from n2. n1 has left. */
+function fetching(): DataCluster {
+  const lab = new DataCluster({ failover: 'restart' });
+  lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 300 } });
+  lab.lose();
+  lab.run({ type: 'hostRemove', name: 'n1', force: false });
+  lab.run({ type: 'hostRemoved', hostId: 1 });
+  lab.idle.add(3);
+  lab.run({ type: 'vmUseReplica', name: 'db', snapshot: newest(lab), acceptLoss: true, host: 'n3' });
+  return lab;
+}
+
+t.test('a VM says that it cannot be restored for as long as no host can supply its replica', async (t) => {
+  const lab = fetching();
+  const hold = () =>
+    volumeHold(lab.state, lab.db, 3, { observed: new Map(), copies: new Map(), failure: () => undefined });
+  const failed = { phase: 'failed', reason: 'RestoreFailed', message: /is only on n1, n2: bring.*recreate-volumes db/ };
+  t.equal(hold()?.reason, 'RestoringVolumes');
+  lab.reach(2, false);
+  t.match(hold(), failed);
+  lab.reach(2, true);
+  t.equal(hold()?.reason, 'RestoringVolumes');
+  lab.run({ type: 'hostRemove', name: 'n2', force: true });
+  lab.run({ type: 'hostRemoved', hostId: 2 });
+  t.match(hold(), failed);
+  lab.stop();
+  t.equal(said(lab.apply({ type: 'volumeRecreate', name: 'db' })), 'ok', 'the way out works');
+});
+
+t.test('a host does not leave with the only data of a restore, even if replication has ended', async (t) => {
+  const lab = fetching();
+  lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 0 } });
+  const leave = () => said(lab.apply({ type: 'hostLeave', name: 'n2' }));
+  t.match(leave(), /only host n2 has the data for restoring volume/);
+  lab.idle.delete(3);
+  lab.settle();
+  t.equal(leave(), 'ok');
 });
 
 t.test('a stopped VM whose disk is lost continues without loss', async (t) => {

@@ -30,6 +30,18 @@ export function holdersOf(state: ClusterState, snapshot: Snapshot): Host[] {
   return snapshot.holders.flatMap(({ hostId, missing }) => (missing === true ? [] : (state.host(hostId) ?? [])));
 }
 
+/** Why a volume that is being restored cannot get its snapshot; undefined while a host can supply it. */
+export function originProblem(
+  state: ClusterState,
+  { origin, place }: Pick<VmVolume, 'origin' | 'place'>,
+): string | undefined {
+  const snapshot = origin?.type === 'snapshot' ? state.table('snapshot').get(origin.snapshot) : undefined;
+  if (snapshot === undefined) return undefined;
+  if (holdersOf(state, snapshot).some(({ id, reachable }) => reachable || id === place?.hostId)) return undefined;
+  const hosts = snapshot.holders.map(({ host }) => host).join(', ');
+  return `snapshot ${snapshot.name} is only on ${hosts}: bring such a host back, with its disk and its name`;
+}
+
 /**
  * A snapshot of the line that both hosts hold, so that they need to send only the difference. It is the nearest one to
  * the Raft index `near`.

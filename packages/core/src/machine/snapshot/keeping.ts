@@ -7,6 +7,7 @@ import { DEFAULT_RETENTION } from '../../model/protection.ts';
 import { retained } from '../../model/retention.ts';
 import { holds, isPending, type Snapshot } from '../../model/snapshot.ts';
 import { lineOf } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import { holdersOf, type OwnedVolume, snapshotsOf, volumesOf } from './find.ts';
@@ -105,7 +106,10 @@ export function spread(state: ClusterState, snapshot: Snapshot, index: number): 
   return { ...snapshot, holders, targets: lacking.map((hostId, at) => targets[at] ?? { hostId, since: index }) };
 }
 
-/** What would be lost with a host, as text: snapshots that only it holds, and the only replicas of VMs. */
+/**
+ * What would be lost with a host, as text: snapshots that only it holds, the only replicas of VMs, and the only data of
+ * volumes that are being restored.
+ */
 export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
   const found = new Set<string>();
   for (const id of state.indexes.snapshots.onHost(hostId)) {
@@ -114,6 +118,12 @@ export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
     const isOnly = (hosts: readonly { id: number }[]): boolean => hosts.every((host) => host.id === hostId);
     const isKept = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
     if (isKept && isOnly(holdersOf(state, snapshot))) found.add(`snapshot ${snapshot.name} of ${snapshot.vm}`);
+    if (inForce(state, 6) && isOnly(holdersOf(state, snapshot))) {
+      for (const uid of state.indexes.snapshots.usersOf(id)) {
+        const origin = volumeOf(state, uid)?.volume.origin;
+        if (origin?.type === 'snapshot' && origin.snapshot === id) found.add(`the data for restoring volume ${uid}`);
+      }
+    }
     for (const { vm } of volumesOf(state, snapshot)) {
       const replica = vm?.replication === undefined ? undefined : newestReplica(state, vm);
       if (replica?.snapshot.id === id && isOnly(replica.hosts)) found.add(`the replica of ${vm?.name}`);

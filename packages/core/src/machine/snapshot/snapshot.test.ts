@@ -56,10 +56,10 @@ t.test('a restore needs a stopped VM, overwrites nothing, and keeps the other sn
   t.match(said(lab.apply({ type: 'vmRestore', name: 'db', snapshot })), /does not have volume log/);
   lab.must(lab.apply({ type: 'volumeRestore', uid: old, snapshot }));
   const view = { observed: lab.volumes.get(1) ?? null, copies: new Map(), failure: () => undefined };
-  t.equal(volumeHold(lab.db, 1, view)?.reason, 'RestoringVolumes');
+  t.equal(volumeHold(lab.state, lab.db, 1, view)?.reason, 'RestoringVolumes');
   t.match(said(lab.apply({ type: 'snapshotDelete', id: snapshot })), /is being restored from it/);
   lab.settle();
-  t.equal(volumeHold(lab.db, 1, view), undefined);
+  t.equal(volumeHold(lab.state, lab.db, 1, view), undefined);
   t.same([...(lab.volumes.get(1)?.keys() ?? [])], [old, log, lab.uid()]);
   t.match(lab.state.table('volume').get(old), { replaced: { by: 'restore', snapshot } });
   lab.run({ type: 'volumeDelete', uid: old });
