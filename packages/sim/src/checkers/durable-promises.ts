@@ -26,6 +26,8 @@ interface Promised {
   vote: { readonly term: Term; readonly candidate: NodeId };
   /** The last entry that it reported. */
   entry: { readonly index: LogIndex; readonly term: Term };
+  /** Where and in which term it last replaced entries. With a slow disk, an answer about the old ones leaves after that. */
+  cut?: { readonly from: LogIndex; readonly term: Term };
 }
 
 /** Remembers promises and checks them when a host restarts. */
@@ -42,14 +44,17 @@ export class DurablePromises {
     if (message.type === 'MsgVoteResp' && !message.reject)
       promised.vote = { term: message.term, candidate: message.to };
     if (message.type !== 'MsgAppResp' || message.reject || message.index < promised.entry.index) return;
+    const { cut } = promised;
+    if (cut !== undefined && message.term < cut.term && message.index >= cut.from) return;
     const term = log.term(message.index);
     if (term !== undefined) promised.entry = { index: message.index, term };
   }
 
   /** `host` replaces its log from an entry on, which cancels its promises about that part. */
   replacing(host: ObservedHost, from: LogIndex, log: LogView): void {
-    const promised = this.#promised.get(host.id);
-    if (promised === undefined || promised.entry.index < from) return;
+    const promised = this.#of(host);
+    if (from <= log.lastIndex) promised.cut = { from, term: host.loop?.status.term ?? 0 };
+    if (promised.entry.index < from) return;
     promised.entry = { index: from - 1, term: log.term(from - 1) ?? 0 };
   }
 
