@@ -15,7 +15,9 @@ export class GrowthCheck {
 
   /** Violations by VMs that turned out to need more in this entry. `state` is the state after the entry. */
   step(state: ClusterState, changes: readonly ObjectChange[]): string[] {
-    const found: string[] = [];
+    const judged: Vm[] = [];
+    // One entry has the reports of one host. A VM that is left alone may grow after another has found room.
+    const excused = { vcpu: 0, memoryMib: 0 };
     for (const { kind, name, object } of changes) {
       if (kind !== 'vm') continue;
       if (object?.kind !== 'vm') {
@@ -29,18 +31,23 @@ export class GrowthCheck {
       const vcpu = before?.vcpu ?? object.spec.vcpu;
       const memoryMib = before?.memoryMib ?? object.spec.memoryMib;
       if (evaluated === undefined || (evaluated.vcpu <= vcpu && evaluated.memoryMib <= memoryMib)) continue;
-      this.#judge(state, object, found);
+      // A leaving VM takes no more than before.
+      if (isLeaving(object)) continue;
+      if (object.deleting || object.status.pid !== undefined || object.status.bootedRunner !== undefined) {
+        excused.vcpu += Math.max(0, evaluated.vcpu - vcpu);
+        excused.memoryMib += Math.max(0, evaluated.memoryMib - memoryMib);
+      } else judged.push(object);
     }
+    const found: string[] = [];
+    for (const vm of judged) this.#judge(state, vm, excused, found);
     return found;
   }
 
-  #judge(state: ClusterState, vm: Vm, found: string[]): void {
+  #judge(state: ClusterState, vm: Vm, excused: NonNullable<VmStatus['evaluated']>, found: string[]): void {
     const host = state.host(vm.assignment?.hostId ?? 0);
-    // A running VM is left alone, and a leaving one takes no more than before.
-    if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3 || isLeaving(vm) || vm.deleting) return;
-    if (vm.status.pid !== undefined || vm.status.bootedRunner !== undefined) return;
+    if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3) return;
     const [capacity, load] = [hostCapacity(host), state.load(host.id)];
-    if (load.vcpu <= capacity.vcpu && load.memoryMib <= capacity.memoryMib) return;
+    if (load.vcpu - excused.vcpu <= capacity.vcpu && load.memoryMib - excused.memoryMib <= capacity.memoryMib) return;
     found.push(
       `${vm.name} needs more than requested but stays on ${host.name}, which then uses ${load.vcpu} of ${capacity.vcpu} vcpu and ${load.memoryMib} of ${capacity.memoryMib} MiB`,
     );
