@@ -62,8 +62,9 @@ export class LeaseKeeper {
   readonly #awayMs = new Map<NodeId, number>();
   /** For each host whose lease has ended: the applied index at that time, and when each later assignment was seen. */
   readonly #ended = new Map<NodeId, { readonly index: LogIndex; readonly seenMs: Map<LogIndex, number> }>();
-  /** When this leader learned of each restart, by the index of its promise. Null until the clock is read again. */
+  /** When this host learned of each restart, by the index of its promise. Null until the clock is read again. */
   readonly #restarts = new Map<LogIndex, number | null>();
+  #learned: { readonly state: ClusterState; readonly version: number } | undefined;
 
   /** Call this when this host becomes leader. */
   takeOffice(): void {
@@ -81,15 +82,25 @@ export class LeaseKeeper {
     this.#promisedMs.clear();
     this.#awayMs.clear();
     this.#ended.clear();
-    this.#restarts.clear();
   }
 
   /** Sets the current time. */
   clock(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (!this.#inOffice) return;
-    this.#officeSinceMs ??= nowMs;
+    if (this.#inOffice) this.#officeSinceMs ??= nowMs;
     for (const [index, sinceMs] of this.#restarts) if (sinceMs === null) this.#restarts.set(index, nowMs);
+  }
+
+  /**
+   * Call this when the state has changed, also on a follower. It counts restart leases from now, which is later than the
+   * host's request. If each leader began anew, frequent elections would keep the VMs of a dead host waiting for good.
+   */
+  learn(state: ClusterState): void {
+    if (this.#learned?.state === state && this.#learned.version === state.hostsVersion) return;
+    this.#learned = { state, version: state.hostsVersion };
+    const known = new Set([...state.hosts()].flatMap(({ restarting }) => restarting?.index ?? []));
+    for (const index of this.#restarts.keys()) if (!known.has(index)) this.#restarts.delete(index);
+    for (const index of known) if (!this.#restarts.has(index)) this.#restarts.set(index, null);
   }
 
   /**
@@ -202,25 +213,18 @@ export class LeaseKeeper {
     return new Set([...seenMs].flatMap(([epoch, sinceMs]) => (this.#nowMs < sinceMs + limitMs ? [epoch] : [])));
   }
 
-  /**
-   * Counts restart leases from after this leader learned of them, whoever promised them. That is later than the host's
-   * request.
-   */
+  /** Ends the restart leases that have run out, whoever promised them. */
   #planRestarts(state: ClusterState): LeaseDecision[] {
     if (!this.#inOffice) return [];
     const decisions: LeaseDecision[] = [];
-    const known = new Set<LogIndex>();
     for (const { id, restarting } of state.hosts()) {
       if (restarting === undefined) continue;
       const { index, waitMs } = restarting;
-      known.add(index);
-      const sinceMs = this.#restarts.get(index);
-      if (sinceMs === undefined) this.#restarts.set(index, null);
-      if (sinceMs === undefined || sinceMs === null || this.#nowMs < sinceMs + waitMs) continue;
+      const sinceMs = this.#restarts.get(index) ?? null;
+      if (sinceMs === null || this.#nowMs < sinceMs + waitMs) continue;
       const command = { type: 'hostRestartOver', hostId: id, index, cause: 'overdue' } as const;
       decisions.push({ type: 'command', key: `restartOver/${id}`, command });
     }
-    for (const index of this.#restarts.keys()) if (!known.has(index)) this.#restarts.delete(index);
     return decisions;
   }
 }

@@ -222,6 +222,7 @@ export class Leases {
   #readState(state: ClusterState, voters: readonly NodeId[]): void {
     if (!this.#isStateNew) return;
     this.#isStateNew = false;
+    this.#keeper.learn(state);
     this.#isNeeded = needsLease(state, this.#hostId);
     this.#work = this.#isNeeded ? plannedWork(state, this.#hostId, voters) : undefined;
   }
