@@ -8,7 +8,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
-import { CONVERGENCE, CONVERGENCE_MS, whyNotConverged } from './checkers/convergence.ts';
+import { CONVERGENCE, timeToSettle, whyNotConverged } from './checkers/convergence.ts';
 import { DataRules } from './checkers/data-rules.ts';
 import { FullDisks } from './checkers/full-disk.ts';
 import { GuestNetworks } from './checkers/guest-networks.ts';
@@ -266,13 +266,13 @@ class Run {
       );
       this.#until(
         () => joined,
-        SETUP_MS_PER_HOST,
+        () => SETUP_MS_PER_HOST,
         () => `host ${number} cannot join`,
       );
     }
     this.#until(
       () => this.#whyNotConverged() === undefined,
-      SETUP_MS_PER_HOST,
+      () => SETUP_MS_PER_HOST,
       () => this.#whyNotConverged() ?? '',
     );
   }
@@ -370,7 +370,7 @@ class Run {
           clients.busy === 0 && !membership.busy && !this.#operators.busy && locks.busy + networks.busy === 0;
         return atRest && this.#whyNotConverged() === undefined;
       },
-      CONVERGENCE_MS,
+      timeToSettle(() => this.#state),
       () => {
         if (clients.busy > 0) return `${clients.busy} clients still wait for an answer`;
         const sets = workload.sets === true ? keepers.busy() : undefined;
@@ -403,11 +403,12 @@ class Run {
     return why ?? this.#standby?.rules.whyNotSettled(state);
   }
 
-  #until(ready: () => boolean, limitMs: number, why: () => string): void {
+  #until(ready: () => boolean, limitMs: () => number, why: () => string): void {
     const { timeline } = this.#world;
-    const end = timeline.nowMs + limitMs;
+    const beganMs = timeline.nowMs;
     while (!ready()) {
-      if (timeline.nowMs >= end) throw new Violation(CONVERGENCE, `after ${limitMs / SECOND_MS} s: ${why()}`);
+      const end = beganMs + limitMs();
+      if (timeline.nowMs >= end) throw new Violation(CONVERGENCE, `after ${limitMs() / SECOND_MS} s: ${why()}`);
       this.#advance(Math.min(end, timeline.nowMs + SECOND_MS / 10));
     }
   }

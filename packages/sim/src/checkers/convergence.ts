@@ -22,7 +22,16 @@ const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'Manua
 /**
  * Virtual time in ms within which a cluster without faults must settle. Includes back-offs of one minute and a build.
  */
-export const CONVERGENCE_MS = 150_000;
+const CONVERGENCE_MS = 150_000;
+/** More time for each host that a rollout finishes meanwhile. Hosts take turns, and so do the VMs of a set. */
+const TURN_MS = 30_000;
+
+/** Call this when the faults end. Returns the time in ms that the cluster has, as of a later state. */
+export function timeToSettle(state: () => ClusterState | undefined): () => number {
+  const turns = () => [...(state()?.table('rollouthost').all() ?? [])].filter(({ step }) => step === 'updated').length;
+  const before = turns();
+  return () => CONVERGENCE_MS + TURN_MS * Math.max(0, turns() - before);
+}
 
 /** The first reason why the cluster has not settled yet. Undefined when it has. */
 export function whyNotConverged(world: World, state: ClusterState, restarts: RestartRules): string | undefined {
