@@ -289,6 +289,17 @@ t.test('moved on before it has run: what is older still goes, what it was copied
   t.end();
 });
 
+t.test('an old image on the target is not removed beside the new copy, which would go with it', async (t) => {
+  const lab = new Lab();
+  const { epoch } = lab.vm.assignment ?? { epoch: 0 };
+  lab.leaves(2);
+  lab.disk(2).volume(lab.uid, epoch - 1);
+  lab.disk(2).copy(lab.uid, lab.move.index, epoch);
+  t.same(lab.look(2), []);
+  t.match(lab.volume, { place: { hostId: 2 } });
+  t.match(lab.look(2), [{ type: 'accept' }], 'the copy replaces it');
+});
+
 t.test('detached before it ever ran with the copy, both are kept until a VM has', (t) => {
   const lab = new Lab({ failover: 'stay' });
   const { epoch } = lab.vm.assignment ?? { epoch: 0 };

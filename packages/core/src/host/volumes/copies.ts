@@ -164,7 +164,7 @@ export function movingTo(
 }
 
 /** Whether the copy may still be needed. */
-function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy): boolean {
+export function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy): boolean {
   // The log is still being replayed, so the state may not know the move yet.
   if (copy.move > state.index) return true;
   const found = volumeOf(state, copy.uid);

@@ -13,11 +13,11 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { isLeaving } from '../../model/move.ts';
 import { vmVolumes } from '../../model/vm.ts';
-import { madeAt } from '../../model/volume.ts';
+import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
-import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, reconcileCopies } from './copies.ts';
+import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, isWanted, reconcileCopies } from './copies.ts';
 
 /** Commands from a reconciliation, each with a key that identifies the decision. */
 export interface VolumeProposal {
@@ -78,6 +78,11 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   const offer = (action: VolumeAction): void => {
     if (!isBusy(action.volume.uid, action)) actions.push(action);
   };
+  // A removal also deletes the copy for a move to this host. That copy replaces the old image anyway.
+  const removeOld = (volume: Pick<HostVolume, 'uid' | 'pool'>): void => {
+    const copy = copies.get(volume.uid);
+    if (copy === undefined || !isWanted(state, hostId, copy)) offer({ type: 'remove', volume });
+  };
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.assignment === null || vm.deleting || isLeaving(vm)) continue;
     const { epoch } = vm.assignment;
@@ -102,7 +107,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   for (const uid of state.indexes.formerOn(hostId)) {
     const found = volumeOf(state, uid);
     if (found?.volume.former?.hostId !== hostId || isNewestKnown(found)) continue;
-    if (observed.has(uid)) offer({ type: 'remove', volume: hostVolume(found.volume) });
+    if (observed.has(uid)) removeOld(hostVolume(found.volume));
     else proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
   }
   const changes = reconcileChanges(input);
@@ -112,7 +117,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   for (const found of observed.values()) {
     if (!isLeftOver(state, hostId, found)) continue;
     const { uid, pool } = found;
-    offer({ type: 'remove', volume: { uid, pool } });
+    removeOld({ uid, pool });
   }
   // One action per volume. The first one wins, and later ones are found again if they are still needed.
   const uids = new Set<string>();
