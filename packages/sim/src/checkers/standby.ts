@@ -63,6 +63,8 @@ export class StandbyRules {
   }
 
   #assigned(before: Vm, { name, uid, assignment, decision }: Vm): void {
+    // A VM that is given back keeps its epoch, but the host may have stopped standing by for it meanwhile.
+    this.#promised.delete(uid);
     const runner = wantedBuild(before)?.runner;
     const host = this.#world().hostById(assignment?.hostId ?? 0);
     if (assignment === null || runner === undefined || host === undefined) return;
