@@ -170,8 +170,10 @@ export class SimulatedSystem {
       // The new system brings its own guard.
       if (boots) this.#arm(record.change);
     }
-    if (record?.decision === 'back') this.#settle(record);
-    else this.#tell();
+    if (record?.decision !== 'back') this.#tell();
+    // The decision came when the reboot was under way. As in change.sh, the guard of the new system carries it out.
+    else if (boots) this.#goBack(record, { reason: record.message }, () => undefined);
+    else this.#settle(record);
   }
 
   #path(flake: string): string {

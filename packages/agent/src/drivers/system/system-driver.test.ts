@@ -1,4 +1,4 @@
-import { appendFile, mkdir } from 'node:fs/promises';
+import { appendFile, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RolloutSpec } from '@n3x/core/model/rollout';
 import t, { type Test } from 'tap';
@@ -343,4 +343,21 @@ t.test('a system that does not boot, or does not pass its checks then, is given 
   t.same(await host.perform({ type: 'back', token: 7, reason: '' }), OK);
   t.match(host.system, { running: host.path('old'), change: { isOver: true, message: 'ill' } });
   t.same((await host.calls()).slice(7), ['oneshot ', 'boot old'], 'the boot menu is as before');
+});
+
+t.test('an abort that comes too late for the reboot is carried out after the boot', { buffered: true }, async (t) => {
+  await using host = await TestNixos.create();
+  await host.addSystem('kernel', 'k2');
+  await host.write('entries.json', menu(host, 'old', 'kernel'));
+  const change = host.change('kernel', { way: 'reboot' });
+  t.same(await host.perform({ type: 'arm', change }), OK);
+  void host.perform({ type: 'activate', change });
+  await host.called('reboot');
+  // The decision is on the disk, but the boot loader starts the new system all the same.
+  const record = join(host.places.directory, 'change');
+  await rename(join(record, 'open'), join(record, 'back'));
+  await host.reboot('kernel');
+  const reboots = async () => (await host.calls()).filter((call) => call === 'reboot').length;
+  while ((await reboots()) < 2) await new Promise((resolve) => setTimeout(resolve, 50));
+  t.same((await host.calls()).slice(-2), ['oneshot ', 'reboot']);
 });
