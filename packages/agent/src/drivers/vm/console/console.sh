@@ -9,13 +9,15 @@ umask 027
 path=$PATH:/run/current-system/sw/bin:/usr/bin:/bin
 rm -f "$pipe" 2>/dev/null || PATH=$path rm -f "$pipe"
 if PATH=$path mkfifo -m 600 "$pipe"; then
+  # The reading end is opened here. The process would wait in open() for good if this one was killed before it writes.
+  exec 8<>"$pipe" 9<"$pipe"
   (
     # It goes by the end of the pipe alone, and is no part of the VM to those who look for its marks.
     trap '' TERM INT HUP PIPE
     unset N3X_RUN_ID N3X_FENCE NOTIFY_SOCKET
-    PATH=$path exec /bin/sh -c "$keep" console-keep.sh "${pipe%/*}/console.log" <"$pipe"
+    PATH=$path exec /bin/sh -c "$keep" console-keep.sh "${pipe%/*}/console.log" <&9 8>&- 9<&-
   ) &
-  exec >"$pipe" 2>&1
+  exec >"$pipe" 2>&1 8>&- 9<&-
   # A VM that writes after that process was killed loses what it writes, and no more.
   trap '' PIPE
 fi

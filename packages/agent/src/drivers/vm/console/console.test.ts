@@ -33,3 +33,11 @@ t.test('the input of a console', async (t) => {
   await symlink(CONSOLE_LOG, path);
   await t.rejects(openInput(directory), { code: 'ELOOP' });
 });
+
+t.test('the process that keeps the console ends if the VM is killed before it has opened the pipe', async (t) => {
+  const [program, ...args] = withConsole(await scratch(t), '/bin/true');
+  const early = args.map((text) => text.replace('exec >"$pipe"', () => 'kill -KILL $$; exec >"$pipe"'));
+  const vm = spawn(program, early, { stdio: ['ignore', 'pipe', 'ignore'] });
+  // That process has the output open too, so `close` waits for it.
+  t.same(await once(vm, 'close'), [null, 'SIGKILL']);
+});
