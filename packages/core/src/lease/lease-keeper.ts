@@ -93,7 +93,7 @@ export class LeaseKeeper {
 
   /**
    * Call this when the state has changed, also on a follower. It counts restart leases from now, which is later than the
-   * host's request. If each leader began anew, frequent elections would keep the VMs of a dead host waiting for good.
+   * host's request. If each leader counted from zero, frequent elections would block the failover of a dead host's VMs.
    */
   learn(state: ClusterState): void {
     if (this.#learned?.state === state && this.#learned.version === state.hostsVersion) return;

@@ -124,7 +124,7 @@ function whyDrainsNotDone(state: ClusterState, living: readonly Host[]): string 
   return undefined;
 }
 
-/** Whether a volume of the VM is to be made from a snapshot that is on the disk of no living member. */
+/** Whether a volume of the VM must be restored from a snapshot that is on the disk of no living member. */
 function hasLostOrigin(world: World, state: ClusterState, vm: Vm): boolean {
   const living = world.hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
   return vmVolumes(vm).some(

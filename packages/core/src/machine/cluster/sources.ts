@@ -30,7 +30,7 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
 
 /**
  * The pins of a set's revision. A set from before format 6 has none on record, so a member's pins count: of this
- * revision, or else of one that no rebuild separates from it. Confined hosts have no say in what other hosts build.
+ * revision, or else of a revision with the same rebuilds. Confined hosts have no say in what other hosts build.
  */
 export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
   if (revision.pins !== undefined) return revision.pins;
