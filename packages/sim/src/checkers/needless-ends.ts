@@ -103,7 +103,8 @@ export class NeedlessEnds implements WorldObserver {
     const run =
       action.type === 'stop' && action.unhealthy !== true ? this.#runs.get(action.name)?.get(host) : undefined;
     if (run === undefined || host.loop === undefined) return;
-    run.mayEnd ||= hasNoRoom(host.loop.state, run);
+    // A host that lags follows an order to stop, even if a later entry has taken it back.
+    run.mayEnd ||= hasReason(host.loop.state, run) || hasNoRoom(host.loop.state, run);
     this.#stopped.push(run);
   }
 
