@@ -1,10 +1,11 @@
 /**
- * Three things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they are had while there
- * is work. The flags are set here and not on the command line, so that they hold however n3xd is started.
+ * Three things of V8 pay only while there is work, and an idle daemon does not get their memory back. So they wait for
+ * work. The flags are set here and not on the command line, so that they hold however n3xd is started.
  *
  * - The young generation of the heap grows a little with all that ever survived in it.
  * - The optimizing compilers Maglev and TurboFan take memory once they have run. They wait for lasting work, so starting and
- *   joining a cluster should not turn them on. V8 keeps counting which code runs often.
+ *   joining a cluster should not turn them on. V8 keeps counting which code runs often. Then they stay on, because
+ *   their memory is spent, and work that comes in bursts needs them too.
  *
  * docs/measurements.md has the memory of an idle n3xd.
  */
@@ -35,15 +36,17 @@ export function keepHeapSmallWhileIdle() {
   const turbofan = flag('--turbofan', '--no-turbofan');
   let before;
   let busyLooks = 0;
+  let mostLooks = 0;
   const look = () => {
     const { user, system } = process.cpuUsage(before);
     // The first look is at the start, which is no work.
     const isBusy = before !== undefined && user + system > BUSY * LOOK_MS * 1_000;
     before = process.cpuUsage();
     busyLooks = isBusy ? busyLooks + 1 : 0;
+    mostLooks = Math.max(mostLooks, busyLooks);
     growth(isBusy);
-    maglev(busyLooks >= LOOKS.maglev);
-    turbofan(busyLooks >= LOOKS.turbofan);
+    maglev(mostLooks >= LOOKS.maglev);
+    turbofan(mostLooks >= LOOKS.turbofan);
   };
   setInterval(look, LOOK_MS).unref();
 }

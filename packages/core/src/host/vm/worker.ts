@@ -47,6 +47,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #thawing = new Map<string, number>();
   protected override readonly schedule: Schedule = { runsAlone: true };
   #watched = '';
+  /** What the host's report was made from when the log last agreed with it. A comparison for each entry slows writes. */
+  #agreed: readonly unknown[] = [];
   #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
 
   constructor(host: WorkerHost<'driver'>, find: FindWorker) {
@@ -167,6 +169,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const host = state.host(this.host.id);
     if (host === undefined || this.#info === null || state.cluster === undefined) return;
     const others = this.#others(state) ?? host.facts?.others;
+    const { commandFormat } = state.cluster;
+    const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, JSON.stringify(others)];
+    if (from.every((part, at) => part === this.#agreed[at])) return;
     // A restart of n3xd must not make the host lose its trunk or its switch for a moment.
     const trunk = host.facts?.trunk;
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
@@ -177,8 +182,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ...(this.#networks.facts ?? (trunk === undefined ? {} : { trunk })),
     };
     const info = { ...this.#info, facts };
-    const report = selfReport(host, info, state.cluster.commandFormat);
-    if (report !== undefined) this.host.offer('hostReport', report);
+    const report = selfReport(host, info, commandFormat);
+    if (report === undefined) this.#agreed = from;
+    else this.host.offer('hostReport', report);
   }
 
   /** Leftovers of other clusters and hosts on this host's disks; undefined until everything was examined. */
