@@ -69,6 +69,9 @@ export class Run {
         vm: (_host, uid, runs) => {
           if (!runs) this.#ended(names.get(uid) ?? '');
         },
+        frozen: (_host, uid, isFrozen) => {
+          if (isFrozen) this.#ended(names.get(uid) ?? '');
+        },
         settled: (host, status) => elections.settled(host, status),
         stopped: (host) => this.onPowerOff(host),
       },
@@ -171,7 +174,8 @@ export class Run {
   }
 
   #isReady({ name, assignment }: Vm): boolean {
-    return this.world.hostById(assignment?.hostId ?? 0)?.driver.vms.get(name)?.ready === true;
+    const guest = this.world.hostById(assignment?.hostId ?? 0)?.driver.vms.get(name);
+    return guest?.ready === true && !guest.frozen;
   }
 
   #entry(name: string): Followed {

@@ -57,7 +57,9 @@ interface Seen {
 function readyVms(world: World): Map<string, string> {
   return new Map(
     world.hosts.flatMap((host) =>
-      [...host.driver.vms.values()].filter(({ ready }) => ready).map(({ name }) => [name, host.name] as const),
+      [...host.driver.vms.values()]
+        .filter(({ ready, frozen }) => ready && !frozen)
+        .map(({ name }) => [name, host.name] as const),
     ),
   );
 }
