@@ -141,8 +141,7 @@ t.test('missed times run once, and retention keeps what is not its own', async (
     ['backup done', 'prune done'],
   );
   const [old] = await scheduled();
-  await ok(first, 'backup schedule delete often');
-  await ok(first, `backup schedule create often --at ${clock(15_000)} --keep 1 --time-zone UTC`);
+  await ok(first, `backup schedule set often --at ${clock(15_000)}`);
   await until('it has run again', SLOW_MS, async () => (await jobs()).length >= known + 4);
   await quiet();
   t.same(

@@ -37,6 +37,7 @@ import { AccessClients } from './workloads/access.ts';
 import { Adopters } from './workloads/adopters.ts';
 import { Agents } from './workloads/agents.ts';
 import { attachers as makeAttachers } from './workloads/attachers.ts';
+import { BackupParts } from './workloads/backups.ts';
 import { Casualties } from './workloads/casualties.ts';
 import { Clients } from './workloads/clients.ts';
 import { collectionUsers } from './workloads/collections.ts';
@@ -46,6 +47,7 @@ import { MembershipChanges } from './workloads/membership.ts';
 import { movers as makeMovers } from './workloads/moves.ts';
 import { NetworkClients } from './workloads/networks.ts';
 import { Operators } from './workloads/operators.ts';
+import type { Parts } from './workloads/parts.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
@@ -90,7 +92,7 @@ class Run {
     if (proposal !== undefined && changes.length > 0) this.#single?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
-    this.#standby?.rules.applied(changes, proposal);
+    for (const { rules } of this.#parts) rules.applied(changes, proposal);
   });
   readonly #trace: Trace;
   readonly #history: History;
@@ -103,7 +105,7 @@ class Run {
   readonly #once: VmOnce;
   readonly #volumeData: VolumeData;
   readonly #data: DataRules | undefined;
-  readonly #standby: StandbyParts | undefined;
+  readonly #parts: Parts[] = [];
   readonly #leftAlone = new LeftAlone();
   readonly #others = new OthersLeftAlone();
   readonly #rules: MembershipRules;
@@ -144,7 +146,9 @@ class Run {
     this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
-    this.#standby = options.workload.standby && new StandbyParts(() => this.#world, this.#random.fork('standby'));
+    const world = () => this.#world;
+    if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
+    if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
@@ -192,6 +196,7 @@ class Run {
         this.#guestTime,
         this.#volumeData,
         ...(this.#data?.observers ?? []),
+        ...this.#parts.flatMap(({ observer }) => observer ?? []),
         new GuestNetworks(),
         new GuestReach(() => this.#world.timeline.nowMs, trustsLeases),
         this.#leftAlone,
@@ -200,7 +205,7 @@ class Run {
         this.#aimed,
         ...this.#misbehaving,
       ]),
-      tampering: this.#standby?.stores.around(tampering ?? {}) ?? tampering ?? {},
+      tampering: this.#parts.reduce((inner, parts) => parts.around(inner), tampering ?? {}),
       onNetworkEvent: (event) => {
         this.#trace.network(event);
         this.#rules.network(event);
@@ -342,13 +347,13 @@ class Run {
     if (workload.collections === true) appliers.start();
     const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload.data);
     if (workload.data !== undefined) savers.start();
-    this.#standby?.start(this.#trace);
+    for (const parts of this.#parts) parts.start(this.#trace);
     this.#locks = locks;
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
     const users = [clients, membership, locks, networks, placers, casualties, movers, rollers, volumeKeepers];
     for (const group of [...users, attachers, keepers, adopters, reinstalls, secrets, appliers, savers]) group.finish();
-    for (const group of [this.#agents, this.#access, this.#standby]) group?.finish();
+    for (const group of [this.#agents, this.#access, ...this.#parts]) group?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
     this.#dead = casualties.dead;
     this.#changes = membership.changes;
@@ -400,7 +405,7 @@ class Run {
     const state = this.#state;
     if (state === undefined) return 'there is no state yet';
     const why = whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
-    return why ?? this.#standby?.rules.whyNotSettled(state);
+    return why ?? this.#parts.map((parts) => parts.whyNotSettled(state)).find(Boolean);
   }
 
   #until(ready: () => boolean, limitMs: () => number, why: () => string): void {
@@ -478,7 +483,7 @@ class Run {
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
         ...this.#data?.counts,
-        ...this.#standby?.rules.counts,
+        ...Object.fromEntries(this.#parts.flatMap(({ rules }) => Object.entries(rules.counts))),
         ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),

@@ -18,9 +18,15 @@ t.test('members reach only the backups that this cluster has made of their proje
   const writes = [0, 1_000_000].map((offset) => ({ offset, data: randomBytes(100) }));
   const store = async (cluster: string | undefined, stepBytes: number) =>
     await upload({
-      ...{ restic, stage: join(directory, 'stage'), manifest: sampleManifest(1, 'shop.db', cluster), clusterName: 'c' },
+      ...{ restic, stage: join(directory, 'stage'), manifest: sampleManifest(1, 'shop.db', cluster) },
       images: [await sampleImage(join(directory, 'image'), 1, writes)],
-      ...{ schedule: undefined, parent: undefined, source: undefined, count: () => undefined, stepBytes },
+      ...{
+        facts: { cluster: 'c', schedule: null },
+        parent: undefined,
+        source: undefined,
+        count: () => undefined,
+        stepBytes,
+      },
     });
   const own = await store(lab.one.host.state()?.cluster?.id, 4096);
   t.ok(own.hasSteps, 'a backup that is larger than a step leaves a step, which no list shows');

@@ -9,10 +9,17 @@ const [CLIENT_MS, LOOK_MS] = [60_000, 50];
 /** The clients of this host's jobs, by job name. */
 export class Clients {
   readonly #pipes = new Map<string, PassThrough>();
+  readonly #isActive: (job: string) => boolean;
 
-  /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request. */
+  /** `isActive` says whether a job has not ended yet. */
+  constructor(isActive: (job: string) => boolean) {
+    this.#isActive = isActive;
+  }
+
+  /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request, or a late one. */
   attach(job: string): PassThrough {
     if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `job ${job} has its client already`);
+    if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `job ${job} has ended`);
     const pipe = new PassThrough();
     // Both sides learn of a broken pipe when they use it.
     pipe.on('error', () => pipe.destroy());
@@ -35,9 +42,9 @@ export class Clients {
   }
 
   /** Forgets the pipes of ended jobs. A finished pipe may still have bytes for its reader. */
-  keepOnly(isActive: (job: string) => boolean): void {
+  sweep(): void {
     for (const [job, pipe] of this.#pipes) {
-      if (isActive(job)) continue;
+      if (this.#isActive(job)) continue;
       if (!pipe.writableFinished) pipe.destroy();
       this.#pipes.delete(job);
     }

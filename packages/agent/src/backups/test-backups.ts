@@ -11,7 +11,7 @@ import { Restic } from './restic.ts';
 export function testBackups(directory: () => string) {
   const host = () => ({ name: 'n1', cacheDirectory: join(directory(), 'restic-cache') });
   return {
-    clients: new Clients(),
+    clients: new Clients(() => true),
     restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host(), signal),
   };
 }

@@ -9,6 +9,7 @@ import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
+import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import { manifestFile } from './archive.ts';
 import { listStored, STEP_TAG, tagsOf, WHOLE_TAG } from './catalog.ts';
@@ -35,8 +36,7 @@ export interface Upload {
   /** A folder that it may create and delete. */
   readonly stage: string;
   readonly manifest: Manifest;
-  readonly clusterName: string;
-  readonly schedule: string | undefined;
+  readonly facts: BackupFacts;
   readonly images: readonly Image[];
   /** The earlier backup that the `changes` of the images refer to. */
   readonly parent: { readonly id: string; readonly index: Index } | undefined;
@@ -102,11 +102,11 @@ class Stage {
 
   /** Makes a snapshot of the folder, and returns the first digits of its id. */
   async store(tag: string): Promise<string> {
-    const { restic, stage, manifest, schedule, clusterName } = this.#upload;
+    const { restic, stage, manifest, facts } = this.#upload;
     const args = [
-      ...['backup', '--json', '--quiet', '--ignore-inode', '--ignore-ctime', '--host', clusterName],
+      ...['backup', '--json', '--quiet', '--ignore-inode', '--ignore-ctime', '--host', facts.cluster],
       ...['--time', new Date(manifest.atMs).toISOString().slice(0, 19).replace('T', ' ')],
-      ...['--tag', [tag, ...tagsOf(manifest, schedule)].join(',')],
+      ...['--tag', [tag, ...tagsOf(manifest, facts)].join(',')],
       ...(this.#parentId === undefined ? ['--force'] : ['--parent', this.#parentId]),
     ];
     const { code, stdout } = await restic.run([...args, '.'], { cwd: stage, alsoFine: INCOMPLETE });
@@ -158,7 +158,8 @@ async function attempt(upload: Upload): Promise<Uploaded> {
   await writeFile(join(upload.stage, INDEX_FILE), JSON.stringify(index));
   const digits = await stage.store(WHOLE_TAG);
   // Old versions of restic report only the first digits.
-  const id = digits.length === 64 ? digits : (await listStored(restic)).find((one) => one.id.startsWith(digits))?.id;
+  const id =
+    digits.length === 64 ? digits : (await listStored(restic)).stored.find((one) => one.id.startsWith(digits))?.id;
   if (id === undefined) throw new ParentLost(restic.target.name);
   return { id, addedBytes: stage.addedBytes, hasSteps };
 }

@@ -25,15 +25,14 @@ import type { VolumePort } from '@n3x/core/ports/volumes';
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { ChangeRecorder } from '../audit/change-recorder.ts';
 import { storedPosition } from '../audit/stored-position.ts';
-import { BackupRunner } from '../backups/runner.ts';
+import { BackupDriver } from '../backups/backup-driver.ts';
 import type { MemberView } from '../base/mark.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
-import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
+import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
-import type { VolumeStore } from '../drivers/storage/volumes/volume-store.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import { storedSource } from '../nix/flake-lock.ts';
 import type { StorePeer } from '../nix/store-exchange.ts';
@@ -71,7 +70,7 @@ export interface MemberComponents {
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
-  readonly volumes: VolumePort & { readonly store: VolumeStore; readonly snapshots: SnapshotImages };
+  readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'snapshots' | 'observe'>;
   readonly snapshots: SnapshotPort;
   readonly standby: StandbyPort;
   readonly mirrors: MirrorPort;
@@ -127,7 +126,7 @@ export class Member {
   readonly #discovery: LanDiscovery | null;
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
-  readonly backups: BackupRunner;
+  readonly backups: BackupDriver;
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -156,6 +155,10 @@ export class Member {
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
       onObserved: (networks, facts) => this.shell.handle({ type: 'networksObserved', networks, facts }),
     });
+    this.backups = new BackupDriver({
+      ...{ name: config.name, dataDir: config.dataDir, membership, journal, loop: () => this.shell },
+      ...{ store: volumes.store, images: volumes.snapshots, onFilled: () => void volumes.observe() },
+    });
     this.shell = new LoopShell(
       {
         ...DEFAULT_LOOP_OPTIONS,
@@ -171,6 +174,7 @@ export class Member {
         transport,
         fence,
         snapshots: components.snapshots,
+        backups: this.backups,
         standby: components.standby,
         networks: this.networks,
         mirrors: components.mirrors,
@@ -183,10 +187,6 @@ export class Member {
     this.shell.onInput = (input) => components.tracing.tracer?.input(input);
     const places = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
     this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
-    this.backups = new BackupRunner({
-      ...{ name: config.name, dataDir: config.dataDir, hostId: membership.hostId, shell: this.shell, journal },
-      ...{ store: volumes.store, images: volumes.snapshots },
-    });
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
       ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
@@ -281,9 +281,9 @@ export class Member {
     await member.#storeStreams.start();
     await member.#joins.start();
     member.tell(info);
+    member.backups.start();
     member.shell.start();
     member.secrets.start();
-    member.backups.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
     return member;

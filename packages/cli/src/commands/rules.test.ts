@@ -34,6 +34,7 @@ const OTHER_ACTIONS: Record<string, string> = {
   'secret exposed': 'a report on the hosts that were removed',
   'secret recovery-key': 'it makes the one key of the cluster, not a secret',
   'backup restore': 'it makes a VM, not a backup',
+  'backup prune': 'it deletes what has expired, not a named backup',
   'volume grow': 'it makes a volume larger',
   'context use': 'it makes a context the current one',
   'cluster leave': 'the opposite of `cluster join`',
@@ -126,7 +127,8 @@ t.test('verbs that delete or interrupt something declare it', async (t) => {
 
 /** Verbs that change something and have no `--wait`, by the reason. */
 const WITHOUT_WAITING: Record<string, string> = {
-  'the answer is the result': `backup schedule create, backup schedule delete, backup target create, backup target delete,
+  'the answer is the result': `backup schedule create, backup schedule delete, backup schedule set,
+    backup target create, backup target delete,
     cluster init, cluster join, cluster set, cluster update-sources, grant, revoke, login, logout, host annotate, host cordon,
     host uncordon, host undrain, host set, host orphans delete, host run-alone, key create, key revoke, lock break, lock release, lock renew,
     policy create, policy delete, policy set, project annotate, project create, project delete, project set, rollout pause,

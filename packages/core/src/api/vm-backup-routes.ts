@@ -1,7 +1,7 @@
 /** Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { backupJobSchema, manifestSchema } from '../model/backup-job.ts';
-import { backupScheduleSchema, scheduleSettingsSchema } from '../model/backup-schedule.ts';
+import { backupScheduleSchema, scheduleChangesSchema, scheduleSettingsSchema } from '../model/backup-schedule.ts';
 import { backupTargetSchema, targetSettingsSchema } from '../model/backup-target.ts';
 import { nameSchema } from '../model/names.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
@@ -53,6 +53,10 @@ const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: proj
 /** The host and the pool of the new VM, and whether it starts. */
 const placed = { host: nameSchema.optional(), pool: nameSchema.optional(), start: z.boolean().default(true) };
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
+const scheduled = {
+  type: 'json',
+  schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, notes: z.array(z.string()) }),
+} as const;
 const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 const REPOSITORY = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
 
@@ -96,6 +100,15 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     answer: started,
     errors: EDIT,
   },
+  pruneBackupTarget: {
+    method: 'POST',
+    path: '/v1/backup-targets/:name/prune',
+    summary: 'Start a job that deletes expired backups and unused data',
+    access: { action: 'govern', resource: 'backuptarget', verb: 'prune' },
+    params: ofTarget,
+    answer: started,
+    errors: EDIT,
+  },
   listBackupSchedules: {
     method: 'GET',
     path: '/v1/backup-schedules',
@@ -112,10 +125,18 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     access: { action: 'write', resource: 'backupschedule', verb: 'add' },
     params: named,
     body: scheduleSettingsSchema.partial({ target: true }),
-    answer: {
-      type: 'json',
-      schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, notes: z.array(z.string()) }),
-    },
+    answer: scheduled,
+    errors: EDIT,
+  },
+  setBackupSchedule: {
+    method: 'POST',
+    path: '/v1/backup-schedules/:name/settings',
+    summary: 'Change a backup schedule',
+    description: 'A new `keep` applies to the backups that the schedule has made, and may delete some.',
+    access: { action: 'write', resource: 'backupschedule', verb: 'set' },
+    params: named,
+    body: scheduleChangesSchema,
+    answer: scheduled,
     errors: EDIT,
   },
   removeBackupSchedule: {

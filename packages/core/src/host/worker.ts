@@ -113,11 +113,12 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     this.reconcile(turn);
   }
 
-  /** Hands an action to a driver, which answers with its token. */
-  protected begin(port: { perform(token: number, action: Action): void } | undefined, action: Action): void {
+  /** Hands an action to a driver, which answers with the token that this returns. */
+  protected begin(port: { perform(token: number, action: Action): void } | undefined, action: Action): number {
     const token = this.#nextToken++;
     this.running.set(token, action);
     port?.perform(token, action);
+    return token;
   }
 
   /** Takes the action that has ended, and asks for a run. Undefined when the worker no longer waits for it. */

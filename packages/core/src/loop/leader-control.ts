@@ -4,6 +4,7 @@
  */
 
 import { Arrivals } from '../control/arrivals.ts';
+import { BackupControl } from '../control/backups.ts';
 import { HoldExpiry } from '../control/hold-expiry.ts';
 import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
@@ -42,6 +43,7 @@ export class LeaderControl {
     new HoldExpiry(),
     new Rollouts(),
     new SnapshotControl(),
+    new BackupControl(),
     new StandbyControl(),
     this.#arrivals,
   ];

@@ -1,5 +1,6 @@
 /** The workers of a host. */
 import { assert } from '../base/assert.ts';
+import { BackupWorker } from '../host/backups/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
@@ -16,6 +17,7 @@ export type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'handle' | 'stateC
 const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[] = [
   VolumeWorker,
   SnapshotWorker,
+  BackupWorker,
   StandbyWorker,
   MirrorWorker,
   SystemWorker,

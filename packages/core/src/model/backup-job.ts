@@ -63,7 +63,7 @@ export const backupJobSchema = z.strictObject({
   saved: z.strictObject(savedFields).optional(),
   /** Absent for a VM without volumes. */
   snapshot: snapshotIdSchema.optional(),
-  /** Read and store everything, whatever earlier backups have. */
+  /** Read and store everything, whatever earlier backups have. A prune frees unused data even if no backup expires. */
   full: z.literal(true).optional(),
   /** The VM that it creates, and whether that starts once it has its data. */
   creates: z.strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean() }).optional(),

@@ -22,12 +22,20 @@ export const scheduleSettingsSchema = z.strictObject({
 /** What a user says about a schedule. */
 export type ScheduleSettings = z.infer<typeof scheduleSettingsSchema>;
 
+/** What a user may change about a schedule. Its backups stay its own. */
+export const scheduleChangesSchema = scheduleSettingsSchema
+  .omit({ target: true })
+  .extend({ quiesce: z.boolean() })
+  .partial();
+
 /** A backup schedule. It is named like a VM of its project. */
 export const backupScheduleSchema = z.strictObject({
   kind: z.literal('backupschedule'),
   name: vmNameSchema,
   settings: scheduleSettingsSchema,
   createdAtMs: z.number(),
+  /** Its backups name this, so that a later schedule with its name leaves them alone. Absent before command format 6. */
+  createdIndex: z.int().min(1).optional(),
   modifiedIndex: z.int(),
 });
 /** A backup schedule. */

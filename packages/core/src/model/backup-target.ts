@@ -57,6 +57,8 @@ export const backupTargetSchema = z.strictObject({
   kind: z.literal('backuptarget'),
   name: nameSchema,
   settings: targetSettingsSchema,
+  /** Present while it may hold data that nothing needs. `hostId` should prune it. */
+  untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
   createdAtMs: z.number(),
   modifiedIndex: z.int(),
 });

@@ -1,4 +1,5 @@
 import type { HostFacts, HostSettings } from '../model/host.ts';
+import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { FoundMirrors } from './mirrors.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
@@ -22,6 +23,9 @@ export type DriverInput =
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
   /** All snapshots in the host's pools. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
+  /** `bytes` is how much of volumes the action has read or written so far. */
+  | { readonly type: 'backupMoved'; readonly token: number; readonly bytes: number }
+  | { readonly type: 'backupDone'; readonly token: number; readonly bytes: number; readonly outcome: BackupOutcome }
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }

@@ -2,6 +2,7 @@
 
 import type { Random } from '../base/random.ts';
 import type { AuditPort } from './audit.ts';
+import type { BackupPort } from './backups.ts';
 import type { ClientPort } from './client.ts';
 import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
@@ -29,6 +30,8 @@ export interface Ports {
   readonly mirrors?: MirrorPort;
   /** Without it, the driver must report no builds: the host would be chosen to hold runners, and never do it. */
   readonly standby?: StandbyPort;
+  /** Without it, the host's backup jobs wait. */
+  readonly backups?: BackupPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

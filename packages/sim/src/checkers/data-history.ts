@@ -43,7 +43,8 @@ export class DataHistory implements WorldObserver {
   }
 
   volume(_host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
-    if (event === 'restored' && !this.#newest.has(uid)) this.#newest.set(uid, { content, atMs: undefined });
+    if ((event === 'restored' || event === 'filled') && !this.#newest.has(uid))
+      this.#newest.set(uid, { content, atMs: undefined });
     if (event !== 'written') return;
     const atMs = this.nowMs();
     this.#newest.set(uid, { content, atMs });

@@ -56,6 +56,8 @@ function canTake(host: Host | undefined): boolean {
 function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | undefined {
   const { id, purpose, holders } = snapshot;
   if (isPending(snapshot)) return `snapshot ${id} is still pending`;
+  // It stays where it was taken, and `backups-settled.ts` judges for how long.
+  if (purpose === 'backup') return undefined;
   const volumes = volumesFor(state, snapshot);
   const isNeeded = (volume: VmVolume | StoredVolume) =>
     volume.origin?.type === 'snapshot' && volume.origin.snapshot === id;

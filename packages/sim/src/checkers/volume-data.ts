@@ -61,6 +61,8 @@ export class VolumeData implements WorldObserver {
   readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
   /** The source of each restored volume, as the log has named it first. */
   readonly #origins = new Map<string, PartRef>();
+  /** Volumes that get their data from a backup or a file. */
+  readonly #outside = new Set<string>();
   readonly #isLeaseTrusted: boolean;
   #handedOn = 0;
   #starts = 0;
@@ -99,6 +101,7 @@ export class VolumeData implements WorldObserver {
           ? [object]
           : []) {
         if (origin?.type === 'snapshot' && !this.#origins.has(uid)) this.#origins.set(uid, origin);
+        if (origin?.type === 'outside') this.#outside.add(uid);
       }
     }
   }
@@ -164,6 +167,9 @@ export class VolumeData implements WorldObserver {
       case 'restored':
         this.#restored(host, uid, content);
         return;
+      case 'filled':
+        if (!this.#last.has(uid)) this.#last.set(uid, { content, host: host.name, isThere: true });
+        return;
       case 'based':
         return;
       case 'copied':
@@ -205,7 +211,7 @@ export class VolumeData implements WorldObserver {
 
   #found(host: ObservedHost, uid: string, content: number): void {
     const last = this.#last.get(uid);
-    if (last === undefined && this.#origins.has(uid)) {
+    if (last === undefined && (this.#origins.has(uid) || this.#outside.has(uid))) {
       throw new Violation(VOLUME_DATA, `a VM starts on ${host.name} with volume ${uid}, which no host has restored`);
     }
     const due = last?.content ?? 0;

@@ -4,6 +4,7 @@ import { INVITATION_ONCE, LAST_ADMIN, NO_ESCALATION, PERMITTED } from '../checke
 import { ADDRESS_HOLD, ADDRESS_ONCE } from '../checkers/addresses.ts';
 import { LEFT_ALONE } from '../checkers/adoption.ts';
 import { AGENTS_CONFINED } from '../checkers/agents.ts';
+import { BACKUP_KEPT, BACKUP_NEWEST, BACKUP_THERE, BACKUP_TOLD } from '../checkers/backups.ts';
 import { APPLY_AS_SHOWN, APPLY_HARMLESS } from '../checkers/collections.ts';
 import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.ts';
 import { CAUGHT_UP, ONE_CHANGE } from '../checkers/configuration-changes.ts';
@@ -109,6 +110,10 @@ export const RULES: Readonly<Record<string, string>> = {
   [REPLICA_FENCED]: 'a VM fails over with its data only after its process has ended',
   [REPLICA_REMAINS]: 'a VM that had a replica always has one',
   [REPLACED_KEPT]: 'a volume that a failover or a restore has replaced stays until a user deletes it',
+  [BACKUP_THERE]: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
+  [BACKUP_KEPT]: 'a backup stays until its user or its own schedule gives it up',
+  [BACKUP_NEWEST]: 'a restore by name takes the newest backup by the order of the log',
+  [BACKUP_TOLD]: 'the end of a backup job says what has really happened',
   [INVARIANTS]: 'capacity, allocation and bookkeeping hold at every index',
   [ROLLOUT_LIMIT]: 'a rollout changes no more hosts at the same time than its limit',
   [ROLLOUT_QUORUM]: 'a rollout takes no voter that the cluster cannot spare',

@@ -1,4 +1,5 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
+import { BACKUP_MEANINGS } from './backup-meanings.ts';
 
 /** Kinds of events that a story can show. */
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';
@@ -179,6 +180,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'Nobody asked for this loss. Look at the last entry, and at the moves of the volume before it.',
     shows: ['clients', 'applies'],
   },
+  ...BACKUP_MEANINGS,
   'S5 replica-newest': {
     promise: 'A VM fails over to the newest replica that the log knows.',
     broken: 'The VM got older data. Look at which replicas were reported before its failover.',

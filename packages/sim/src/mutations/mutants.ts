@@ -3,6 +3,7 @@
 import { ACCESS_MUTATIONS } from './access.ts';
 import { ADOPTION_MUTATIONS } from './adoption.ts';
 import { ATTACHING_MUTATIONS } from './attaching.ts';
+import { BACKUP_MUTATIONS } from './backups.ts';
 import { CLIENT_MUTATIONS } from './clients.ts';
 import { COLLECTION_MUTATIONS } from './collections.ts';
 import { CONFIGURATION_MUTATIONS } from './configurations.ts';
@@ -76,4 +77,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VOLUME_SNAPSHOT_MUTATIONS,
   ...REPLICA_MUTATIONS,
   ...STANDBY_MUTATIONS,
+  ...BACKUP_MUTATIONS,
 ];

@@ -111,6 +111,8 @@ export interface Workload {
   readonly collections?: true;
   /** Pools can take snapshots. Adds users who mostly work with those, or with replicas. */
   readonly data?: 'snapshots' | 'replicas';
+  /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */
+  readonly backups?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */

@@ -6,8 +6,10 @@ import { vmSpecSchema } from '@n3x/core/model/vm';
 import { StandbyRules } from '../checkers/standby.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SimulatedStores } from '../world/simulated-stores.ts';
+import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { Asker } from './asker.ts';
+import type { Parts } from './parts.ts';
 
 const VMS = 6;
 
@@ -35,7 +37,7 @@ function choose(state: ClusterState, random: Random): Asked[] {
 }
 
 /** The parts. */
-export class StandbyParts {
+export class StandbyParts implements Parts {
   readonly stores: SimulatedStores;
   readonly rules: StandbyRules;
   readonly #world: () => World;
@@ -49,7 +51,14 @@ export class StandbyParts {
     this.stores = new SimulatedStores(world, random.fork('stores'), (...found) => this.rules.found(...found));
   }
 
-  /** The users begin. */
+  around(inner: Tampering): Tampering {
+    return this.stores.around(inner);
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.rules.whyNotSettled(state);
+  }
+
   start(trace: Trace): void {
     this.#users = new Asker(this.#world(), this.#random, trace, {
       ...{ name: 'standby', pauseMs: 250 },

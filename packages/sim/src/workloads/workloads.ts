@@ -417,6 +417,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, standby: true, data: 'replicas', next: vmRead },
     aims: { step: 10, outages: true },
   },
+  backups: {
+    ...{ name: 'backups', summary: 'backups and restores, with failing targets and clocks that jump by years' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'snapshots', backups: true, next: vmRead },
+  },
   idle: {
     ...{ name: 'idle', summary: 'almost no load: a read every few seconds' },
     ...{ clients: 1, pauseMs: 3_000, membership: false },

@@ -11,9 +11,9 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 
 /**
  * Events of a volume's data: a starting VM finds it, a running VM changes it, it is copied or removed, or its copy is
- * discarded. `restored`: it is made from a snapshot. `based`: a copy needs only the difference from a snapshot.
+ * discarded. `restored`: it is made from a snapshot. `filled`: from a backup or a file. `based`: a copy needs only the difference from a snapshot.
  */
-export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarded' | 'restored' | 'based';
+export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarded' | 'restored' | 'filled' | 'based';
 
 /** An event of a snapshot on one machine. */
 export type SnapshotEvent =

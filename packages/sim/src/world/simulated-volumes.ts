@@ -7,7 +7,7 @@
  * compared. If parts differ, the copy is torn: its content never existed.
  */
 import type { Random } from '@n3x/core/base/random';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -186,6 +186,20 @@ export class SimulatedVolumes {
       image.content += 1;
       this.#onData(uid, 'written', image.content);
     }
+  }
+
+  /** Creates volumes with data from outside, all or none. Existing ones stay as they are. */
+  fill(volumes: readonly HostVolume[], contents: readonly number[]): VolumeOutcome {
+    if (!this.#isMounted) return NOT_MOUNTED;
+    if (this.lacksRoom()) return NO_ROOM;
+    for (const [position, { uid, pool, sizeMib }] of volumes.entries()) {
+      const content = contents[position] ?? 0;
+      if (this.#disk.images.has(uid)) continue;
+      this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
+      this.#onData(uid, 'filled', content);
+    }
+    this.#tell();
+    return { ok: true };
   }
 
   #mount(): void {

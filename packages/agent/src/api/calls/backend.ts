@@ -23,7 +23,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../../access/access-host.ts';
 import type { AuditLog } from '../../audit/audit-log.ts';
-import type { BackupRunner } from '../../backups/runner.ts';
+import type { BackupDriver } from '../../backups/backup-driver.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
@@ -154,7 +154,7 @@ export interface ApiBackend extends AccessHost {
   readonly adoption: HostAdoption;
   /** Looks up the latest sources for guests on this host. */
   readonly findSources: SourceKeeper['latest'];
-  readonly backups: Pick<BackupRunner, 'restic' | 'clients'>;
+  readonly backups: Pick<BackupDriver, 'restic' | 'clients'>;
   readonly diagnosis: HostDiagnosis;
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;

@@ -4,8 +4,8 @@ import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup-job';
+import type { Stored } from '@n3x/core/model/stored-backup';
 import { projectOf } from '@n3x/core/model/vm-name';
-import type { Stored } from '../../backups/catalog.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
@@ -47,7 +47,7 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
   const { found, problems } = await visibleBackups(call, target);
   const items = found
     .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
-    .map(({ clusterId: _c, vmUid: _v, isWhole: _w, ...view }) => view);
+    .map(({ clusterId: _c, vmUid: _v, isWhole: _w, order: _o, scheduleIndex: _s, ...view }) => view);
   return { items, index, stale: consistency === 'stale', problems };
 }
 
@@ -73,6 +73,11 @@ async function verifyBackup(call: Call<'verifyBackup'>): Promise<RouteResult<'ve
 /** `POST /v1/backup-targets/:name/verify` */
 function verifyBackupTarget(call: Call<'verifyBackupTarget'>): Promise<RouteResult<'verifyBackupTarget'>> {
   return startJob(call, { type: 'backupTargetVerify', on: here(call), ...call.params });
+}
+
+/** `POST /v1/backup-targets/:name/prune` */
+function pruneBackupTarget(call: Call<'pruneBackupTarget'>): Promise<RouteResult<'pruneBackupTarget'>> {
+  return startJob(call, { type: 'backupTargetPrune', on: here(call), ...call.params });
 }
 
 /** `POST /v1/backups/delete` */
@@ -108,6 +113,6 @@ async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResu
 
 /** Handlers for backups and their jobs, by operation id. */
 export const BACKUP_JOB_HANDLERS = {
-  ...{ listBackups, createBackup, verifyBackup, verifyBackupTarget, deleteBackup },
+  ...{ listBackups, createBackup, verifyBackup, verifyBackupTarget, pruneBackupTarget, deleteBackup },
   ...{ listBackupJobs, getBackupJob, cancelBackupJob },
 };

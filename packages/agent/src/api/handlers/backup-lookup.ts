@@ -1,9 +1,11 @@
 /** Finds backups in the repositories, and shows a caller only its projects' backups. */
 import { N3xError } from '@n3x/core/base/errors';
+import { isOfLivingProject, isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup-target';
+import type { Stored } from '@n3x/core/model/stored-backup';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
-import { isOfLivingProject, isOwn, listStored, type Stored } from '../../backups/catalog.ts';
+import { listStored } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
 import type { Call } from '../calls/call.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
@@ -59,7 +61,7 @@ export async function withRepository<T>(
  */
 function mayKnow(call: AnyCall, backup: Stored): boolean {
   const state = call.stateNow();
-  return isOwn(state.cluster, backup) && isOfLivingProject(state, backup)
+  return isOwn(state, backup) && isOfLivingProject(state, backup)
     ? call.caller.seesIn('backup', projectOf(backup.vm))
     : call.caller.allows({ action: 'backuptarget.add', project: undefined });
 }
@@ -74,7 +76,9 @@ export async function visibleBackups(
   const problems: string[] = [];
   for (const one of targets) {
     try {
-      for (const stored of await withRepository(call, one, listStored)) if (stored.isWhole) found.push(stored);
+      const { stored, gap } = await withRepository(call, one, listStored);
+      for (const backup of stored) if (backup.isWhole) found.push(backup);
+      if (gap !== undefined) problems.push(gap);
     } catch (error) {
       if (!(error instanceof N3xError) || error.code === 'N3X_OVERLOADED' || problems.length + 1 === targets.length)
         throw error;
@@ -82,7 +86,7 @@ export async function visibleBackups(
     }
   }
   call.caller.recheck();
-  return { found: found.filter((one) => mayKnow(call, one)).sort((a, b) => b.atMs - a.atMs), problems };
+  return { found: newestFirst(call.stateNow(), found).filter((one) => mayKnow(call, one)), problems };
 }
 
 /** How a request names a backup. */
@@ -108,7 +112,7 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
     throw new N3xError('N3X_DRIVER', `${problems[0]}. Choose another with --target`);
   const named = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
   // Clusters that share a repository may each have a VM with this name.
-  const own = named.filter((one) => isOwn(call.stateNow().cluster, one));
+  const own = named.filter((one) => isOwn(call.stateNow(), one));
   if (byId.length + own.length === 0 && new Set(named.map(({ clusterId }) => clusterId)).size > 1) {
     throw new N3xError(
       'N3X_INVALID',

@@ -3,13 +3,14 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import { selects } from '@n3x/core/machine/backup/due';
 import { poolProblem } from '@n3x/core/machine/snapshot/request';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import { isTimeZone, slotsAround } from '@n3x/core/model/backup-slots';
 import { projectOf } from '@n3x/core/model/vm-name';
-import { isTimeZone, slotsAround } from '../../backups/slots.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { oneTarget, withRepository } from './backup-lookup.ts';
@@ -62,17 +63,29 @@ function listBackupSchedules(call: Call<'listBackupSchedules'>): Promise<RouteRe
 /** `PUT /v1/backup-schedules/:name` */
 async function addBackupSchedule(call: Call<'addBackupSchedule'>): Promise<RouteResult<'addBackupSchedule'>> {
   const { name } = call.params;
-  if (!isTimeZone(call.body.timeZone)) {
-    throw new N3xError('N3X_INVALID', `${call.body.timeZone} is no time zone: name one like UTC or Europe/Berlin`);
-  }
+  checkZone(call.body.timeZone);
   const target = oneTarget(await call.stateFor('linearizable'), call.body.target).name;
-  const { changed, index } = await call.command({
-    type: 'backupScheduleAdd',
-    name,
-    settings: { ...call.body, target },
-  });
+  return await putSchedule(call, { type: 'backupScheduleAdd', name, settings: { ...call.body, target } });
+}
+
+/** `POST /v1/backup-schedules/:name/settings` */
+async function setBackupSchedule(call: Call<'setBackupSchedule'>): Promise<RouteResult<'setBackupSchedule'>> {
+  checkZone(call.body.timeZone ?? 'UTC');
+  return await putSchedule(call, { type: 'backupScheduleSet', ...call.params, changes: call.body });
+}
+
+function checkZone(timeZone: string): void {
+  if (isTimeZone(timeZone)) return;
+  throw new N3xError('N3X_INVALID', `${timeZone} is no time zone: name one like UTC or Europe/Berlin`);
+}
+
+async function putSchedule(
+  call: Pick<Call, 'command' | 'stateAt'>,
+  command: BackupCommand<'backupScheduleAdd' | 'backupScheduleSet'>,
+): Promise<RouteResult<'addBackupSchedule'>> {
+  const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
-  const schedule = knownObject(state, 'backupschedule', name);
+  const schedule = knownObject(state, 'backupschedule', command.name);
   const view = scheduleView(state, schedule);
   const notes = view.vms.flatMap((one) => {
     const vm = state.vm(one);
@@ -91,5 +104,5 @@ async function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise
 /** Handlers for targets and schedules, by operation id. */
 export const BACKUP_SETTING_HANDLERS = {
   ...{ listBackupTargets, addBackupTarget, removeBackupTarget },
-  ...{ listBackupSchedules, addBackupSchedule, removeBackupSchedule },
+  ...{ listBackupSchedules, addBackupSchedule, setBackupSchedule, removeBackupSchedule },
 };

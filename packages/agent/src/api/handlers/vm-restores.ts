@@ -11,11 +11,11 @@ import { hostFor, missingFor, type RestoreChoices, restoredSpec, testSpec } from
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
+import type { Stored } from '@n3x/core/model/stored-backup';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { parseManifest } from '../../backups/archive.ts';
-import type { Stored } from '../../backups/catalog.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { findJob, startJob, storedAs } from './backup-jobs.ts';

@@ -166,7 +166,7 @@ function backupOf(
 ): { age: number; failing: number } | undefined {
   const schedules = all.filter((schedule) => selects(schedule, vm));
   if (schedules.length === 0) return undefined;
-  const sinceMs = Math.min(...schedules.map((schedule) => withoutBackupSinceMs(schedule, vm)));
+  const sinceMs = Math.min(...schedules.map((schedule) => withoutBackupSinceMs(schedule, vm, wallMs)));
   const failing = schedules.some(({ settings }) => settings.target === vm.backups?.failure?.target);
   return { age: Math.max(0, wallMs - sinceMs) / 1000, failing: Number(failing) };
 }

@@ -1,11 +1,13 @@
 /** The verbs of targets and schedules. */
-import { parseRetention } from '@n3x/core/model/retention';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { parseRetention, type Retention } from '@n3x/core/model/retention';
 import { parseLabels } from '../../arguments/labels.ts';
 import { vmNameIn } from '../../arguments/project-name.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { formatTime } from '../../output/age.ts';
 import { scheduleTable, targetTable } from '../../output/backup-text.ts';
+import { agree } from '../../output/consent.ts';
 import { showList } from '../listing.ts';
 import { patiently, projectQuery } from './jobs.ts';
 
@@ -68,6 +70,28 @@ function readTimes(text: string): string[] {
   return [...new Set(times)].sort();
 }
 
+function readKeep(text: string): Retention {
+  const keep = parseRetention(text);
+  if (!keep.ok) throw new UsageError(`--keep: ${keep.reason}`);
+  return keep.retention;
+}
+
+function readSelect(given: readonly string[]): Record<string, string> {
+  return parseLabels(
+    '--select',
+    given.flatMap((pairs) => (pairs === '' ? [] : pairs.split(','))),
+  );
+}
+
+async function showSchedule(context: Context, answer: RouteResult<'addBackupSchedule'>, deed: string): Promise<void> {
+  const { name, vms, nextAtMs } = answer.schedule;
+  const text = () =>
+    `backup schedule ${name}: ${answer.changed ? deed : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
+  await context.show(answer, { names: [name], text });
+  if (vms.length === 0) context.tell('it selects no VM of this project yet');
+  context.warn(answer.notes);
+}
+
 /** `backup schedule create NAME`. */
 export async function addSchedule(
   context: Context,
@@ -76,18 +100,32 @@ export async function addSchedule(
 ): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);
-  const keep = parseRetention(flags.keep);
-  if (!keep.ok) throw new UsageError(`--keep: ${keep.reason}`);
+  const keep = readKeep(flags.keep);
   const { target, quiesce, timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'UTC' } = flags;
-  const select = parseLabels('--select', flags.select?.flatMap((pairs) => pairs.split(',')) ?? []);
-  const body = { target, select, at: readTimes(flags.at), timeZone, keep: keep.retention, quiesce };
-  const answer = await context.call('addBackupSchedule', { params: { name }, body });
-  const { vms, nextAtMs } = answer.schedule;
-  const text = () =>
-    `backup schedule ${name}: ${answer.changed ? 'added' : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
-  await context.show(answer, { names: [name], text });
-  if (vms.length === 0) context.tell('it selects no VM of this project yet');
-  context.warn(answer.notes);
+  const body = { target, select: readSelect(flags.select ?? []), at: readTimes(flags.at), timeZone, keep, quiesce };
+  await showSchedule(context, await context.call('addBackupSchedule', { params: { name }, body }), 'added');
+}
+
+/** `backup schedule set NAME`. */
+export async function setSchedule(
+  context: Context,
+  [given = '']: readonly string[],
+  flags: Partial<Omit<ScheduleFlags, 'quiesce'>> & { readonly quiesce?: boolean; readonly yes?: true },
+): Promise<void> {
+  context.refuseStale();
+  const name = vmNameIn(context.project, given);
+  const { select = [], at, keep, timeZone, quiesce } = flags;
+  const body = {
+    ...(select.length === 0 ? {} : { select: readSelect(select) }),
+    ...(at === undefined ? {} : { at: readTimes(at) }),
+    ...(keep === undefined ? {} : { keep: readKeep(keep) }),
+    ...(timeZone === undefined ? {} : { timeZone }),
+    ...(quiesce === undefined ? {} : { quiesce }),
+  };
+  if (Object.keys(body).length === 0) throw new UsageError('say what to change, for example --at 03:30');
+  const loss = `Deleting the backups of schedule ${name} that ${keep} does not keep.`;
+  if (keep !== undefined) await agree(context, loss, name, flags.yes === true);
+  await showSchedule(context, await context.call('setBackupSchedule', { params: { name }, body }), 'changed');
 }
 
 /** `backup schedule list`. */

@@ -8,6 +8,8 @@ const TARGET = ['--target <name>', 'the backup target, if there are several'] as
 const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
 const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
+const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as const;
+const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months'] as const;
 const JOB = { until: 'the job has ended', waits: true } as const;
 const STOPPED = 'If its pool cannot take instant snapshots, as on ext4, the VM must be stopped.';
 const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
@@ -67,11 +69,26 @@ function addSchedules(add: AddVerb): void {
   })
     .argument('<name>', 'name of the schedule')
     .addOption(repeated('--select <key=value>', 'only VMs with this label; default: all with volumes'))
-    .requiredOption('--at <times>', 'times of the day, like 02:30 or 06:00,18:00')
-    .requiredOption('--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months')
+    .requiredOption(...AT)
+    .requiredOption(...KEEP)
     .option('--time-zone <zone>', "the zone of --at (default: this machine's)")
     .option(...TARGET)
     .option(...QUIESCE);
+  add({
+    name: 'set',
+    description: 'change a schedule; a new --keep also applies to the backups that it has made',
+    destructive: true,
+    examples: ['n3xctl backup schedule set nightly --at 03:30'],
+    load: async () => (await import('./settings.ts')).setSchedule,
+  })
+    .argument('<name>', 'name of the schedule')
+    .addOption(repeated('--select <key=value>', 'only VMs with this label; "" for all with volumes'))
+    .option(...AT)
+    .option(...KEEP)
+    .option('--time-zone <zone>', 'the zone of --at')
+    .option(...QUIESCE)
+    .option('--no-quiesce', 'take the snapshot without that')
+    .option(...YES);
   add({
     name: 'list',
     description: 'list the schedules of a project',
@@ -159,6 +176,14 @@ export function addBackups(program: Command, terminal: Terminal): void {
     .argument('<id>', 'id of the backup')
     .option(...TARGET)
     .option(...YES);
+  add({
+    name: 'prune',
+    description: 'delete expired backups and unused data now; n3x also does that by itself',
+    destructive: true,
+    work: JOB,
+    examples: ['n3xctl backup prune --target offsite'],
+    load: async () => (await import('./verbs.ts')).prune,
+  }).option(...TARGET);
   const addToJobs = verbsOf(noun.command('job').alias('jobs').description('list the jobs'), terminal);
   addToJobs({
     name: 'list',

@@ -68,21 +68,31 @@ export function test(context: Context, args: readonly string[], flags: Flags): P
   return run(context, flags, () => context.call('testBackup', { ...patiently(context), body }));
 }
 
+/** A request about the named target, or the only one. */
+async function wholeTarget(context: Context, { target }: Flags, otherwise: string) {
+  const deadline = context.requestDeadline();
+  if (target !== undefined) return { deadline, params: { name: target } };
+  const [only, ...others] = (await context.client.call('listBackupTargets', { deadline })).items;
+  if (only === undefined || others.length > 0) throw new UsageError(otherwise);
+  return { deadline, params: { name: only.name } };
+}
+
 /** `backup verify [BACKUP]`. */
 export function verify(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   return run(context, flags, async () => {
     const { client } = context;
     if (args.length > 0)
       return await client.call('verifyBackup', { ...patiently(context), body: chosen(context, args, flags) });
-    const deadline = context.requestDeadline();
-    const names =
-      flags.target === undefined
-        ? (await client.call('listBackupTargets', { deadline })).items.map(({ name }) => name)
-        : [flags.target];
-    const [name] = names;
-    if (name === undefined || names.length > 1) throw new UsageError('name a VM, a backup, or a target with --target');
-    return await client.call('verifyBackupTarget', { deadline, params: { name } });
+    const request = await wholeTarget(context, flags, 'name a VM, a backup, or a target with --target');
+    return await client.call('verifyBackupTarget', request);
   });
+}
+
+/** `backup prune`. */
+export function prune(context: Context, _: readonly string[], flags: Flags): Promise<void> {
+  return run(context, flags, async () =>
+    context.call('pruneBackupTarget', await wholeTarget(context, flags, 'name a target with --target')),
+  );
 }
 
 /** `backup delete ID`. */

@@ -94,13 +94,80 @@ t.test('retention runs alone, and the jobs of a lost host end', async (t) => {
   lab.run({ type: 'backupStart', ...lab.job('verify') });
   t.match(said(lab.apply({ type: 'backupStart', ...lab.job('prune') })), /must wait/);
   lab.reach(2, false);
-  lab.run({ type: 'backupSweep' });
-  t.equal(activeJobs(lab.state).length, 2);
-  lab.settle(301);
-  lab.run({ type: 'backupSweep' });
+  lab.settle(400 * 86_400);
+  lab.run({ type: 'backupSweep', lost: [1] });
+  t.equal(activeJobs(lab.state).length, 2, 'neither a wall clock nor a late word of the leader ends a job');
+  lab.run({ type: 'backupSweep', lost: [2] });
   t.match(lab.events('BackupVerifyFailed'), [/has lost host n2/]);
   for (let start = 0; start < 4; start++) lab.run({ type: 'backupStart', ...lab.job('prune') });
   t.match(lab.events('BackupPruneFailed'), [/has ended 3 times/]);
+});
+
+t.test('a schedule goes on after a clock was far ahead, and repeats a failure', async (t) => {
+  const lab = new BackedUp();
+  lab.settle(400 * 86_400);
+  lab.due(lab.wallMs);
+  lab.end('backup');
+  lab.settle(-397 * 86_400);
+  lab.run({ type: 'backupOverdue', name: 'db', schedule: 'nightly' });
+  t.match(lab.events('BackupOverdue'), [/a clock has jumped/]);
+  const slotMs = lab.wallMs;
+  t.equal(lab.due(slotMs), 1);
+  lab.end('backup', false);
+  t.equal(lab.due(slotMs), 0);
+  lab.settle(15 * 60);
+  t.equal(lab.due(slotMs), 1);
+});
+
+t.test('the snapshot of the last backup never blocks the next', async (t) => {
+  const lab = new BackedUp();
+  const backUp = () => {
+    lab.run(NOW);
+    lab.end('backup');
+    return lab.db.backups?.good[0]?.base ?? '';
+  };
+  const base = backUp();
+  lab.idle.add(1);
+  lab.run(NOW);
+  t.match(said(lab.apply({ type: 'snapshotDelete', id: base })), /belongs to a backup/, 'a job compares with it');
+  lab.run({ type: 'snapshotFailed', hostId: 1, id: activeJobs(lab.state)[0]?.snapshot ?? '', failure: 'no room' });
+  lab.end('backup', false);
+  t.same(lab.all('backup'), []);
+  t.match(lab.db.backups?.failure?.message, /to make room, so try again$/);
+  lab.idle.clear();
+  t.equal(said(lab.apply({ type: 'snapshotDelete', id: backUp() })), 'ok');
+  backUp();
+  lab.settle(31 * 3600);
+  lab.run({ type: 'backupSweep' });
+  t.equal(lab.all('backup').length, 1, 'a schedule keeps it');
+  lab.run({ type: 'backupScheduleRemove', name: 'nightly' });
+  lab.run({ type: 'backupSweep' });
+  t.same(lab.all('backup'), []);
+});
+
+t.test('a target stays untidy until a prune has gone well, but no prune keeps it', async (t) => {
+  const lab = new BackedUp();
+  const untidy = () => lab.state.table('backuptarget').get('vault')?.untidy;
+  const tidy = { type: 'backupTidy', name: 'vault', on: 2 } as const;
+  lab.run(NOW);
+  for (const _ of [1, 2]) lab.run({ type: 'backupStart', ...lab.job('backup'), starts: 0 });
+  t.match(activeJobs(lab.state), [{ starts: 1 }], 'a repeated start counts once');
+  lab.run({ type: 'backupCancel', job: lab.job('backup').job });
+  for (const ok of [false, true]) {
+    t.ok(untidy());
+    lab.run(tidy);
+    lab.run({ type: 'backupStart', ...lab.job('prune') });
+    t.match(activeJobs(lab.state), [{ type: 'prune', full: true }]);
+    lab.end('prune', ok);
+  }
+  lab.run(tidy);
+  t.same([untidy(), activeJobs(lab.state)], [undefined, []]);
+  lab.run({ type: 'backupScheduleSet', name: 'nightly', changes: { keep: { last: 1 } } });
+  lab.run(tidy);
+  t.match(activeJobs(lab.state), [{ type: 'prune' }], 'a new retention applies without a new backup');
+  lab.run({ type: 'backupScheduleRemove', name: 'nightly' });
+  lab.run({ type: 'backupTargetRemove', name: 'vault' });
+  t.same(activeJobs(lab.state), []);
 });
 
 t.test('a restore creates a waiting VM, or nothing', async (t) => {

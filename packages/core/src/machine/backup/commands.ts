@@ -1,6 +1,6 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 import { z } from 'zod';
-import { scheduleSettingsSchema } from '../../model/backup-schedule.ts';
+import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
 import { stateVersionSchema } from '../../model/built.ts';
 import { nameSchema } from '../../model/names.ts';
@@ -20,6 +20,7 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupTargetAdd'), name: target, settings: targetSettingsSchema }),
   z.strictObject({ type: z.literal('backupTargetRemove'), name: target }),
   z.strictObject({ type: z.literal('backupScheduleAdd'), name, settings: scheduleSettingsSchema }),
+  z.strictObject({ type: z.literal('backupScheduleSet'), name, changes: scheduleChangesSchema }),
   z.strictObject({ type: z.literal('backupScheduleRemove'), name }),
   z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: yes, full: yes }),
   z.strictObject({ type: z.literal('backupExport'), name, quiesce: yes }),
@@ -27,6 +28,8 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupVerify'), on: hostId, of: stored }),
   /** Checks a repository and reads all of it. */
   z.strictObject({ type: z.literal('backupTargetVerify'), on: hostId, name: target }),
+  /** Applies the retention of all schedules now, and frees all unused data. */
+  z.strictObject({ type: z.literal('backupTargetPrune'), on: hostId, name: target }),
   z.strictObject({ type: z.literal('backupDelete'), on: hostId, of: stored }),
   /**
    * Creates a stopped VM whose volumes wait for their data. Without `of`, the data comes from a file. `labels` has the
@@ -42,8 +45,8 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupCancel'), job }),
   /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */
   z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),
-  /** The host begins a job. Refused while the job must wait for others. */
-  z.strictObject({ type: z.literal('backupStart'), hostId, job }),
+  /** The host begins a job. Refused while the job must wait for others. Void unless it has `starts` so far. */
+  z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: z.int().min(0).optional() }),
   z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes }),
   /** The VM of a test has its data, and starts. */
   z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
@@ -57,7 +60,9 @@ export const BACKUP_COMMANDS = [
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /** The leader ends the jobs of lost hosts, and deletes unneeded snapshots of backups. */
-  z.strictObject({ type: z.literal('backupSweep') }),
+  z.strictObject({ type: z.literal('backupSweep'), lost: z.array(hostId).max(4096).optional() }),
+  /** The leader has an untidy target pruned. */
+  z.strictObject({ type: z.literal('backupTidy'), on: hostId, name: target }),
   /** The leader notes that a schedule has made no good backup of a VM for too long. */
   z.strictObject({ type: z.literal('backupOverdue'), name, schedule: name }),
 ] as const;

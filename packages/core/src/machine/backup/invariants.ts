@@ -4,7 +4,7 @@ import { projectOf } from '../../model/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Schedules and active jobs have their target. A host runs one job with a repository, and a prune runs alone. */
+/** Schedules and active jobs have their target. A host runs one job per target, and a prune runs alone. */
 export function checkBackups(state: ClusterState, found: string[]): void {
   const targets = state.table('backuptarget');
   for (const { name, settings } of state.table('backupschedule').all()) {
@@ -17,7 +17,8 @@ export function checkBackups(state: ClusterState, found: string[]): void {
     if (targets.get(target) === undefined) found.push(`job ${name} has no target`);
   for (const job of running) {
     for (const other of running.filter(({ name }) => name !== job.name)) {
-      if (other.hostId === job.hostId) found.push(`${job.host} runs both ${job.name} and ${other.name}`);
+      if (other.hostId === job.hostId && other.target === job.target)
+        found.push(`${job.host} runs both ${job.name} and ${other.name}`);
       if (job.type === 'prune' && other.target === job.target) found.push(`${other.name} runs during ${job.name}`);
     }
   }

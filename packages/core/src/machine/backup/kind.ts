@@ -9,10 +9,17 @@ import {
   applyBackupProgress,
   applyBackupStart,
   applyBackupSweep,
+  applyBackupTidy,
 } from './progress.ts';
 import { applyBackupRestore, applyRepositoryJob } from './read.ts';
 import { applyBackupDue, applyBackupExport, applyBackupNow, applyBackupOverdue } from './save.ts';
-import { applyScheduleAdd, applyScheduleRemove, applyTargetAdd, applyTargetRemove } from './settings.ts';
+import {
+  applyScheduleAdd,
+  applyScheduleRemove,
+  applyScheduleSet,
+  applyTargetAdd,
+  applyTargetRemove,
+} from './settings.ts';
 
 /** Backup targets, schedules and jobs. */
 export const BACKUP = kind({
@@ -21,7 +28,9 @@ export const BACKUP = kind({
     backupTargetAdd: { since: 5, needs: 'govern', apply: applyTargetAdd },
     backupTargetRemove: { since: 5, needs: 'govern', apply: applyTargetRemove },
     backupTargetVerify: { since: 5, needs: 'govern', apply: applyRepositoryJob },
+    backupTargetPrune: { since: 6, needs: 'govern', apply: applyRepositoryJob },
     backupScheduleAdd: { since: 5, needs: 'write', apply: applyScheduleAdd },
+    backupScheduleSet: { since: 6, needs: 'write', apply: applyScheduleSet },
     backupScheduleRemove: { since: 5, needs: 'write', apply: applyScheduleRemove },
     backupNow: { since: 5, needs: 'operate', apply: applyBackupNow },
     backupExport: { since: 5, needs: 'write', apply: applyBackupExport },
@@ -35,6 +44,7 @@ export const BACKUP = kind({
     backupBoot: { since: 5, needs: 'host', apply: applyBackupBoot },
     backupEnd: { since: 5, needs: 'host', apply: applyBackupEnd },
     backupSweep: { since: 5, needs: 'server', apply: applyBackupSweep },
+    backupTidy: { since: 6, needs: 'server', apply: applyBackupTidy },
     backupOverdue: { since: 5, needs: 'server', apply: applyBackupOverdue },
   },
   invariants: { all: checkBackups },

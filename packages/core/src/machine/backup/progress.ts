@@ -4,15 +4,18 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup-job.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { shortId } from '../../model/vm-backups.ts';
-import type { Transaction } from '../state/transaction.ts';
+import { inForce } from '../in-force.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { applyVmDelete, setPower } from '../vm/vm.ts';
 import { withVolumes } from '../volume/volumes.ts';
+import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
-import { abandonedJobs, needlessSnapshots } from './due.ts';
-import { activeJobs, addJob, mayStart } from './queue.ts';
+import { abandonedJobs } from './due.ts';
+import { addPrune, markUntidy, takeMark } from './prunes.ts';
+import { activeJobs, mayStart } from './queue.ts';
 import { backupsOf, noteFailure, putBackups, putScheduled, scheduledOf } from './record.ts';
-import { unknown } from './settings.ts';
+import { unknown } from './unknown.ts';
 
 /** A job fails when n3xd has ended this often during it. */
 const STARTS_MAX = 3;
@@ -78,15 +81,19 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   if (vm !== undefined && !isWhole) takeBack(tx, vm);
 }
 
+/** The backup that a job deletes no longer counts as the last good one of its VM. */
+function forgetGood(tx: Transaction, job: BackupJob): void {
+  const owner = tx.state.vm(job.vm ?? '');
+  if (owner?.backups?.good.some(({ id }) => id === job.backup) !== true) return;
+  putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
+}
+
 const REASONS = { test: 'BackupTest', verify: 'BackupVerify', delete: 'BackupDelete', prune: 'BackupPrune' } as const;
 
 function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, { ok, message }: Outcome): void {
   const copy = vmOf(tx, job);
   if (copy !== undefined) takeBack(tx, copy);
-  const owner = tx.state.vm(job.vm ?? '');
-  if (type === 'delete' && ok && owner?.backups?.good.some(({ id }) => id === job.backup) === true) {
-    putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
-  }
+  if (type === 'delete' && ok) forgetGood(tx, job);
   const about =
     job.vm === undefined
       ? { kind: 'backuptarget' as const, name: job.target ?? '' }
@@ -96,12 +103,24 @@ function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, {
 }
 
 function dropSnapshots(tx: Transaction): number {
-  const needless = needlessSnapshots(tx.state);
+  const needless = needlessSnapshots(tx.state, tx.atMs);
   for (const snapshot of needless) tx.delete(snapshot);
   return needless.length;
 }
 
-function endJob(tx: Transaction, job: BackupJob, outcome: Outcome): void {
+/** When the snapshot of a job has failed, the bases of its VM may be what fills the pool. Returns whether there were any. */
+function dropBases(tx: Transaction, job: BackupJob): boolean {
+  const vm = vmOf(tx, job);
+  const hasFailed = tx.state.table('snapshot').get(job.snapshot ?? '')?.failure !== undefined;
+  const bases = vm !== undefined && hasFailed && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
+  for (const base of bases) tx.delete(base);
+  return bases.length > 0;
+}
+
+/** Ends an active job. */
+export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
+  const freed = 'n3x has deleted the snapshot of the last backup to make room, so try again';
+  const outcome = dropBases(tx, job) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
   const { ok, message, made } = outcome;
   const { saved: _, ...rest } = job;
   const backup = made === undefined ? {} : { backup: made.id };
@@ -114,13 +133,30 @@ function endJob(tx: Transaction, job: BackupJob, outcome: Outcome): void {
   dropSnapshots(tx);
 }
 
+/** Whether a job that ends halfway may leave unused data in its repository. */
+function mayLeaveData({ type, starts }: BackupJob): boolean {
+  return type === 'prune' || (starts > 0 && (type === 'backup' || type === 'delete'));
+}
+
+/** Ends a job without the word of its host. */
+function giveUp(tx: Transaction, job: BackupJob, message: string): void {
+  endJob(tx, job, { ok: false, message });
+  if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
+}
+
 /** `backupStart`. */
 export function applyBackupStart(tx: Transaction, command: BackupCommand<'backupStart'>): Verdict {
   const job = ownJob(tx, command);
-  if (job === undefined) return unchanged();
-  if (!mayStart(job, activeJobs(tx.state))) return no(ERROR_CODES.conflict, `job ${job.name} must wait for another`);
-  if (job.starts < STARTS_MAX) tx.put({ ...job, state: 'running', starts: job.starts + 1 });
-  else endJob(tx, job, { ok: false, message: `n3xd on ${job.host} has ended ${STARTS_MAX} times during this job` });
+  if (job === undefined || job.starts !== (command.starts ?? job.starts)) return unchanged();
+  if (!mayStart(tx.state, job, activeJobs(tx.state)))
+    return no(ERROR_CODES.conflict, `job ${job.name} must wait for another`);
+  if (job.starts >= STARTS_MAX) {
+    giveUp(tx, job, `n3xd on ${job.host} has ended ${STARTS_MAX} times during this job`);
+    return done();
+  }
+  // From now on the backup may be gone, however the job ends.
+  if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);
+  tx.put({ ...(job.type === 'prune' ? takeMark(tx, job) : job), state: 'running', starts: job.starts + 1 });
   return done();
 }
 
@@ -139,33 +175,40 @@ export function applyBackupBoot(tx: Transaction, command: BackupCommand<'backupB
   return vm === undefined ? unchanged() : setPower(tx, vm, 'running');
 }
 
-/** `backupEnd`. A scheduled backup leaves a job that applies the retention, unless one waits already. */
+/** `backupEnd`. A prune follows a scheduled backup, and a backup that has left unused data. */
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
   const job = ownJob(tx, command);
   if (job === undefined) return unchanged();
   endJob(tx, { ...job, bytes: command.bytes }, command);
-  const { target } = job;
-  const host = tx.state.host(job.hostId);
-  const mayHaveOld = job.type === 'backup' && command.ok && (job.schedule !== undefined || command.isUntidy === true);
-  if (!mayHaveOld || target === undefined || host === undefined) return done();
-  if (!activeJobs(tx.state).some((one) => one.type === 'prune' && one.target === target)) {
-    addJob(tx, host, { type: 'prune', target });
-  }
+  const { type, target, hostId } = job;
+  const isUntidy = type === 'backup' ? command.isUntidy === true : !command.ok && mayLeaveData(job);
+  const isMarked = isUntidy && inForce(tx.state, 6);
+  if (isMarked) markUntidy(tx, target, hostId);
+  const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
+  if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);
   return done();
 }
 
-/** `backupCancel`. */
+/** `backupCancel`. A cancelled prune does not return by itself. */
 export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<'backupCancel'>): Verdict {
   const job = tx.state.table('backup').get(name);
   if (job === undefined) return unknown('job', name);
   if (!isActive(job)) return unchanged();
-  endJob(tx, job, { ok: false, message: 'a user has cancelled it' });
+  const message = 'a user has cancelled it';
+  if (job.type === 'prune') endJob(tx, takeMark(tx, job), { ok: false, message });
+  else giveUp(tx, job, message);
   return done();
 }
 
 /** `backupSweep`. */
-export function applyBackupSweep(tx: Transaction): Verdict {
-  const jobs = abandonedJobs(tx.state, tx.atMs);
-  for (const job of jobs) endJob(tx, job, { ok: false, message: `the cluster has lost host ${job.host}` });
+export function applyBackupSweep(tx: Transaction, { lost = [] }: BackupCommand<'backupSweep'>): Verdict {
+  const jobs = abandonedJobs(tx.state, tx.atMs, lost);
+  for (const job of jobs) giveUp(tx, job, `the cluster has lost host ${job.host}`);
   return jobs.length + dropSnapshots(tx) > 0 ? done() : unchanged();
+}
+
+/** `backupTidy`. */
+export function applyBackupTidy(tx: Transaction, { name, on }: BackupCommand<'backupTidy'>): Verdict {
+  const isUntidy = tx.state.table('backuptarget').get(name)?.untidy !== undefined;
+  return isUntidy && addPrune(tx, name, on) ? done() : unchanged();
 }

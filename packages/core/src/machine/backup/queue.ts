@@ -3,6 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup-job.ts';
 import type { Host } from '../../model/host.ts';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
@@ -20,12 +21,12 @@ export function activeJobs(state: ClusterState): BackupJob[] {
   return [...state.table('backup').all()].filter(isActive).sort((a, b) => a.index - b.index);
 }
 
-/** Whether a job may begin beside the others. A host runs one job with a repository at a time. */
-export function mayStart(job: BackupJob, active: readonly BackupJob[]): boolean {
+/** Whether a job may begin beside the others. A host runs one job per target; before format 6, one for all targets. */
+export function mayStart(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): boolean {
   if (job.target === undefined) return true;
   return !active.some((other) => {
     if (other.name === job.name || other.state !== 'running' || other.target === undefined) return false;
-    if (other.hostId === job.hostId) return true;
+    if (other.hostId === job.hostId) return other.target === job.target || !inForce(state, 6);
     return other.target === job.target && (EXCLUSIVE.has(job.type) || EXCLUSIVE.has(other.type));
   });
 }

@@ -9,7 +9,7 @@ import { applyVmCreate, unknownVm } from '../vm/vm.ts';
 import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
-import { unknownTarget } from './settings.ts';
+import { unknownTarget } from './unknown.ts';
 
 /** The text for a restore whose name is taken. */
 export function takenText(name: string): string {
@@ -57,15 +57,22 @@ export function applyBackupRestore(tx: Transaction, command: BackupCommand<'back
   });
 }
 
-/** `backupVerify`, `backupTargetVerify` and `backupDelete`. */
+const JOBS = {
+  backupVerify: { type: 'verify' },
+  backupTargetVerify: { type: 'verify' },
+  backupTargetPrune: { type: 'prune', full: true },
+  backupDelete: { type: 'delete' },
+} as const;
+
+/** `backupVerify`, `backupTargetVerify`, `backupTargetPrune` and `backupDelete`. */
 export function applyRepositoryJob(
   tx: Transaction,
-  command: BackupCommand<'backupVerify' | 'backupTargetVerify' | 'backupDelete'>,
+  command: BackupCommand<'backupVerify' | 'backupTargetVerify' | 'backupTargetPrune' | 'backupDelete'>,
 ): Verdict {
-  const of = command.type === 'backupTargetVerify' ? { target: command.name } : command.of;
+  const of = 'of' in command ? command.of : { target: command.name };
   if (tx.state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
   const host = tx.state.host(command.on);
   const refusal = queueRefusal(tx.state, 'vm' in of ? of.vm : of.target, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
-  return done({ job: addJob(tx, host, { type: command.type === 'backupDelete' ? 'delete' : 'verify', ...of }).name });
+  return done({ job: addJob(tx, host, { ...JOBS[command.type], ...of }).name });
 }

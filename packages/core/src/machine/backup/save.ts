@@ -3,6 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { snapshotId } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -11,7 +12,7 @@ import type { BackupCommand } from './commands.ts';
 import { dataHostId, hasForeignData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { noteFailure, putScheduled, scheduledOf } from './record.ts';
-import { unknownTarget } from './settings.ts';
+import { unknownTarget } from './unknown.ts';
 
 /** Why there is nothing to save of a VM. */
 function emptyReason(vm: Vm): string | undefined {
@@ -72,10 +73,13 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
   const [found, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
   if (found === undefined || schedule === undefined || dataHostId(found) !== hostId) return unchanged();
   // A host that has just returned must not use up a try.
-  if (tx.state.host(hostId)?.reachable !== true || !isDue(schedule, found, slotMs, tx.atMs)) return unchanged();
+  if (tx.state.host(hostId)?.reachable !== true || !isDue(tx.state, schedule, found, slotMs, tx.atMs))
+    return unchanged();
   const last = scheduledOf(found, schedule.name);
   const tries = last.slotMs === slotMs ? last.tries + 1 : 1;
-  const vm = putScheduled(tx, found, { ...last, slotMs, tries, triedAtMs: tx.atMs });
+  // After a clock was set back, the last good backup must not look like the result of this try.
+  const good = inForce(tx.state, 6) && (last.goodAtMs ?? 0) >= tx.atMs ? { goodAtMs: tx.atMs - 1 } : {};
+  const vm = putScheduled(tx, found, { ...last, ...good, slotMs, tries, triedAtMs: tx.atMs });
   const { target, quiesce } = schedule.settings;
   const verdict = save(tx, vm, { type: 'backup', target, schedule: schedule.name }, quiesce);
   if (verdict.ok) return verdict;
@@ -86,9 +90,13 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
 /** `backupOverdue`. */
 export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
   const [vm, schedule] = [tx.state.vm(command.name), tx.state.table('backupschedule').get(command.schedule)];
-  if (vm === undefined || schedule === undefined || !isNewlyOverdue(schedule, vm, tx.atMs)) return unchanged();
+  if (vm === undefined || schedule === undefined || !isNewlyOverdue(tx.state, schedule, vm, tx.atMs))
+    return unchanged();
   putScheduled(tx, vm, { ...scheduledOf(vm, schedule.name), overdue: true });
-  const message = `schedule ${schedule.name} has made no good backup for more than ${OVERDUE_HOURS} hours: see \`n3xctl backup jobs\``;
+  const isAhead = (scheduledOf(vm, schedule.name).goodAtMs ?? schedule.createdAtMs) > tx.atMs;
+  const message = isAhead
+    ? `the age of the last backup by schedule ${schedule.name} is unknown, because a clock has jumped: check the clocks of all hosts`
+    : `schedule ${schedule.name} has made no good backup for more than ${OVERDUE_HOURS} hours: see \`n3xctl backup jobs\``;
   tx.event({ kind: 'vm', name: vm.name }, 'BackupOverdue', message, 'warning');
   return done();
 }

@@ -1,35 +1,29 @@
-/** Adds and removes targets and schedules. Neither touches a repository. */
+/** Adds, changes and removes targets and schedules. None of that touches a repository. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/vm-backups.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { differences } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
-import { needlessSnapshots } from './due.ts';
+import { endJob } from './progress.ts';
+import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
 import { backupsOf, putBackups } from './record.ts';
-
-/** The error for something that does not exist. */
-export function unknown(what: 'target' | 'schedule' | 'job', name: string): Verdict {
-  const list = what === 'job' ? 'jobs' : `${what} list`;
-  const message = `backup ${what} ${name} does not exist: \`n3xctl backup ${list}\` shows those that do`;
-  return no(ERROR_CODES.notFound, message, { kind: `backup ${what}`, name });
-}
-
-/** The error for a target that does not exist. */
-export function unknownTarget(name: string): Verdict {
-  return unknown('target', name);
-}
+import { unknown, unknownTarget } from './unknown.ts';
 
 /** The answer when a target or schedule of this name exists. */
-function again(what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
+function again(tx: Transaction, what: 'target' | 'schedule', name: string, before: unknown, asked: unknown): Verdict {
   const paths = differences(before, asked).map(({ path }) => path);
   if (paths.length === 0) return unchanged();
-  const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): remove it first, which keeps its backups`;
+  const mayChange = what === 'schedule' && inForce(tx.state, 6) && !paths.includes('target');
+  const how = mayChange ? 'change it with `n3xctl backup schedule set`' : 'remove it first, which keeps its backups';
+  const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): ${how}`;
   return no(ERROR_CODES.conflict, message, { name });
 }
 
@@ -37,7 +31,7 @@ function again(what: 'target' | 'schedule', name: string, before: unknown, asked
 export function applyTargetAdd(tx: Transaction, { name, settings }: BackupCommand<'backupTargetAdd'>): Verdict {
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
-  if (known !== undefined) return again('target', name, known.settings, settings);
+  if (known !== undefined) return again(tx, 'target', name, known.settings, settings);
   if (targets.size >= TARGETS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
   }
@@ -57,19 +51,22 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     const message = `schedule ${schedule.name} uses backup target ${name}: run \`n3xctl backup schedule remove ${schedule.name}\` first`;
     return no(ERROR_CODES.refused, message, { name });
   }
-  const job = activeJobs(tx.state).find((one) => one.target === name);
+  const jobs = activeJobs(tx.state).filter((one) => one.target === name);
+  // Prunes return by themselves, so they must not keep a dead target.
+  const job = jobs.find(({ type }) => type !== 'prune' || !inForce(tx.state, 6));
   if (job !== undefined) {
     const message = `job ${job.name} uses backup target ${name}: wait for it, or run \`n3xctl backup cancel ${job.name}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   tx.delete(target);
+  for (const prune of jobs) endJob(tx, prune, { ok: false, message: 'its target was removed' });
   for (const vm of [...tx.state.vms()]) {
     const { failure, ...rest } = backupsOf(vm);
     const good = rest.good.filter((one) => one.target !== name);
     if (failure?.target === name) putBackups(tx, vm, { ...rest, good });
     else if (good.length < rest.good.length) putBackups(tx, vm, { ...backupsOf(vm), good });
   }
-  for (const snapshot of needlessSnapshots(tx.state)) tx.delete(snapshot);
+  for (const snapshot of needlessSnapshots(tx.state, tx.atMs)) tx.delete(snapshot);
   tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');
   return done();
 }
@@ -81,13 +78,29 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
-  if (known !== undefined) return again('schedule', name, known.settings, settings);
+  if (known !== undefined) return again(tx, 'schedule', name, known.settings, settings);
   if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
     return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
   }
-  tx.put({ kind: 'backupschedule', name, settings, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  const since = inForce(tx.state, 6) ? { createdIndex: tx.index } : {};
+  tx.put({ kind: 'backupschedule', name, settings, ...since, createdAtMs: tx.atMs, modifiedIndex: tx.index });
   const when = `${settings.at.join(', ')} ${settings.timeZone}`;
   tx.event({ kind: 'backupschedule', name }, 'Created', `backs up to ${settings.target} at ${when}`);
+  return done();
+}
+
+/** `backupScheduleSet`. A new retention applies to the backups that the schedule has made, without waiting for the next. */
+export function applyScheduleSet(tx: Transaction, { name, changes }: BackupCommand<'backupScheduleSet'>): Verdict {
+  const schedule = tx.state.table('backupschedule').get(name);
+  if (schedule === undefined) return unknown('schedule', name);
+  const old = schedule.settings;
+  const { select = old.select, at = old.at, timeZone = old.timeZone, keep = old.keep, quiesce = old.quiesce } = changes;
+  const settings = { target: old.target, select, at, timeZone, keep, ...(quiesce ? { quiesce } : {}) };
+  const paths = differences(old, settings).map(({ path }) => path);
+  if (paths.length === 0) return unchanged();
+  tx.put({ ...schedule, settings });
+  if (differences(old.keep, keep).length > 0) markUntidy(tx, old.target);
+  tx.event({ kind: 'backupschedule', name }, 'Updated', `changed: ${paths.slice(0, 6).join(', ')}`);
   return done();
 }
 

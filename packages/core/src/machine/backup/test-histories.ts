@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { vmSpecSchema } from '../../model/vm.ts';
 import type { Command } from '../command.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
-import { needlessSnapshots } from './due.ts';
+import { needlessSnapshots } from './bases.ts';
 import { activeJobs } from './queue.ts';
 
 const target = 'vault';
@@ -24,6 +24,9 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
     { type: 'backupTargetRemove', name: target },
     { type: 'backupTargetVerify', name: target, on },
     { type: 'backupScheduleAdd', name: 'nightly', settings },
+    { type: 'backupScheduleSet', name: 'nightly', changes: { keep: { last: 1 + (pick % 3) } } },
+    { type: 'backupTargetPrune', name: target, on },
+    { type: 'backupTidy', name: target, on },
     { type: 'backupScheduleRemove', name: 'nightly' },
     { type: 'backupNow', name: 'db', target },
     { type: 'backupExport', name: 'db' },
@@ -36,7 +39,7 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
     { type: 'backupProgress', hostId, job, bytes: pick },
     { type: 'backupBoot', hostId, job },
     { type: 'backupEnd', hostId, job, ok: pick % 4 > 0, message: '', bytes: 0, ...made },
-    { type: 'backupSweep' },
+    { type: 'backupSweep', lost: [on] },
     { type: 'backupOverdue', name: 'db', schedule: 'nightly' },
     { type: 'hostReachable', hostId: 2, reachable: pick % 3 === 0 },
   ];
@@ -53,8 +56,10 @@ export const arbitraryBackupHistory: fc.Arbitrary<() => Set<string>> = fc
       const command = commands[which % commands.length] ?? ADD;
       const result = lab.apply(command);
       if (result.ok && result.changed) effects.add(command.type);
+      // Only time ends the bases that no schedule needs, and then the leader sweeps.
+      const left = needlessSnapshots(lab.state, lab.wallMs).filter(({ id }) => id !== lab.db.backups?.good[0]?.base);
+      if (left.length > 0) throw new Error(`${command.type} has left a snapshot`);
       lab.settle(pick * 600);
-      if (needlessSnapshots(lab.state).length > 0) throw new Error(`${command.type} has left a snapshot`);
     }
     return effects;
   });

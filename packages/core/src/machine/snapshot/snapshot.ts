@@ -1,6 +1,8 @@
 /** The life of a snapshot: its host takes it, other hosts fetch it, and a user or the leader deletes it. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { snapshotsInWork } from '../backup/bases.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -135,6 +137,8 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
     const origin = volumeOf(state, uid)?.volume.origin;
     if (origin?.type === 'snapshot' && origin.snapshot === id) return `volume ${uid} is being restored from it`;
   }
+  // Without its base, the next backup only reads more.
+  if (purpose === 'backup' && inForce(state, 6) && !snapshotsInWork(state).has(id)) return undefined;
   if (purpose === 'move' || purpose === 'backup') return `it belongs to a ${purpose}, and is deleted when that ends`;
   const owner = volumesOf(state, snapshot).find(({ vm }) => vm?.replication !== undefined);
   if (purpose !== 'replica' || owner === undefined) return undefined;

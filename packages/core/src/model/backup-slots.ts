@@ -1,5 +1,5 @@
 /** The moments at which a schedule wants a backup. */
-import type { ScheduleSettings } from '@n3x/core/model/backup-schedule';
+import type { ScheduleSettings } from './backup-schedule.ts';
 
 const DAY_MS = 86_400_000;
 /** Most time zones whose formats are kept. */
@@ -8,6 +8,7 @@ const formats = new Map<string, Intl.DateTimeFormat>();
 
 /** By how many ms the clocks of a zone are ahead of UTC at a moment. Throws `RangeError` for an unknown zone. */
 function offsetMs(timeZone: string, atMs: number): number {
+  if (timeZone === 'UTC') return 0;
   if (formats.size > FORMATS_MAX) formats.clear();
   const format = formats.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
   formats.set(timeZone, format);
@@ -26,12 +27,13 @@ export function isTimeZone(timeZone: string): boolean {
 
 /**
  * The latest moment of a schedule up to `nowMs`, and the next one. Each time of the day has exactly one moment per day,
- * also when the clocks skip or repeat it.
+ * also when the clocks skip or repeat it. A host that does not know the zone takes UTC, so that backups go on.
  */
 export function slotsAround(
-  { at, timeZone }: Pick<ScheduleSettings, 'at' | 'timeZone'>,
+  { at, timeZone: wanted }: Pick<ScheduleSettings, 'at' | 'timeZone'>,
   nowMs: number,
 ): { readonly lastMs: number; readonly nextMs: number } {
+  const timeZone = isTimeZone(wanted) ? wanted : 'UTC';
   const today = Math.floor((nowMs + offsetMs(timeZone, nowMs)) / DAY_MS);
   const slots = [-2, -1, 0, 1, 2].flatMap((days) =>
     at.map((time) => {

@@ -1,0 +1,166 @@
+/** The backups port: runs restic, and reads and writes the files of exports. The loop decides what to do, and when. */
+
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isActive } from '@n3x/core/model/backup-job';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
+import type { DriverInput } from '@n3x/core/ports/driver-input';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { errorCode, isMissing } from '../base/files.ts';
+import { listStored } from './catalog.ts';
+import { Clients } from './clients.ts';
+import { receiveFile, restore, verify } from './read.ts';
+import { forget } from './repository.ts';
+import { Restic } from './restic.ts';
+import { save, sendFile } from './save.ts';
+import type { Work } from './work.ts';
+
+/** Fewest ms between two reports of an action's progress. */
+const MOVED_MS = 1_000;
+
+/** What the driver needs of its host. */
+export interface BackupDriverOptions extends Pick<Work, 'store' | 'images'> {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly membership: { readonly clusterId: string; readonly hostId: number };
+  readonly journal: JournalPort;
+  /** Called when an action has created volumes. */
+  onFilled(): void;
+  /** It exists once the driver starts. */
+  loop(): {
+    readonly state: ClusterState;
+    handle(input: DriverInput): void;
+    subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;
+  };
+}
+
+async function act(work: Work, action: BackupAction): Promise<BackupResult> {
+  if (action.type === 'save') return await save(work, action);
+  if (action.type === 'list') return { listing: await listStored(work.restic(action.target)) };
+  if (action.type === 'forget') await forget(work.restic(action.target), action.ids);
+  else if (action.type === 'verify') await verify(work, action);
+  else if (action.type === 'restore') await restore(work, action);
+  else if (action.type === 'export') await sendFile(work, action);
+  else await receiveFile(work, action);
+  return {};
+}
+
+function failureText(error: unknown, host: string): string {
+  const code = errorCode(error) ?? '';
+  if (code === 'ENOSPC' || code === 'EDQUOT') return `a pool of host ${host} is full: make room, and try again`;
+  if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code)) return 'the client has disconnected';
+  return (error instanceof Error ? error.message : describeError(error)).replace(/\s*\n\s*/g, '; ');
+}
+
+/** The backup driver of one member. */
+export class BackupDriver implements BackupPort {
+  readonly clients = new Clients((job) => this.#isActive(job));
+  readonly #options: BackupDriverOptions;
+  readonly #running = new Map<number, { readonly job: string; abort(): void; readonly ended: Promise<void> }>();
+  /** The removal of the stages that an earlier n3xd has left, by directory. None of them rejects. */
+  readonly #sweeps = new Map<string, Promise<void>>();
+  /** Undefined unless it is started. */
+  #unsubscribe: (() => void) | undefined;
+
+  constructor(options: BackupDriverOptions) {
+    this.#options = options;
+  }
+
+  /** Call this before the loop starts. */
+  start(): void {
+    const { loop, store } = this.#options;
+    this.#unsubscribe = loop().subscribe({ changed: () => this.clients.sweep(), reset: () => this.clients.sweep() });
+    for (const directory of [this.#home, ...store.pools.map(({ path }) => path)]) {
+      this.#sweeps.set(directory, this.#sweep(directory));
+    }
+  }
+
+  /** Ends all work. The jobs stay in the log, and the next n3xd begins them again. */
+  async stop(): Promise<void> {
+    this.#unsubscribe?.();
+    this.#unsubscribe = undefined;
+    const running = [...this.#running.values()];
+    for (const one of running) one.abort();
+    this.clients.sweep();
+    await Promise.all(running.map(({ ended }) => ended));
+  }
+
+  perform(token: number, action: BackupAction): void {
+    const controller = new AbortController();
+    const ended = this.#finish(token, action, controller.signal);
+    this.#running.set(token, { job: action.job, abort: () => controller.abort(), ended });
+  }
+
+  cancel(token: number): void {
+    this.#running.get(token)?.abort();
+  }
+
+  /** Whether this process still works on a job. A cancelled one needs a moment to end its programs. */
+  isRunning(job: string): boolean {
+    return [...this.#running.values()].some((one) => one.job === job);
+  }
+
+  /** A repository, as this host reaches it. */
+  restic(target: Restic['target'], signal: AbortSignal): Restic {
+    return new Restic(target, { name: this.#options.name, cacheDirectory: join(this.#home, 'cache') }, signal);
+  }
+
+  get #home(): string {
+    return join(this.#options.dataDir, 'backups');
+  }
+
+  /** The start of the names of this member's stages. Several clusters may share the directory of a pool. */
+  get #stagePrefix(): string {
+    const { clusterId, hostId } = this.#options.membership;
+    return `.backup-${clusterId}-${hostId}-`;
+  }
+
+  #isActive(name: string): boolean {
+    const job = this.#options.loop().state.table('backup').get(name);
+    return this.#unsubscribe !== undefined && job !== undefined && isActive(job);
+  }
+
+  async #sweep(directory: string): Promise<void> {
+    try {
+      // Earlier builds had one stage for all targets.
+      const stages = (await readdir(directory)).filter((name) => `${name}-`.startsWith(this.#stagePrefix));
+      for (const name of stages) await rm(join(directory, name), { recursive: true, force: true });
+    } catch (error) {
+      if (isMissing(error)) return;
+      this.#options.journal.log('warn', 'backup.sweepFailed', { directory, error: describeError(error) });
+    }
+  }
+
+  /** Never rejects. */
+  async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
+    const { store, images, name, loop } = this.#options;
+    let [bytes, toldAtMs] = [0, Number.NEGATIVE_INFINITY];
+    const work: Work = {
+      ...{ signal, store, images },
+      restic: (target) => this.restic(target, signal),
+      client: () => this.clients.wait(action.job, signal),
+      stage: async (pool, target) => {
+        const directory = pool === undefined ? this.#home : store.pool(pool);
+        await this.#sweeps.get(directory);
+        return join(directory, this.#stagePrefix + target);
+      },
+      count: (more) => {
+        signal.throwIfAborted();
+        bytes += more;
+        if (performance.now() - toldAtMs < MOVED_MS) return;
+        toldAtMs = performance.now();
+        loop().handle({ type: 'backupMoved', token, bytes });
+      },
+    };
+    const outcome = await act(work, action).then(
+      (result): BackupOutcome => ({ ...result, ok: true }),
+      (error: unknown): BackupOutcome => ({ ok: false, message: failureText(error, name) }),
+    );
+    this.#running.delete(token);
+    if (outcome.ok && 'volumes' in action) this.#options.onFilled();
+    loop().handle({ type: 'backupDone', token, bytes, outcome });
+  }
+}

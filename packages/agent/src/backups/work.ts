@@ -1,0 +1,20 @@
+/** What an action of the backup driver gets. */
+import type { Duplex } from 'node:stream';
+import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
+import type { VolumeStore } from '../drivers/storage/volumes/volume-store.ts';
+import type { Restic } from './restic.ts';
+
+/** One action in progress. */
+export interface Work {
+  /** Aborts when the action is cancelled, or n3xd ends. */
+  readonly signal: AbortSignal;
+  readonly store: VolumeStore;
+  readonly images: SnapshotImages;
+  restic(target: Restic['target']): Restic;
+  /** The folder in which a backup may stage pieces. */
+  stage(pool: string | undefined, target: string): Promise<string>;
+  /** Waits for the client of an export or import. */
+  client(): Promise<Duplex>;
+  /** Adds to the progress. Throws when the signal has aborted. */
+  count(bytes: number): void;
+}

@@ -1,0 +1,85 @@
+/**
+ * The leader's controller of backups. It ends the jobs of lost hosts, deletes needless snapshots, has untidy targets
+ * pruned, and reports overdue backups. Each host asks for its own scheduled backups.
+ */
+import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
+import { needlessSnapshots } from '../machine/backup/bases.ts';
+import type { BackupCommand } from '../machine/backup/commands.ts';
+import { ABANDONED_MS, abandonedJobs, isNewlyOverdue } from '../machine/backup/due.ts';
+import { hasPrune } from '../machine/backup/prunes.ts';
+import { activeJobs } from '../machine/backup/queue.ts';
+import { vmsOfProject } from '../machine/state/project-use.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { projectOf } from '../model/vm-name.ts';
+import type { Decision, LeaderView } from './decision.ts';
+
+/** In ms: the time between two passes, and between two searches for overdue backups. */
+const [PASS_MS, OVERDUE_MS] = [1_000, 10_000];
+/** Most overdue backups that one search reports. */
+const OVERDUE_MAX = 256;
+/** The delays before the prunes of a target that stays untidy. */
+const PRUNE_BACKOFF: BackoffLimits = [10_000, 24 * 3_600_000];
+
+type View = Pick<LeaderView, 'selfId' | 'wallMs' | 'peers'>;
+
+function decide(key: string, command: BackupCommand): Decision {
+  return { type: 'command', key, command };
+}
+
+function planSweep(state: ClusterState, nowMs: number, { wallMs, peers }: View): Decision[] {
+  const busy = new Set(activeJobs(state).map(({ hostId }) => hostId));
+  const lost = [...busy].filter((id) => nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ABANDONED_MS);
+  const isDue = abandonedJobs(state, wallMs, lost).length + needlessSnapshots(state, wallMs).length > 0;
+  return isDue ? [decide('backupSweep', { type: 'backupSweep', ...(lost.length > 0 ? { lost } : {}) })] : [];
+}
+
+function planOverdue(state: ClusterState, wallMs: number): Decision[] {
+  const decisions: Decision[] = [];
+  for (const schedule of state.table('backupschedule').all()) {
+    for (const vm of vmsOfProject(state, projectOf(schedule.name))) {
+      if (!isNewlyOverdue(state, schedule, vm, wallMs)) continue;
+      const command = { type: 'backupOverdue', name: vm.name, schedule: schedule.name } as const;
+      if (decisions.push(decide(`backupOverdue/${vm.name}/${schedule.name}`, command)) >= OVERDUE_MAX) return decisions;
+    }
+  }
+  return decisions;
+}
+
+/** The controller. It remembers only when it has last looked, and how often it has asked for a prune. */
+export class BackupControl {
+  #passMs = Number.NEGATIVE_INFINITY;
+  #overdueMs = Number.NEGATIVE_INFINITY;
+  /** By target. `sinceMs` is when the last prune has ended. */
+  #prunes = new Map<string, { readonly asked: number; readonly sinceMs: number }>();
+
+  /** Call this when this host stops being leader. */
+  clear(): void {
+    this.#prunes = new Map();
+  }
+
+  /** The next decisions. `nowMs` is monotonic. */
+  plan(state: ClusterState, nowMs: number, view: View): Decision[] {
+    if (state.table('backuptarget').size + state.table('backup').size === 0 || nowMs - this.#passMs < PASS_MS)
+      return [];
+    this.#passMs = nowMs;
+    const decisions = [...planSweep(state, nowMs, view), ...this.#planPrunes(state, nowMs, view.selfId)];
+    if (nowMs - this.#overdueMs < OVERDUE_MS) return decisions;
+    this.#overdueMs = nowMs;
+    return [...decisions, ...planOverdue(state, view.wallMs)];
+  }
+
+  #planPrunes(state: ClusterState, nowMs: number, selfId: number): Decision[] {
+    const before = this.#prunes;
+    this.#prunes = new Map();
+    return [...state.table('backuptarget').all()].flatMap(({ name, untidy }) => {
+      const { asked, sinceMs } = before.get(name) ?? { asked: 0, sinceMs: nowMs };
+      if (hasPrune(state, name)) this.#prunes.set(name, { asked, sinceMs: nowMs });
+      if (untidy === undefined || this.#prunes.has(name)) return [];
+      const isDue = nowMs - sinceMs >= backoffDelay(asked + 1, PRUNE_BACKOFF);
+      this.#prunes.set(name, isDue ? { asked: asked + 1, sinceMs: nowMs } : { asked, sinceMs });
+      const { hostId = selfId } = untidy;
+      const on = state.host(hostId)?.reachable === true ? hostId : selfId;
+      return isDue ? [decide(`backupTidy/${name}`, { type: 'backupTidy', name, on })] : [];
+    });
+  }
+}

@@ -1,0 +1,216 @@
+/** The steps of a running job. They follow from the state, and from what the driver has done for the job so far. */
+import { assert } from '../../base/assert.ts';
+import type { BackupCommand } from '../../machine/backup/commands.ts';
+import { expired } from '../../machine/backup/stored.ts';
+import { inForce } from '../../machine/in-force.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { BackupJob, Manifest } from '../../model/backup-job.ts';
+import type { BackupTarget } from '../../model/backup-target.ts';
+import { poolAbilities } from '../../model/pool.ts';
+import { isPending, type Snapshot } from '../../model/snapshot.ts';
+import type { Stored } from '../../model/stored-backup.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { BackupAction, BackupFacts, BackupResult } from '../../ports/backups.ts';
+
+/** Time limits in ms: for a snapshot, which may be a full copy; for the log to learn of something; for a build and a boot. */
+const [SNAPSHOT_MS, REPORT_MS, TEST_MS] = [12 * 3_600_000, 10 * 60_000, 120 * 60_000];
+
+/** A job that this run of n3xd has begun. */
+export interface Begun {
+  readonly state: ClusterState;
+  readonly job: BackupJob;
+  /** Of its actions so far, all of which went well. */
+  readonly results: readonly BackupResult[];
+  /** Bytes of volumes that they have read or written. */
+  readonly bytes: number;
+  /** Whether an earlier run of n3xd has begun it too. */
+  readonly isRepeated: boolean;
+  /** Whether the log has started the VM of a test. */
+  readonly hasBooted: boolean;
+}
+
+/** The end of a job. */
+export type End = { readonly type: 'end' } & Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isUntidy'>;
+
+/** The job fails if it waits for `limitMs`. `what` says what has not happened then. */
+export interface Wait {
+  readonly type: 'wait';
+  readonly what: string;
+  readonly limitMs: number;
+  /** A command that ends the wait. */
+  readonly offer?: BackupCommand;
+}
+
+/** What a job does next. */
+export type Step = BackupAction | Wait | End;
+
+/** A job that has failed. */
+export function failed(message: string): End {
+  return { type: 'end', ok: false, message };
+}
+
+function succeeded(message: string): End {
+  return { type: 'end', ok: true, message };
+}
+
+function sizeText(bytes: number): string {
+  if (bytes < 1_048_576) return `${Math.ceil(bytes / 1024)} KiB`;
+  return bytes < 1024 ** 3 ? `${(bytes / 1_048_576).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
+}
+
+function targetOf({ state, job }: Begun): BackupTarget {
+  const target = state.table('backuptarget').get(job.target ?? '');
+  assert(target !== undefined, 'a target stays while a job uses it');
+  return target;
+}
+
+/** The VM that a job has created, unless a user has deleted it. */
+export function createdVm(state: ClusterState, { creates }: BackupJob): Vm | undefined {
+  const vm = state.vm(creates?.name ?? '');
+  return vm?.uid === creates?.uid && vm?.deleting === false ? vm : undefined;
+}
+
+function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Manifest {
+  assert(job.saved !== undefined && state.cluster !== undefined, 'an active job that saves a VM has its spec');
+  const volumes = (snapshot?.parts ?? []).map(({ name, sizeMib, fsType, madeAs }) => ({
+    name,
+    sizeMib,
+    fsType,
+    madeAs,
+  }));
+  const { atMs = job.createdAtMs, consistency = 'stopped' } = snapshot?.moment ?? {};
+  return { format: 1, ...job.saved, cluster: state.cluster.id, atMs, consistency, volumes };
+}
+
+function factsOf({ state, job: { schedule, index } }: Begun): BackupFacts {
+  const since = state.table('backupschedule').get(schedule ?? '')?.createdIndex;
+  return {
+    cluster: state.cluster?.name ?? '',
+    // Until then, an older build may make a later backup without it.
+    order: inForce(state, 6) ? index : undefined,
+    schedule: schedule ?? null,
+    scheduleIndex: since !== undefined && since < index ? since : undefined,
+  };
+}
+
+function noteOf(snapshot: Snapshot | undefined): string {
+  return snapshot?.moment?.note === undefined ? '' : `; ${snapshot.moment.note}`;
+}
+
+function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
+  const { state, job, results, bytes } = begun;
+  const manifest = manifestOf(begun, snapshot);
+  const made = results[0]?.made;
+  if (made === undefined) {
+    const good = state.vm(manifest.name)?.backups?.good.find(({ target }) => target === job.target);
+    const parent = good && { id: good.id, base: state.table('snapshot').get(good.base ?? '') };
+    const save = { type: 'save', job: job.name, target: targetOf(begun), manifest, snapshot } as const;
+    return { ...save, facts: factsOf(begun), ...(job.full || parent === undefined ? {} : { parent }) };
+  }
+  const host = state.host(job.hostId);
+  const isBase = snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
+  return {
+    ...succeeded(`read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${noteOf(snapshot)}`),
+    made: { id: made.id, atMs: manifest.atMs, isBase },
+    ...(made.hasSteps || begun.isRepeated ? { isUntidy: true } : {}),
+  };
+}
+
+function exportStep(begun: Begun, snapshot: Snapshot | undefined): Step {
+  const manifest = manifestOf(begun, snapshot);
+  if (begun.results.length === 0) return { type: 'export', job: begun.job.name, manifest, snapshot };
+  const names = manifest.volumes.map(({ name }) => name);
+  return succeeded(`${names.length === 0 ? 'its spec' : `its spec and ${names.join(', ')}`}${noteOf(snapshot)}`);
+}
+
+/** A step of a job that reads a snapshot. A VM without volumes has none. */
+function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | undefined) => Step): Step {
+  if (begun.job.snapshot === undefined) return step(begun, undefined);
+  const snapshot = begun.state.table('snapshot').get(begun.job.snapshot);
+  if (snapshot === undefined) return failed('its snapshot was deleted');
+  if (snapshot.failure !== undefined) return failed(`its snapshot failed: ${snapshot.failure}`);
+  if (isPending(snapshot)) return { type: 'wait', what: 'the snapshot was not taken', limitMs: SNAPSHOT_MS };
+  return step(begun, snapshot);
+}
+
+/** The VM of a test boots. The end of the job deletes it. */
+function testStep({ job, hasBooted }: Begun, { status, generation }: Vm): Step {
+  const offer = { type: 'backupBoot', hostId: job.hostId, job: job.name } as const;
+  if (!hasBooted) return { type: 'wait', what: 'its VM was not started', limitMs: REPORT_MS, offer };
+  const phase = status.observedGeneration < generation ? 'pending' : status.phase;
+  if (phase === 'running') return succeeded('its guest booted without a network, and was ready');
+  if (phase !== 'failed' && phase !== 'unhealthy' && phase !== 'stopped')
+    return { type: 'wait', what: 'its guest was not ready', limitMs: TEST_MS };
+  return failed(`its guest did not get ready: ${status.message || status.reason || phase}`);
+}
+
+function fillStep(begun: Begun): Step {
+  const { state, job, results, bytes } = begun;
+  const vm = createdVm(state, job);
+  if (vm === undefined) return failed(`VM ${job.creates?.name} was deleted`);
+  const volumes = vmVolumes(vm);
+  if (results.length === 0) {
+    if (job.backup === undefined) return { type: 'import', job: job.name, volumes };
+    return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
+  }
+  if (volumes.some(({ origin }) => origin?.type === 'outside'))
+    return { type: 'wait', what: 'the host has not reported the new volumes', limitMs: REPORT_MS };
+  return job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`);
+}
+
+function verifyStep(begun: Begun): Step {
+  const { name, backup } = begun.job;
+  if (begun.results.length === 0) return { type: 'verify', job: name, target: targetOf(begun), backup };
+  if (backup === undefined) return succeeded('the repository is sound, and all its data was read');
+  return succeeded(`the repository is sound, and all ${sizeText(begun.bytes)} of the backup match their checksums`);
+}
+
+function deleteStep(begun: Begun): Step {
+  const { job, results } = begun;
+  const [target, listing] = [targetOf(begun), results[0]?.listing];
+  if (listing === undefined) return { type: 'list', job: job.name, target };
+  if (results.length > 1) return succeeded('deleted');
+  const ids = listing.stored.flatMap(({ id }) => (id === job.backup ? id : []));
+  if (ids.length === 0 && listing.gap !== undefined) return failed(`it may still be there: ${listing.gap}`);
+  return { type: 'forget', job: job.name, target, ids };
+}
+
+function wholeIn(stored: readonly Stored[]): number {
+  return stored.filter(({ isWhole }) => isWhole).length;
+}
+
+/** No backup of this cluster runs on the target meanwhile. `forgotten` has the ids of the job's last action. */
+function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
+  const { state, job, results, isRepeated } = begun;
+  const [target, listing] = [targetOf(begun), results[0]?.listing];
+  if (listing === undefined) return { type: 'list', job: job.name, target };
+  if (listing.gap !== undefined) return failed(listing.gap);
+  const ids = results.length > 1 ? [] : expired(state, listing.stored).map(({ id }) => id);
+  const mayHaveUnused = results.length === 1 && (job.full || isRepeated);
+  if (ids.length > 0 || mayHaveUnused) return { type: 'forget', job: job.name, target, ids };
+  const gone = new Set(forgotten);
+  const count = wholeIn(listing.stored.filter(({ id }) => gone.has(id)));
+  return succeeded(`deleted ${count} of ${wholeIn(listing.stored)} backups`);
+}
+
+/** The next step of a job without an action in progress. `last` is its previous action. */
+export function nextStep(begun: Begun, last: BackupAction | undefined): Step {
+  const { job, isRepeated } = begun;
+  if (job.target === undefined && isRepeated) return failed(`n3xd on ${job.host} was restarted: try again`);
+  switch (job.type) {
+    case 'backup':
+      return withSnapshot(begun, backupStep);
+    case 'export':
+      return withSnapshot(begun, exportStep);
+    case 'restore':
+    case 'import':
+    case 'test':
+      return fillStep(begun);
+    case 'verify':
+      return verifyStep(begun);
+    case 'delete':
+      return deleteStep(begun);
+    case 'prune':
+      return pruneStep(begun, last?.type === 'forget' ? last.ids : []);
+  }
+}

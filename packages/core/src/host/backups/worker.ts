@@ -1,0 +1,160 @@
+/** The worker for the backup jobs that the log gives to a host. A restart of n3xd begins them again. */
+import { activeJobs } from '../../machine/backup/queue.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { clip } from '../../machine/state/transaction.ts';
+import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import { slotsAround } from '../../model/backup-slots.ts';
+import type { BackupAction, BackupResult } from '../../ports/backups.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
+import { chooseJobs } from './choose.ts';
+import { createdVm, type End, failed, nextStep, type Step, type Wait } from './steps.ts';
+
+/** Time in ms between two reports of progress. */
+const PROGRESS_MS = 5_000;
+/** An export or import whose client moves no data. */
+const STALLED: Wait = { type: 'wait', what: 'no data has moved', limitMs: 60 * 60_000 };
+/** The action of a cancelled job may hang on a disk. */
+const BLOCKED: Wait = { type: 'wait', what: 'the previous job with this target has not stopped', limitMs: 10 * 60_000 };
+
+/** A job that this run of n3xd has asked to begin. */
+interface Task {
+  /** The job is begun once the log counts more starts. */
+  readonly startsBefore: number;
+  readonly results: BackupResult[];
+  /** Its latest action, and the token while that is in progress. */
+  last?: BackupAction;
+  token: number | undefined;
+  bytes: number;
+  toldAtMs: number;
+  hasBooted: boolean;
+  waits: { readonly what: string; readonly sinceMs: number } | undefined;
+  /** It never changes once it is set. */
+  end: End | undefined;
+}
+
+function isBegun(job: BackupJob, task: Task | undefined): task is Task {
+  return task !== undefined && job.starts > task.startsBefore;
+}
+
+/** One action at a time for each target. */
+export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
+  readonly #tasks = new Map<string, Task>();
+  /** The latest and the next moment of each schedule. A changed schedule is a new object. */
+  readonly #slots = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
+  /** Only a running job waits for other objects than jobs. */
+  protected override readonly schedule: Schedule = {
+    ...{ pollTicks: 20, restTicks: 1 },
+    revision: (state) => (this.#tasks.size > 0 ? -state.index : state.table('backup').version),
+  };
+
+  override handle(input: DriverInput): void {
+    if (input.type !== 'backupMoved' && input.type !== 'backupDone') return;
+    const action = input.type === 'backupDone' ? this.ended(input.token) : this.running.get(input.token);
+    const task = this.#tasks.get(action?.job ?? '');
+    if (task === undefined) return;
+    task.waits = undefined;
+    task.bytes = Math.max(task.bytes, input.bytes);
+    if (input.type === 'backupMoved') return;
+    task.token = undefined;
+    if (input.outcome.ok) task.results.push(input.outcome);
+    else task.end ??= failed(input.outcome.message);
+  }
+
+  protected override isReady(state: ClusterState): boolean {
+    return this.host.ports.backups !== undefined && state.cluster !== undefined;
+  }
+
+  protected override isSettled(state: ClusterState): boolean {
+    return this.#tasks.size + state.table('backup').size + state.table('backupschedule').size === 0;
+  }
+
+  protected reconcile(turn: WholeTurn): void {
+    const { state, wallMs } = turn;
+    const hostId = this.host.id;
+    const active = activeJobs(state);
+    for (const [name, task] of this.#tasks) {
+      const job = active.find((one) => one.name === name);
+      if (job === undefined) this.#forget(name, task);
+      else if (isBegun(job, task)) this.#advance(turn, job, task);
+    }
+    if (state.host(hostId)?.reachable !== true) return;
+    const { starts, due } = chooseJobs({
+      ...{ state, hostId, wallMs, active },
+      isBegun: (job) => isBegun(job, this.#tasks.get(job.name)),
+      slotMs: (schedule) => this.#slotMs(schedule, wallMs),
+    });
+    for (const job of starts) this.#ask(job, turn.nowMs);
+    for (const [target, command] of due) this.host.offer(`backupDue/${target}`, command);
+  }
+
+  #slotMs(schedule: BackupSchedule, wallMs: number): number {
+    const known = this.#slots.get(schedule);
+    if (known !== undefined && known.lastMs <= wallMs && wallMs < known.nextMs) return known.lastMs;
+    const slots = slotsAround(schedule.settings, wallMs);
+    this.#slots.set(schedule, slots);
+    return slots.lastMs;
+  }
+
+  #ask({ name, hostId, starts }: BackupJob, nowMs: number): void {
+    const idle = { token: undefined, waits: undefined, end: undefined };
+    const task = { ...idle, startsBefore: starts, results: [], bytes: 0, toldAtMs: nowMs, hasBooted: false };
+    if (!this.#tasks.has(name)) this.#tasks.set(name, task);
+    this.host.offer(`backupStart/${name}`, { type: 'backupStart', hostId, job: name, starts });
+  }
+
+  /** The log has ended the job. */
+  #forget(job: string, { token, end }: Task): void {
+    this.#tasks.delete(job);
+    if (token !== undefined) this.host.ports.backups?.cancel(token);
+    if (end === undefined) return;
+    this.host.ports.journal.log(end.ok ? 'info' : 'warn', 'backup.jobEnded', { job, message: end.message });
+  }
+
+  #advance(turn: WholeTurn, job: BackupJob, task: Task): void {
+    const { name, hostId } = job;
+    task.end ??= this.#work(turn, job, task);
+    const { end, bytes } = task;
+    if (end === undefined) {
+      if (bytes === job.bytes || turn.nowMs - task.toldAtMs < PROGRESS_MS) return;
+      task.toldAtMs = turn.nowMs;
+      this.host.offer(`backupProgress/${name}`, { type: 'backupProgress', hostId, job: name, bytes });
+      return;
+    }
+    // A backup that has failed may have written something.
+    const left = !end.ok && job.type === 'backup' && (bytes > 0 || task.startsBefore > 0);
+    this.host.offer(`backupEnd/${name}`, {
+      ...{ ...end, type: 'backupEnd', hostId, job: name, bytes, message: clip(end.message, 512) },
+      ...(left ? { isUntidy: true } : {}),
+    });
+  }
+
+  /** Takes the next step. Returns the end, once the job has come to it. */
+  #work({ state, nowMs }: WholeTurn, job: BackupJob, task: Task): End | undefined {
+    const step = this.#step(state, job, task);
+    if (step === undefined || step.type === 'end') return step;
+    if (step.type !== 'wait') {
+      task.last = step;
+      task.waits = undefined;
+      task.token = this.begin(this.host.ports.backups, step);
+      return undefined;
+    }
+    const { what, limitMs, offer } = step;
+    if (offer !== undefined) this.host.offer(`${offer.type}/${job.name}`, offer);
+    if (task.waits?.what !== what) task.waits = { what, sinceMs: nowMs };
+    return nowMs - task.waits.sinceMs < limitMs ? undefined : failed(`${what} within ${limitMs / 60_000} minutes`);
+  }
+
+  /** Undefined while the driver works with a target. The driver ends an action whose target stays silent. */
+  #step(state: ClusterState, job: BackupJob, task: Task): Step | undefined {
+    const vm = createdVm(state, job);
+    const isOrphan = job.creates !== undefined && vm === undefined;
+    if (task.token !== undefined && !isOrphan) return job.target === undefined ? STALLED : undefined;
+    if ([...this.running.values()].some((one) => one.job !== job.name && one.target && one.target.name === job.target))
+      return BLOCKED;
+    task.hasBooted ||= vm?.power === 'running';
+    const { results, bytes, hasBooted } = task;
+    return nextStep({ state, job, results, bytes, hasBooted, isRepeated: task.startsBefore > 0 }, task.last);
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * The snapshots of backups. A job reads one. That of the last good backup stays as the base of the next, which then
+ * reads only the changes. A base grows as the guest writes, and its loss costs only one full read.
+ */
+import type { BackupJob } from '../../model/backup-job.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import { dataHostId, OVERDUE_HOURS, selects } from './due.ts';
+import { activeJobs } from './queue.ts';
+import { backupsOf } from './record.ts';
+
+/** The ids of the snapshots that active jobs read, or compare with. */
+export function snapshotsInWork(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
+  const ids = jobs.flatMap(({ snapshot, saved, target }) => {
+    const good = state.vm(saved?.name ?? '')?.backups?.good.find((one) => one.target === target);
+    return inForce(state, 6) ? [snapshot, good?.base] : [snapshot];
+  });
+  return new Set(ids);
+}
+
+/** The bases of a VM that no job but `ending` uses. */
+export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snapshot[] {
+  const inWork = snapshotsInWork(
+    state,
+    activeJobs(state).filter(({ name }) => name !== ending.name),
+  );
+  return backupsOf(vm).good.flatMap(({ base = '' }) =>
+    inWork.has(base) ? [] : (state.table('snapshot').get(base) ?? []),
+  );
+}
+
+/** Whether another backup is likely to follow. A timer of the user's own may ask for one every day. */
+function awaitsBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
+  if (!inForce(state, 6) || Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
+  return [...state.table('backupschedule').all()].some((one) => one.settings.target === target && selects(one, vm));
+}
+
+/** Snapshots for backups that no job reads, and that no later backup will start from. `nowMs` is a wall clock. */
+export function needlessSnapshots(state: ClusterState, nowMs: number): Snapshot[] {
+  const snapshots = [...state.table('snapshot').all()].filter(({ purpose }) => purpose === 'backup');
+  const inWork = snapshots.length === 0 ? undefined : snapshotsInWork(state);
+  return snapshots.filter(({ id, vm: name, hostId, parts, atMs }) => {
+    if (inWork?.has(id) === true) return false;
+    const vm = state.vm(name);
+    const good = vm?.backups?.good.find(({ base }) => base === id);
+    if (vm === undefined || good === undefined || dataHostId(vm) !== hostId) return true;
+    if (!awaitsBackup(state, vm, good.target, nowMs - atMs)) return true;
+    return !parts.every((part) => vmVolumes(vm).some(({ uid }) => uid === part.uid));
+  });
+}

@@ -1,0 +1,36 @@
+/**
+ * When a target is pruned. A target is untidy while it may hold data that nothing needs. A prune takes that mark when it
+ * starts, and puts it back when it fails. So no failure leaves such data behind for ever.
+ */
+import type { BackupJob } from '../../model/backup-job.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { activeJobs, addJob } from './queue.ts';
+
+/** Whether a prune of this target waits or runs. */
+export function hasPrune(state: ClusterState, target: string): boolean {
+  return activeJobs(state).some((job) => job.type === 'prune' && job.target === target);
+}
+
+/** Marks a target. `hostId` should prune it, because that host has reached it before. */
+export function markUntidy(tx: Transaction, name: string | undefined, hostId?: number): void {
+  const target = tx.state.table('backuptarget').get(name ?? '');
+  if (target !== undefined) tx.put({ ...target, untidy: hostId === undefined ? {} : { hostId } });
+}
+
+/** Creates a prune, unless there is one. */
+export function addPrune(tx: Transaction, target: string | undefined, hostId: number): boolean {
+  const host = tx.state.host(hostId);
+  if (target === undefined || host === undefined || hasPrune(tx.state, target)) return false;
+  addJob(tx, host, { type: 'prune', target });
+  return true;
+}
+
+/** A prune that starts. If its target is untidy, it takes over that mark. */
+export function takeMark(tx: Transaction, job: BackupJob): BackupJob {
+  const found = tx.state.table('backuptarget').get(job.target ?? '');
+  if (found?.untidy === undefined) return job;
+  const { untidy: _, ...target } = found;
+  tx.put(target);
+  return { ...job, full: true };
+}

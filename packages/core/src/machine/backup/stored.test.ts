@@ -1,0 +1,66 @@
+import t from 'tap';
+import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import type { Stored } from '../../model/stored-backup.ts';
+import { SampleCluster, sampleSpec } from '../sample.ts';
+import { Transaction } from '../state/transaction.ts';
+import { expired, newestFirst } from './stored.ts';
+
+const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
+
+/** A cluster with a schedule, and backups that differ from that schedule's usual one. The first is the newest. */
+function scene(others: Partial<Stored>[], schedule: Partial<BackupSchedule> = { createdIndex: 5 }) {
+  const lab = new SampleCluster();
+  lab.apply({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  const nightly = { kind: 'backupschedule', name: 'nightly', settings, createdAtMs: 0, modifiedIndex: 1 } as const;
+  new Transaction(lab.state, lab.state.index, 0).put({ ...nightly, ...schedule });
+  const stored = others.map((one, at) => ({
+    ...{ id: '', target: 'vault', vm: 'db', vmUid: 'a', cluster: '', clusterId: lab.state.cluster?.id ?? '' },
+    ...{ schedule: 'nightly', scheduleIndex: schedule.createdIndex, atMs: 50_000 - at, order: 100 - at },
+    ...{ consistency: '', sizeMib: 1, isWhole: true, ...one },
+  }));
+  return { lab, stored, expired: () => expired(lab.state, stored).map(({ id }) => id) };
+}
+
+t.test('retention deletes only old backups of its own schedules', async (t) => {
+  const { expired } = scene([
+    { id: 'newest, under a slow clock', atMs: 1 },
+    { id: 'old' },
+    { id: 'by hand', schedule: null },
+    { id: 'foreign', clusterId: 'x' },
+    { id: 'deleted VM', vmUid: 'b' },
+    { id: 'removed', schedule: 'weekly' },
+    { id: 'of an earlier schedule with this name', scheduleIndex: 4 },
+    { id: 'of a schedule of an earlier build', scheduleIndex: undefined, order: undefined },
+    { id: 'step', isWhole: false },
+    { id: 'foreign step', isWhole: false, clusterId: 'x' },
+  ]);
+  t.same(expired(), ['step', 'old']);
+});
+
+t.test('a schedule of an earlier build goes on with the backups that it has made since its creation', async (t) => {
+  const others = [{ id: 'newest' }, { id: 'old' }, { id: 'older', order: undefined }, { id: 'before', atMs: 9 }];
+  t.same(scene(others, { createdAtMs: 5_000 }).expired(), ['old', 'older']);
+});
+
+t.test('retention spares a backup until its restore has ended', async (t) => {
+  const of = { target: 'vault', backup: 'a'.repeat(64), vm: 'db' };
+  const { lab, expired } = scene([{ id: 'newest' }, { id: of.backup }]);
+  lab.apply({ type: 'backupRestore', name: 'db', uid: 'u', spec: sampleSpec(), on: 1, of, labels: [], after: 'start' });
+  t.same(expired(), []);
+  lab.apply({ type: 'backupCancel', job: `j${lab.state.index}` });
+  t.same(expired(), [of.backup]);
+});
+
+t.test('the log orders the backups of each cluster, whatever their clocks said', async (t) => {
+  const { lab, stored } = scene([
+    { id: 'of an earlier build, from the future', atMs: 9, order: undefined },
+    { id: 'foreign first', atMs: 8, order: 1, clusterId: 'x' },
+    { id: 'first', atMs: 7, order: 10 },
+    { id: 'second', atMs: 6, order: 20 },
+    { id: 'foreign second', atMs: 5, order: 2, clusterId: 'x' },
+  ]);
+  t.same(
+    newestFirst(lab.state, stored).map(({ id }) => id),
+    ['second', 'foreign second', 'first', 'of an earlier build, from the future', 'foreign first'],
+  );
+});

@@ -1,0 +1,66 @@
+/** Judges the content of a repository: whose a backup is, which one is the newest, and what a prune deletes. */
+import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import { retained } from '../../model/retention.ts';
+import type { Stored } from '../../model/stored-backup.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import type { ClusterState } from '../state/state.ts';
+import { activeJobs } from './queue.ts';
+
+/** restic cuts times to whole seconds. */
+const SECOND_MS = 1000;
+
+/** Whether this cluster, or its predecessor before a recovery, has made a backup. */
+export function isOwn({ cluster }: ClusterState, { clusterId }: Stored): boolean {
+  return clusterId === cluster?.id || (cluster?.recoveries ?? []).some((one) => one.fromClusterId === clusterId);
+}
+
+/** Whether a backup is younger than its project. An earlier project with the same name had other members. */
+export function isOfLivingProject(state: ClusterState, { vm, atMs }: Stored): boolean {
+  const project = projectOf(vm);
+  if (project === DEFAULT_PROJECT) return true;
+  return atMs + SECOND_MS > (state.table('project').get(project)?.createdAtMs ?? Number.POSITIVE_INFINITY);
+}
+
+/**
+ * The newest first. The log orders the backups of one cluster, because a clock may have jumped. Clocks only decide how
+ * different clusters interleave, and order the backups from before command format 6.
+ */
+export function newestFirst(state: ClusterState, stored: readonly Stored[]): Stored[] {
+  const byClock = stored.toSorted((a, b) => b.atMs - a.atMs);
+  const logOf = (one: Stored): string => (isOwn(state, one) ? '' : one.clusterId);
+  const logs = Map.groupBy(byClock, logOf);
+  for (const ofLog of logs.values()) ofLog.sort((a, b) => (b.order ?? 0) - (a.order ?? 0)).reverse();
+  return byClock.flatMap((one) => logs.get(logOf(one))?.pop() ?? []);
+}
+
+/** Whether this schedule has made a backup, and not an earlier one with its name. */
+function isMadeBy({ name, createdIndex, createdAtMs, settings }: BackupSchedule, backup: Stored): boolean {
+  if (backup.schedule !== name || backup.target !== settings.target) return false;
+  if (backup.scheduleIndex !== createdIndex) return false;
+  return createdIndex !== undefined || backup.atMs + SECOND_MS > createdAtMs;
+}
+
+/** The ids of the backups that stay whatever their age: the last good ones, and any backup that a job waits to read. */
+function inUse(state: ClusterState): Set<string> {
+  const good = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ id }) => id) ?? []);
+  return new Set([...good, ...activeJobs(state).flatMap(({ backup }) => backup ?? [])]);
+}
+
+/**
+ * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts separately, so
+ * a new VM never pushes out the backups of a deleted one with the same name. A list with gaps expires no backup that
+ * the whole list would keep.
+ */
+export function expired(state: ClusterState, stored: readonly Stored[]): Stored[] {
+  const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
+  const old = own.filter(({ isWhole }) => !isWhole);
+  const needed = inUse(state);
+  for (const schedule of state.table('backupschedule').all()) {
+    const made = own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
+    for (const ofVm of Map.groupBy(made, ({ vmUid }) => vmUid).values()) {
+      const kept = retained(schedule.settings.keep, ofVm);
+      old.push(...ofVm.filter((backup) => !kept.has(backup) && !needed.has(backup.id)));
+    }
+  }
+  return old;
+}

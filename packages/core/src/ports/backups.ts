@@ -1,0 +1,69 @@
+/**
+ * The work of one host with backup targets and exported files. Actions are messages: `perform` returns immediately, and
+ * the outcome comes back as a `backupDone` input. Actions end with n3xd. A host has at most one action per target.
+ */
+import type { Manifest } from '../model/backup-job.ts';
+import type { BackupTarget } from '../model/backup-target.ts';
+import type { Snapshot } from '../model/snapshot.ts';
+import type { Listing, Stored } from '../model/stored-backup.ts';
+import type { HostVolume } from '../model/volume.ts';
+
+/** A VM as of one moment. */
+interface Saved {
+  readonly manifest: Manifest;
+  /** Undefined for a VM without volumes. */
+  readonly snapshot: Snapshot | undefined;
+}
+
+/** What a repository records about a backup, apart from its manifest. */
+export type BackupFacts = Pick<Stored, 'cluster' | 'order' | 'schedule' | 'scheduleIndex'>;
+
+/** One action of the job `job`. */
+export type BackupAction = { readonly job: string } & (
+  | ({
+      /** Store a VM. After a failure, the repository may have steps, unused data, or even the whole backup. */
+      readonly type: 'save';
+      readonly target: BackupTarget;
+      readonly facts: BackupFacts;
+      /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
+      readonly parent?: { readonly id: string; readonly base: Snapshot | undefined };
+    } & Saved)
+  /** Send a VM to the job's client. */
+  | ({ readonly type: 'export'; readonly target?: undefined } & Saved)
+  /** Create volumes with the data of a backup. None of them exists until all data has passed its checks. */
+  | {
+      readonly type: 'restore';
+      readonly target: BackupTarget;
+      readonly backup: string;
+      readonly volumes: readonly HostVolume[];
+    }
+  /** The same with a file from the job's client. */
+  | { readonly type: 'import'; readonly target?: undefined; readonly volumes: readonly HostVolume[] }
+  /** Check the structure of a repository. Then read one backup, or all data. */
+  | { readonly type: 'verify'; readonly target: BackupTarget; readonly backup: string | undefined }
+  | { readonly type: 'list'; readonly target: BackupTarget }
+  /** Delete these backups and steps, and then all data that nothing refers to. It may fail between the two. */
+  | { readonly type: 'forget'; readonly target: BackupTarget; readonly ids: readonly string[] }
+);
+
+/** One action of this type. */
+export type BackupActionOf<T extends BackupAction['type']> = Extract<BackupAction, { type: T }>;
+
+/** What an action that went well has to say. */
+export interface BackupResult {
+  /** After `save`. `addedBytes` are the bytes that the repository did not have. */
+  readonly made?: { readonly id: string; readonly addedBytes: number; readonly hasSteps: boolean };
+  /** After `list`. */
+  readonly listing?: Listing;
+}
+
+/** The end of an action. `message` is one line for users. */
+export type BackupOutcome = ({ readonly ok: true } & BackupResult) | { readonly ok: false; readonly message: string };
+
+/** What the host must implement to do backup jobs. */
+export interface BackupPort {
+  /** The inputs `backupMoved` and `backupDone` repeat `token`. */
+  perform(token: number, action: BackupAction): void;
+  /** Ends the action with this token soon. Its outcome still follows. */
+  cancel(token: number): void;
+}

@@ -1,0 +1,196 @@
+/**
+ * S7: what n3x reports as saved can be restored. This compares the log with the repositories. It orders backups by the
+ * indexes of their jobs, and tells schedules apart by when it has seen them appear.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type BackupJob, isActive } from '@n3x/core/model/backup-job';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Stored } from '@n3x/core/model/stored-backup';
+import type { Vm } from '@n3x/core/model/vm';
+import { shortId } from '@n3x/core/model/vm-backups';
+import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
+import type { Kept, Repository } from '../world/repository.ts';
+import type { RepositoryObserver } from '../world/simulated-backups.ts';
+
+/** Names of the rules. */
+export const BACKUP_THERE = 'S7 backup-there';
+export const BACKUP_KEPT = 'S7 backup-kept';
+export const BACKUP_NEWEST = 'S7 backup-newest';
+export const BACKUP_TOLD = 'S7 backup-told';
+
+/** One life of a schedule, from its creation to its removal. */
+interface Life {
+  /** The fewest backups that its retention has ever kept, and the most that it keeps now. */
+  least: number;
+  most: number;
+  removedIndex: number;
+}
+
+/** A job, as it was created. */
+interface Asked {
+  readonly job: BackupJob;
+  readonly life: Life | undefined;
+  /** The uids of the volumes in its snapshot. */
+  readonly uids: readonly string[];
+  /** Its host has gone on writing after the log had ended it. */
+  isLate: boolean;
+}
+
+/** Watches the repositories and the log. */
+export class BackupRules implements WorldObserver, RepositoryObserver {
+  readonly counts = { backupsMade: 0, backupsFailed: 0, backupsExpired: 0, backupsRestored: 0, prunesFailed: 0 };
+  readonly #state: () => ClusterState | undefined;
+  readonly #repository: (name: string) => Repository;
+  readonly #lives = new Map<string, Life>();
+  readonly #asked = new Map<string, Asked>();
+  readonly #taken = new Map<string, ReadonlyMap<string, number>>();
+  /** All whole backups that this cluster has ever stored. */
+  readonly #made: Kept[] = [];
+  /** By the type of a job, the backups that users have named for one. */
+  readonly #named = { deleted: new Set<string | undefined>(), read: new Set<string | undefined>() };
+
+  constructor(state: () => ClusterState | undefined, repository: (name: string) => Repository) {
+    this.#state = state;
+    this.#repository = repository;
+  }
+
+  snapshot(_host: ObservedHost, event: SnapshotEvent): void {
+    if (event.type === 'taken') this.#taken.set(event.id, event.contents);
+  }
+
+  /** The log index of the job that has stored a backup. */
+  indexOf({ job }: Kept): number {
+    return this.#asked.get(job)?.job.index ?? 0;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    const state = this.#state();
+    if (state === undefined) return;
+    for (const { kind, name, object, before } of changes) {
+      const life = this.#lives.get(name);
+      if (kind === 'backupschedule' && object === null && life !== undefined) life.removedIndex = state.index;
+      if (object?.kind === 'backupschedule') {
+        const { last = 0, days = 0 } = object.settings.keep;
+        const next = (before && life) || {
+          least: Number.POSITIVE_INFINITY,
+          most: 0,
+          removedIndex: Number.POSITIVE_INFINITY,
+        };
+        this.#lives.set(name, Object.assign(next, { least: Math.min(next.least, last || 1), most: last + days }));
+      }
+      if (object?.kind === 'backup') this.#job(state, object);
+      if (object?.kind === 'vm') this.#checkGood(object);
+    }
+  }
+
+  #job(state: ClusterState, job: BackupJob): void {
+    const { name, type, backup, target = '' } = job;
+    if (!this.#asked.has(name)) {
+      const uids =
+        state
+          .table('snapshot')
+          .get(job.snapshot ?? '')
+          ?.parts.map(({ uid }) => uid) ?? [];
+      this.#asked.set(name, { job, life: this.#lives.get(job.schedule ?? ''), uids, isLate: false });
+      this.#named[type === 'delete' ? 'deleted' : 'read'].add(backup);
+    }
+    if (isActive(job)) return;
+    const isDone = job.state === 'done';
+    if (type === 'backup') this.counts[isDone ? 'backupsMade' : 'backupsFailed'] += 1;
+    if (type === 'prune' && !isDone) this.counts.prunesFailed += 1;
+    if (type === 'delete' && isDone && this.#repository(target).snapshots.has(backup ?? ''))
+      throw new Violation(
+        BACKUP_TOLD,
+        `job ${name} says that backup ${shortId(backup ?? '')} is deleted, but it is there`,
+      );
+    const [saved, created] = [this.#asked.get(name)?.job.saved, job.creates].map((named) => {
+      const vm = state.vm(named?.name ?? '');
+      return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
+    });
+    if (type === 'backup' && !isDone && saved !== undefined && saved.backups?.failure === undefined)
+      throw new Violation(BACKUP_TOLD, `job ${name} has failed, and VM ${saved.name} does not say so`);
+    if (created?.volumes?.some(({ origin }) => origin?.type === 'outside') === true)
+      throw new Violation(BACKUP_TOLD, `job ${name} is ${job.state}, but VM ${created.name} still waits for its data`);
+    if (type === 'restore' && isDone) this.counts.backupsRestored += 1;
+  }
+
+  #checkGood({ name, backups }: Vm): void {
+    for (const { target, id } of backups?.good ?? []) {
+      if (this.#repository(target).snapshots.get(id)?.isWhole === true) continue;
+      throw new Violation(BACKUP_THERE, `the last good backup of VM ${name} is ${shortId(id)}, but ${target} lacks it`);
+    }
+  }
+
+  written(job: string, backup?: Kept): void {
+    const [asked, now] = [this.#asked.get(job), this.#state()?.table('backup').get(job)];
+    if (asked === undefined) return;
+    asked.isLate ||= now === undefined || !isActive(now);
+    if (backup?.isWhole !== true) return;
+    this.#made.push(backup);
+    const due = asked.uids.map((uid) => this.#taken.get(asked.job.snapshot ?? '')?.get(uid));
+    if (due.join() === backup.contents.join()) return;
+    throw new Violation(
+      BACKUP_THERE,
+      `job ${job} stores ${backup.vm} at ${backup.contents}, but its snapshot has ${due}`,
+    );
+  }
+
+  /** The backups of one VM by one life of a schedule. */
+  #siblings(backup: Kept, among: Iterable<Kept>): Kept[] {
+    const life = this.#asked.get(backup.job)?.life;
+    return [...among].filter(
+      (one) => one.isWhole && one.vmUid === backup.vmUid && this.#asked.get(one.job)?.life === life,
+    );
+  }
+
+  forgotten(job: string, backup: Kept): void {
+    const wrong = (why: string) => new Violation(BACKUP_KEPT, `job ${job} deletes ${shortId(backup.id)}, ${why}`);
+    if (backup.job === '') throw wrong('which another cluster has stored');
+    for (const vm of this.#state()?.vms() ?? []) this.#checkGood(vm);
+    if (!backup.isWhole || this.#named.deleted.has(backup.id)) return;
+    const life = this.#asked.get(backup.job)?.life;
+    if (life === undefined) throw wrong('which a user has asked for');
+    if (life.removedIndex < (this.#asked.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
+    const index = this.indexOf(backup);
+    const newer = this.#siblings(backup, this.#made).filter((one) => one !== backup && this.indexOf(one) >= index);
+    if (newer.length < life.least)
+      throw wrong(`but only ${newer.length} are newer, and its schedule keeps ${life.least}`);
+    this.counts.backupsExpired += 1;
+  }
+
+  /** A user restores a VM by its name, and gets `chosen`. */
+  chose(chosen: Stored, repository: Repository): void {
+    const own = [...repository.snapshots.values()].filter(
+      ({ vm, job, isWhole }) => vm === chosen.vm && job !== '' && isWhole,
+    );
+    const index = Math.max(...own.flatMap((one) => (one.id === chosen.id ? this.indexOf(one) : [])));
+    const newer = own.find((one) => this.indexOf(one) > index);
+    if (newer === undefined) return;
+    throw new Violation(
+      BACKUP_NEWEST,
+      `a restore of ${chosen.vm} takes ${shortId(chosen.id)}, but ${shortId(newer.id)} is newer`,
+    );
+  }
+
+  /**
+   * What is left over in a repository. A host that has gone on with an ended job may have come after the last prune. And
+   * a backup that a job has read may have been spared by it.
+   */
+  whyNotTidy({ name, snapshots, unused }: Repository): string | undefined {
+    const isOnTime = (job: string): boolean => this.#asked.get(job)?.isLate === false;
+    const waster = [...unused].find(isOnTime);
+    if (waster !== undefined) return `${name} still has unused data of job ${waster}`;
+    const own = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));
+    for (const backup of own) {
+      if (!backup.isWhole) return `${name} still has a step of job ${backup.job}`;
+      const life = this.#asked.get(backup.job)?.life;
+      if (life?.removedIndex !== Number.POSITIVE_INFINITY) continue;
+      // The last good backup stays too, if a later one was stored but never reported.
+      const { length } = this.#siblings(backup, own);
+      if (length > life.most + 1)
+        return `${name} has ${length} backups of ${backup.vm} by a schedule that keeps ${life.most}`;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,100 @@
+/** Users of backups. They decide by the state of one host, which may be outdated. */
+import type { Random } from '@n3x/core/base/random';
+import { isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isActive, type Manifest } from '@n3x/core/model/backup-job';
+import type { Retention } from '@n3x/core/model/retention';
+import type { Stored } from '@n3x/core/model/stored-backup';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { Repository } from '../world/repository.ts';
+import type { Pick } from './asker.ts';
+
+/** The targets, each with the name of its schedule. */
+export const SCHEDULES = { vault: 'nightly', attic: 'spare' } as const;
+const KEEPS: readonly Retention[] = [{ last: 1 }, { last: 2 }, { days: 2 }];
+/** Most restored VMs. */
+const COPIES = 2;
+
+/** What a user looks at for one request. */
+export interface View {
+  readonly state: ClusterState;
+  readonly repository: Repository;
+  readonly schedule: string;
+  readonly pick: Pick;
+  readonly random: Random;
+  /** Is told of the backup that a restore by name gets. */
+  chose(backup: Stored): void;
+}
+
+type Wish = (view: View) => Command | undefined;
+
+const anyHost = ({ state, pick }: View): number => pick([...state.hosts()])?.id ?? 1;
+
+const own = ({ state, repository }: View): Stored[] =>
+  newestFirst(state, [...repository.snapshots.values()]).filter((one) => one.isWhole && isOwn(state, one));
+
+const named = ({ id, target, vm }: Stored) => ({ target, backup: id, vm });
+
+const save: Wish = ({ state, repository, pick, random }) => {
+  const name = pick([...state.vms()])?.name ?? 'db-0';
+  if (random.below(4) === 0) return { type: 'backupExport', name };
+  return { type: 'backupNow', name, target: repository.name, ...(random.below(4) === 0 ? { full: true } : {}) };
+};
+
+function create(view: View, volumes: Manifest['volumes'], of: Stored | undefined): Command {
+  const { state, pick, random } = view;
+  const name = `back-${random.below(COPIES)}`;
+  if (state.vm(name) !== undefined) return { type: 'vmDelete', name };
+  const source = { kind: 'inline', volumes: volumes.map(({ name, sizeMib }) => ({ name, sizeMib })) };
+  const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source });
+  const after = pick(of === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
+  const uid = `b${random.below(2 ** 30)}`;
+  return { type: 'backupRestore', name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: named(of) }) };
+}
+
+const restore: Wish = (view) => {
+  const all = own(view);
+  const name = view.pick(all)?.vm;
+  const newest = all.find(({ vm }) => vm === name);
+  if (newest === undefined) return undefined;
+  view.chose(newest);
+  return create(view, view.repository.snapshots.get(newest.id)?.volumes ?? [], newest);
+};
+
+const fromFile: Wish = (view) => create(view, [{ name: 'data', sizeMib: 64, fsType: 'ext4' }], undefined);
+
+const verify: Wish = (view) => {
+  const backup = view.pick(own(view));
+  return backup && { type: 'backupVerify', on: anyHost(view), of: named(backup) };
+};
+
+/** Mostly one of the newest, which may be a last good one. */
+const remove: Wish = (view) => {
+  const backup = view.pick(own(view).slice(0, 4));
+  return backup && { type: 'backupDelete', on: anyHost(view), of: named(backup) };
+};
+
+/** A cancelled prune leaves its target as it is, so no user cancels one. */
+const cancel: Wish = ({ state, pick }) => {
+  const job = pick([...state.table('backup').all()].filter((one) => isActive(one) && one.type !== 'prune'));
+  return job && { type: 'backupCancel', job: job.name };
+};
+
+const reschedule: Wish = ({ schedule: name, pick, random }) =>
+  random.below(2) === 0
+    ? { type: 'backupScheduleRemove', name }
+    : { type: 'backupScheduleSet', name, changes: { keep: pick(KEEPS) ?? {} } };
+
+const WISHES = [save, save, restore, restore, restore, fromFile, verify, remove, remove, cancel, cancel, reschedule];
+
+/** The next request. A missing target or schedule comes first. */
+export function nextRequest(view: View): Command | undefined {
+  const { state, repository, schedule, pick } = view;
+  const target = repository.name;
+  if (state.table('backuptarget').get(target) === undefined)
+    return { type: 'backupTargetAdd', name: target, settings: { repository: `/${target}`, keyFile: '/key' } };
+  if (state.table('backupschedule').get(schedule) !== undefined) return pick(WISHES)?.(view);
+  const settings = { target, select: {}, at: ['02:30'], timeZone: 'UTC', keep: pick(KEEPS) ?? {} };
+  return { type: 'backupScheduleAdd', name: schedule, settings };
+}

@@ -1,0 +1,163 @@
+/**
+ * The parts of a run with backups. A night passes every few seconds, by a jump of all wall clocks. Single clocks jump
+ * by years, targets fail, and another cluster shares the repositories. For every third seed, one target never answers.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import { inForce } from '@n3x/core/machine/in-force';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { BackupRules } from '../checkers/backups.ts';
+import { type BackupScene, whyJobsNotDone, whyLeftOver, whySchedulesNotDone } from '../checkers/backups-settled.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { Condition, Repository } from '../world/repository.ts';
+import { SimulatedBackups } from '../world/simulated-backups.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import { nextRequest, SCHEDULES } from './backup-users.ts';
+import type { Parts } from './parts.ts';
+
+const DAY_MS = 86_400_000;
+/** In ms: the mean time between two nights and between two faults, and the longest fault. */
+const [NIGHT_MS, FAULT_MS, LASTS_MS] = [3_500, 2_000, 4_000];
+const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
+
+/** The parts. */
+export class BackupParts implements Parts {
+  readonly rules: BackupRules;
+  readonly observer: BackupRules;
+  readonly #drivers: SimulatedBackups;
+  readonly #world: () => World;
+  readonly #state: () => ClusterState | undefined;
+  readonly #random: Random;
+  /** Those that answer at times. */
+  readonly #living: Repository[];
+  #trace: Trace | undefined;
+  #users: Asker<Command> | undefined;
+  /** The right wall clock, less the true time of the world. */
+  #rightMs = 0;
+  /** The log index at which the faults have stopped. */
+  #calmIndex: number | undefined;
+
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+    [this.#world, this.#state, this.#random] = [world, state, random];
+    this.rules = new BackupRules(state, (name) => this.#drivers.repository(name));
+    this.observer = this.rules;
+    this.#drivers = new SimulatedBackups(world, random.fork('drivers'), this.rules);
+    const [vault, attic] = [this.#drivers.repository('vault'), this.#drivers.repository('attic')];
+    if (random.below(3) === 0) attic.condition = 'silent';
+    this.#living = attic.condition === 'silent' ? [vault] : [vault, attic];
+    for (const isWhole of [true, true, true, false]) {
+      const id = this.#drivers.newId();
+      const names = { vm: 'db-0', vmUid: 'd1', cluster: 'other', clusterId: '6'.repeat(32), schedule: SCHEDULES.vault };
+      const empty = { job: '', atMs: 0, consistency: 'stopped', sizeMib: 0, volumes: [], contents: [] };
+      vault.snapshots.set(id, { ...names, ...empty, id, target: vault.name, isWhole });
+    }
+  }
+
+  around(inner: Tampering): Tampering {
+    return this.#drivers.around(inner);
+  }
+
+  start(trace: Trace): void {
+    const world = this.#world();
+    this.#trace = trace;
+    this.#rightMs = (world.hosts[0]?.clock.wallMs ?? 0) - world.timeline.nowMs;
+    this.#users = new Asker(world, this.#random.fork('users'), trace, {
+      ...{ name: 'backups', pauseMs: 300 },
+      choose: (state, _through, pick) => (inForce(state, 6) ? [this.#request(state, pick) ?? []].flat() : []),
+      text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
+    });
+    this.#users.start();
+    this.#often(NIGHT_MS, () => this.#night());
+    this.#often(FAULT_MS, () => this.#fault());
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#calmIndex = this.#state()?.index ?? 0;
+    for (const repository of this.#living) repository.condition = 'fine';
+    this.#setClocks();
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    if (this.#calmIndex === undefined) return undefined;
+    const scene = this.#scene(state);
+    const untidy = () => this.#living.map((repository) => this.rules.whyNotTidy(repository)).find(Boolean);
+    return whyJobsNotDone(scene) ?? whySchedulesNotDone(scene) ?? whyLeftOver(scene) ?? untidy();
+  }
+
+  #scene(state: ClusterState): BackupScene {
+    const isFresh: BackupScene['isFresh'] = (backup) => this.rules.indexOf(backup) > (this.#calmIndex ?? 0);
+    return { state, isFresh, repository: (name) => this.#drivers.repository(name) };
+  }
+
+  #request(state: ClusterState, pick: Pick): Command | undefined {
+    const [target, schedule] = pick(Object.entries(SCHEDULES)) ?? ['', ''];
+    const repository = this.#drivers.repository(target);
+    const random = this.#random;
+    return nextRequest({
+      state,
+      repository,
+      schedule,
+      pick,
+      random,
+      chose: (one) => this.rules.chose(one, repository),
+    });
+  }
+
+  #often(meanMs: number, step: () => void): void {
+    this.#world().timeline.after(meanMs / 2 + this.#random.below(meanMs), () => {
+      step();
+      this.#often(meanMs, step);
+    });
+  }
+
+  #note(text: string): void {
+    this.#trace?.record({ type: 'note', text });
+  }
+
+  #setClocks(): void {
+    const { hosts, timeline } = this.#world();
+    for (const { clock } of hosts) clock.jumpWall(this.#rightMs + timeline.nowMs - clock.wallMs);
+  }
+
+  /** After the faults, nights pass only while a schedule still needs one. */
+  #night(): void {
+    const state = this.#state();
+    const isCalm = this.#calmIndex !== undefined;
+    const scene = isCalm && state !== undefined ? this.#scene(state) : undefined;
+    if (scene !== undefined && (whyJobsNotDone(scene) !== undefined || whySchedulesNotDone(scene) === undefined))
+      return;
+    this.#note('a day passes');
+    this.#rightMs += DAY_MS;
+    for (const { clock } of this.#world().hosts) clock.jumpWall(DAY_MS);
+    if (isCalm) this.#setClocks();
+  }
+
+  #fault(): void {
+    if (this.#calmIndex !== undefined) return;
+    const random = this.#random;
+    const { hosts, timeline } = this.#world();
+    const repository = this.#living[random.below(this.#living.length)];
+    const kind = random.below(CONDITIONS.length + 3);
+    const condition = CONDITIONS[kind];
+    let mend = (): void => this.#setClocks();
+    if (repository !== undefined && condition !== undefined) {
+      this.#note(`target ${repository.name} is ${condition}`);
+      repository.condition = condition;
+      mend = () => void Object.assign(repository, { condition: 'fine' });
+    } else if (kind === CONDITIONS.length && repository?.mayLock(true) === true) {
+      this.#note(`another cluster prunes ${repository.name}`);
+      const lock = { isExclusive: true };
+      repository.locks.add(lock);
+      mend = () => void repository.locks.delete(lock);
+    } else {
+      const days = (400 + random.below(4_000)) * (random.below(2) === 0 ? 1 : -1);
+      const wrong = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
+      this.#note(`the clocks of ${wrong.map(({ name }) => name).join(', ')} jump by ${days} days`);
+      for (const { clock } of wrong) clock.jumpWall(days * DAY_MS);
+    }
+    timeline.after(random.below(LASTS_MS), mend);
+  }
+}

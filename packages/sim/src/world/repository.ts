@@ -1,0 +1,38 @@
+/** A restic repository that all hosts reach. It has counters in place of data. */
+import type { Manifest } from '@n3x/core/model/backup-job';
+import type { Stored } from '@n3x/core/model/stored-backup';
+
+/** A snapshot of restic. */
+export interface Kept extends Stored {
+  /** The job that stored it. Empty for those of another cluster. */
+  readonly job: string;
+  readonly volumes: Manifest['volumes'];
+  /** The content of each volume. */
+  readonly contents: readonly number[];
+}
+
+/**
+ * `full`: writes fail halfway. `refusing`: every request fails. `silent`: no request is answered. `patchy`: a listing
+ * leaves out a snapshot, about which restic only warns.
+ */
+export type Condition = 'fine' | 'full' | 'refusing' | 'silent' | 'patchy';
+
+/** One repository. */
+export class Repository {
+  readonly name: string;
+  readonly snapshots = new Map<string, Kept>();
+  /** The jobs that have left data to which no snapshot refers. */
+  readonly unused = new Set<string>();
+  /** The lock of a killed process stays for a while. */
+  readonly locks = new Set<{ readonly isExclusive: boolean }>();
+  condition: Condition = 'fine';
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** Whether restic would get a lock now. */
+  mayLock(isExclusive: boolean): boolean {
+    return [...this.locks].every((other) => !isExclusive && !other.isExclusive);
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * The backup drivers of all hosts in virtual time. Every action has several steps, as it has with restic. A failure, a
+ * cancellation or the end of the daemon between two of them leaves behind what was done so far.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import type { BackupAction, BackupActionOf, BackupOutcome, BackupPort } from '@n3x/core/ports/backups';
+import type { ObservedHost } from './observer.ts';
+import { TORN } from './pool-disk.ts';
+import { type Kept, Repository } from './repository.ts';
+import type { SimulatedHost } from './simulated-host.ts';
+import type { Tampering } from './tampering.ts';
+import type { World } from './world.ts';
+
+/** In ms: the longest step, and how long the lock of a killed restic stays. */
+const [STEP_MS, STALE_MS] = [200, 2_000];
+/** The content of every volume in a client's file. */
+const FILE_CONTENT = 7;
+
+/** Sees what happens in the repositories. */
+export interface RepositoryObserver {
+  /** A job has written data. `backup` is what it has completed with that. */
+  written(job: string, backup?: Kept): void;
+  /** Comes after the deletion. */
+  forgotten(job: string, backup: Kept): void;
+}
+
+/** One action in progress. */
+interface Run {
+  readonly host: SimulatedHost;
+  bytes: number;
+  isCancelled: boolean;
+  unlock(): void;
+}
+
+/** Each yield takes some time. */
+type Steps<Result = BackupOutcome> = Generator<void, Result>;
+
+const DONE: BackupOutcome = { ok: true };
+
+function failure(message: string): BackupOutcome {
+  return { ok: false, message };
+}
+
+/** The drivers and their repositories. */
+export class SimulatedBackups {
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #observer: RepositoryObserver;
+  readonly #repositories = new Map<string, Repository>();
+  #ids = 0;
+
+  constructor(world: () => World, random: Random, observer: RepositoryObserver) {
+    this.#world = world;
+    this.#random = random;
+    this.#observer = observer;
+  }
+
+  /** The repository of a target. */
+  repository(name: string): Repository {
+    return (
+      this.#repositories.get(name) ?? (this.#repositories.set(name, new Repository(name)) && this.repository(name))
+    );
+  }
+
+  /** An id that no snapshot has had. */
+  newId(): string {
+    return (++this.#ids).toString(16).padStart(8, '0').padEnd(64, '0');
+  }
+
+  /** Gives every daemon its driver. */
+  around(inner: Tampering): Tampering {
+    return {
+      ...inner,
+      ports: (host, ports, deliver) => {
+        const own = { ...ports, backups: this.#port(host, deliver) };
+        return inner.ports?.(host, own, deliver) ?? own;
+      },
+    };
+  }
+
+  #port({ id }: ObservedHost, deliver: (input: LoopInput) => void): BackupPort {
+    const runs = new Map<number, Run>();
+    return {
+      perform: (token, action) => {
+        const { timeline } = this.#world();
+        const host = this.#world().hostById(id);
+        if (host === undefined) return;
+        const { loop } = host;
+        const run: Run = { host, bytes: 0, isCancelled: false, unlock: () => undefined };
+        const steps = this.#steps(run, action);
+        const next = (): void => {
+          if (host.loop !== loop) {
+            timeline.after(STALE_MS, () => run.unlock());
+            return;
+          }
+          const { bytes } = run;
+          const step = run.isCancelled ? steps.return(failure('it was cancelled')) : steps.next();
+          if (step.done === true) {
+            run.unlock();
+            runs.delete(token);
+            deliver({ type: 'backupDone', token, bytes: run.bytes, outcome: step.value });
+            return;
+          }
+          if (run.bytes > bytes) deliver({ type: 'backupMoved', token, bytes: run.bytes });
+          timeline.after(1 + this.#random.below(STEP_MS), next);
+        };
+        runs.set(token, run);
+        timeline.after(1, next);
+      },
+      cancel: (token) => void Object.assign(runs.get(token) ?? {}, { isCancelled: true }),
+    };
+  }
+
+  *#steps(run: Run, action: BackupAction): Steps {
+    if (action.type === 'export') return yield* this.#transfer(run);
+    if (action.type === 'import') {
+      const outcome = yield* this.#transfer(run);
+      return outcome.ok
+        ? this.#fill(
+            run,
+            action,
+            action.volumes.map(() => FILE_CONTENT),
+          )
+        : outcome;
+    }
+    const repository = this.repository(action.target.name);
+    const isExclusive = action.type === 'forget' || action.type === 'verify';
+    if (isExclusive || action.type === 'save') yield* this.#lock(run, repository, isExclusive);
+    const refused = yield* this.#request(repository);
+    if (refused !== undefined) return refused;
+    if (action.type === 'save') return yield* this.#save(run, repository, action);
+    if (action.type === 'forget') return yield* this.#forget(repository, action);
+    if (action.type === 'list') return this.#list(repository);
+    run.bytes += 1;
+    const lost = yield* this.#request(repository);
+    const backup = repository.snapshots.get(action.backup ?? '');
+    if (lost !== undefined || action.backup === undefined) return lost ?? DONE;
+    if (backup === undefined) return failure('no matching ID found');
+    return action.type === 'restore' ? this.#fill(run, action, backup.contents) : DONE;
+  }
+
+  /** One request to the server. Returns its failure. */
+  *#request(repository: Repository): Steps<BackupOutcome | undefined> {
+    do yield;
+    while (repository.condition === 'silent');
+    return repository.condition === 'refusing' ? failure(`${repository.name} does not answer`) : undefined;
+  }
+
+  *#lock(run: Run, repository: Repository, isExclusive: boolean): Steps<void> {
+    do yield;
+    while (repository.condition === 'silent' || !repository.mayLock(isExclusive));
+    const lock = { isExclusive };
+    repository.locks.add(lock);
+    run.unlock = () => repository.locks.delete(lock);
+  }
+
+  *#transfer(run: Run): Steps {
+    yield;
+    run.bytes += 1;
+    yield;
+    return this.#random.below(4) === 0 ? failure('the client has disconnected') : DONE;
+  }
+
+  #fill({ host }: Run, action: BackupActionOf<'restore' | 'import'>, contents: readonly number[]): BackupOutcome {
+    const outcome = host.volumes.fill(action.volumes, contents);
+    return outcome.ok ? DONE : failure(outcome.message);
+  }
+
+  /** Only the changes since the base are read. If the parent is not of that base, the result never existed. */
+  #read({ host }: Run, repository: Repository, { snapshot, parent }: BackupActionOf<'save'>): number[] | undefined {
+    const { visible } = host.volumes;
+    const earlier = repository.snapshots.get(parent?.id ?? '');
+    const contents = (snapshot?.parts ?? []).flatMap(({ uid }, position) => {
+      const isSame = earlier !== undefined && parent?.base?.parts[position]?.uid === uid;
+      const base = isSame ? visible.part({ snapshot: parent?.base?.id ?? '', uid }) : undefined;
+      if (base !== undefined && base.content !== earlier?.contents[position]) return TORN;
+      return visible.part({ snapshot: snapshot?.id ?? '', uid })?.content ?? [];
+    });
+    return contents.length === (snapshot?.parts.length ?? 0) ? contents : undefined;
+  }
+
+  *#save(run: Run, repository: Repository, action: BackupActionOf<'save'>): Steps {
+    const { job, manifest, facts } = action;
+    const contents = this.#read(run, repository, action);
+    if (contents === undefined) return failure('its snapshot is gone from its pool');
+    if (run.host.volumes.lacksRoom()) return failure('a pool is full');
+    const { name: vm, uid: vmUid, cluster: clusterId, atMs, consistency, volumes } = manifest;
+    const about = { ...facts, job, target: repository.name, vm, vmUid, clusterId, atMs, consistency, sizeMib: 0 };
+    const hasSteps = this.#random.below(4) === 0;
+    let id = '';
+    for (const isWhole of hasSteps ? [false, true] : [true]) {
+      run.bytes += 1;
+      repository.unused.add(job);
+      this.#observer.written(job);
+      const refused = yield* this.#request(repository);
+      if (refused !== undefined) return refused;
+      if (repository.condition === 'full') return failure('no space left on device');
+      id = this.newId();
+      const backup = { ...about, id, isWhole, volumes, contents };
+      repository.snapshots.set(id, backup);
+      repository.unused.delete(job);
+      this.#observer.written(job, backup);
+    }
+    // Old versions of restic need another request to learn the whole id.
+    return (yield* this.#request(repository)) ?? { ok: true, made: { id, addedBytes: 1, hasSteps } };
+  }
+
+  #list({ snapshots, condition }: Repository): BackupOutcome {
+    const stored = [...snapshots.values()];
+    if (condition !== 'patchy') return { ok: true, listing: { stored } };
+    const readable = stored.filter(() => this.#random.below(2) === 0);
+    return { ok: true, listing: { stored: readable, gap: 'a snapshot cannot be read' } };
+  }
+
+  *#forget(repository: Repository, { job, ids }: BackupActionOf<'forget'>): Steps {
+    for (const id of ids) {
+      const backup = repository.snapshots.get(id);
+      if (backup === undefined) continue;
+      repository.snapshots.delete(id);
+      repository.unused.add(job);
+      this.#observer.forgotten(job, backup);
+    }
+    const refused = yield* this.#request(repository);
+    if (refused === undefined) repository.unused.clear();
+    return refused ?? DONE;
+  }
+}
