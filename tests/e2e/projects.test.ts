@@ -50,7 +50,7 @@ t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
   t.match(await two.ctl(['vm', 'create', 'db', '--project', 'shop', '--memory', '200M']), {
     code: 7,
     stderr:
-      'n3xctl: VM shop.db cannot be created: project shop may have 300M of memory at most, has 128M, and 200M more are asked for. Delete VMs of shop, ask for less, or raise it: n3xctl project set shop memory=328M\n',
+      'n3xctl: VM shop.db cannot be created: project shop may have 300M of memory at most, has 128M, and 200M more are asked for. Delete VMs of shop, or ask an admin to raise it: n3xctl project set shop memory=328M\n',
   });
   await two.json(['vm', 'create', 'db', '--project', 'shop', '--memory', '64M', '--no-start']);
   t.match(await two.ctl(['vm', 'create', 'third', '--project', 'shop', '--memory', '64M', '--no-start']), {

@@ -7,6 +7,7 @@ import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n
 import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
+import { countedUse } from '@n3x/core/machine/project/quota';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import type { Cluster, Token } from '@n3x/core/model/cluster';
@@ -170,10 +171,10 @@ export function networkView(state: ClusterState, network: Network): NetworkView 
   return { ...network, uses, held, free };
 }
 
-/** A project with the resources of its VMs. */
+/** A project with its usage. */
 export function projectView(state: ClusterState, project: Project): ProjectView {
-  const { used, standing } = state.indexes.projectUse(project.name);
-  return { ...project, used: { ...used }, standing: { ...standing } };
+  const { used, standing, detachedMib } = countedUse(state, project.name);
+  return { ...project, used: { ...used }, standing: { ...standing }, detachedMib };
 }
 
 /** The cluster in the view of the answering host. */

@@ -12,6 +12,7 @@ const RESOURCES: Readonly<Record<string, QuotaResource>> = {
   memory: 'memoryMib',
   disk: 'diskMib',
   vms: 'vms',
+  snapshots: 'snapshotMib',
 };
 const KEYS = [...Object.keys(RESOURCES), 'strategy'];
 const AMOUNT_MAX = 1_000_000_000;
@@ -27,7 +28,10 @@ export interface ProjectSettingsChange {
 
 function parseAmount(key: string, text: string): number {
   if (text === '0') return 0;
-  return key === 'memory' || key === 'disk' ? parseSize(key, text) : parseWholeNumber(key, text, 0, AMOUNT_MAX);
+  if (key === 'snapshots' && /^\d+$/.test(text)) {
+    throw new UsageError(`snapshots: "${text}" has no unit: give the total size of all snapshots, as in 100G`);
+  }
+  return key === 'vcpu' || key === 'vms' ? parseWholeNumber(key, text, 0, AMOUNT_MAX) : parseSize(key, text);
 }
 
 /** Reads `MAXIMUM`, `GUARANTEED..MAXIMUM`, `GUARANTEED..` or `..MAXIMUM`. */

@@ -12,9 +12,12 @@ const WORDS: Readonly<Record<QuotaResource, string>> = {
   memoryMib: 'memory',
   diskMib: 'disk',
   vms: 'vms',
+  snapshotMib: 'snapshots',
 };
 
-function amount(resource: QuotaResource, value: number): string {
+/** An older n3xd does not count snapshots. */
+function amount(resource: QuotaResource, value: number | undefined): string {
+  if (value === undefined) return '-';
   if (resource === 'vcpu' || resource === 'vms') return String(value);
   return value === 0 ? '0' : formatMemory(value);
 }
@@ -25,7 +28,7 @@ function usedCell(project: ProjectView, resource: QuotaResource, paint: Paint): 
   const maximum = project.quotas[resource]?.maximum;
   if (maximum === undefined) return used;
   const text = `${used}/${amount(resource, maximum)}`;
-  return project.used[resource] >= maximum && maximum > 0 ? paint('busy', text) : text;
+  return (project.used[resource] ?? 0) >= maximum && maximum > 0 ? paint('busy', text) : text;
 }
 
 /** Every guarantee with what of it is in use by VMs that have a host: `vcpu 3 of 4`. */
@@ -47,6 +50,7 @@ function columns(paint: Paint, nowMs: number): Column<ProjectView>[] {
     { head: 'VCPU', cell: (project) => usedCell(project, 'vcpu', paint) },
     { head: 'MEMORY', cell: (project) => usedCell(project, 'memoryMib', paint) },
     { head: 'DISK', cell: (project) => usedCell(project, 'diskMib', paint) },
+    { head: 'SNAPSHOTS', cell: (project) => usedCell(project, 'snapshotMib', paint) },
     { head: 'STRATEGY', cell: (project) => project.strategy ?? '-' },
     { head: 'AGE', cell: (project) => formatAge(project.createdAtMs, nowMs) },
     { head: 'GUARANTEED', wide: true, cell: (project) => guaranteesText(project) || '-' },
@@ -75,6 +79,8 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
     ['Vcpu', quotaField(project, 'vcpu')],
     ['Memory', quotaField(project, 'memoryMib')],
     ['Disk', quotaField(project, 'diskMib')],
+    ['  detached', project.detachedMib ? amount('diskMib', project.detachedMib) : undefined],
+    ['Snapshots', quotaField(project, 'snapshotMib')],
     ['Strategy', project.strategy ?? "the cluster's"],
     ['Sources', project.approved?.sources.join(', ')],
     ['Networks', project.approved?.networks.join(', ')],
@@ -87,7 +93,7 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
 
 /** One line after a change: the change and the use of quotas. */
 export function projectLine(project: ProjectView, done: string): string {
-  const parts = (['vms', 'vcpu', 'memoryMib', 'diskMib'] as const).flatMap((resource) =>
+  const parts = (['vms', 'vcpu', 'memoryMib', 'diskMib', 'snapshotMib'] as const).flatMap((resource) =>
     project.quotas[resource] === undefined ? [] : [`${WORDS[resource]} ${quotaField(project, resource)}`],
   );
   return `project ${project.name}: ${done}${parts.length === 0 ? ' (no quotas)' : ` (${parts.join(', ')})`}\n`;

@@ -11,12 +11,14 @@ import { changeQuerySchema, changeResponseSchema, listQuerySchema, listSchema, r
 
 const nameParams = z.strictObject({ name: projectNameSchema });
 
-const amountsSchema = z.object({ vcpu: z.int(), memoryMib: z.int(), diskMib: z.int(), vms: z.int() });
+const amountsSchema = z.object({ vcpu: z.int(), memoryMib: z.int(), diskMib: z.int(), vms: z.int(), snapshotMib: z.int().optional() });
 
 /** A project as clients see it. */
 export const projectViewSchema = projectSchema.extend({
-  /** Resources of all its VMs, running or not. Maxima are compared with this. */
+  /** Resources of all its VMs, running or not, and of its volumes and snapshots. Maxima are compared with this. */
   used: amountsSchema,
+  /** The part of `used.diskMib` that is in volumes without a VM. */
+  detachedMib: z.int().optional(),
   /** Resources of its VMs that have a host. Guarantees are compared with this. */
   standing: amountsSchema,
 });
@@ -88,7 +90,7 @@ export const PROJECT_ROUTES = routeTable('projects', {
     method: 'POST',
     path: '/v1/projects/:name/settings',
     summary: 'Set the quotas and the placement strategy of a project',
-    description: 'Changes only the settings in the body. A maximum below the current usage is refused.',
+    description: 'Changes only the settings in the body. A maximum cannot be lowered below the current usage.',
     access: { action: 'govern', resource: 'project', verb: 'set' },
     params: nameParams,
     query: changeQuerySchema,

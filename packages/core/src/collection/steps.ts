@@ -77,7 +77,9 @@ function beyond(these: Approved | undefined, those: Approved | undefined): Appro
 function projectSteps(state: ClusterState, { name, quotas, strategy, approved }: Declared<'project'>): Step[] {
   const project = findProject(state, name);
   const [approve, withdraw] = [beyond(approved, project?.approved), beyond(project?.approved, approved)];
-  const everyQuota = QUOTA_RESOURCES.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
+  // Earlier formats lack the quota of snapshots, so a plan names it only if it is in use.
+  const named = QUOTA_RESOURCES.filter((one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]));
+  const everyQuota = named.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
   const set: Step = {
     ...{ type: 'projectSet', name, quotas: Object.fromEntries(everyQuota), strategy: strategy ?? null },
     ...(approve && { approve }),

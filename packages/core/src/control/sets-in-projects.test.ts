@@ -77,7 +77,7 @@ t.test('a set grows as far as the quotas of its project go, says so, and goes on
   t.equal(
     shop.waitsFor('shop.web'),
     'shop.web-2 waits for room in its project: project shop may have 2 VMs at most, has 2, and 1 more is asked for. ' +
-      'Raise it: n3xctl project set shop vms=3',
+      'Ask an admin to raise it: n3xctl project set shop vms=3',
   );
   shop.apply({ type: 'projectSet', name: 'shop', quotas: { vms: { maximum: 3 } } });
   shop.lead();

@@ -102,6 +102,8 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmSetUpdate', path: ['template', 'secrets'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['approve'], since: 4, before: 'refuse' },
   { command: 'projectSet', path: ['withdraw'], since: 4, before: 'refuse' },
+  { command: 'projectCreate', path: ['quotas', 'snapshotMib'], since: 6, before: 'refuse' },
+  { command: 'projectSet', path: ['quotas', 'snapshotMib'], since: 6, before: 'refuse' },
   ...(['hostReport', 'hostJoin'] as const).flatMap((command): FieldSince[] => [
     { command, path: ['facts', 'pools', '*', 'can'], since: 5, before: 'omit' },
     { command, path: ['settings', 'pools', '*', 'replicateSeconds'], since: 5, before: 'omit' },

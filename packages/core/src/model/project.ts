@@ -3,11 +3,18 @@ import { z } from 'zod';
 import { collectionMarkSchema } from './collection.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { strategySchema } from './placement.ts';
+import { DEFAULT_RETENTION } from './protection.ts';
+import { mostRetained } from './retention.ts';
+import type { Snapshot } from './snapshot.ts';
 import { type Vm, type VmSpec, vmResources } from './vm.ts';
 import { DEFAULT_PROJECT, projectNameSchema } from './vm-name.ts';
+import type { StoredVolume, VmVolume } from './volume.ts';
 
-/** Resources with quotas. Memory and disk are in MiB; disk is the total size of all volumes. */
-export const QUOTA_RESOURCES = ['vcpu', 'memoryMib', 'diskMib', 'vms'] as const;
+/**
+ * Resources with quotas. `diskMib` is the total size of all volumes, with or without a VM. `snapshotMib` is the most that
+ * their snapshots can take.
+ */
+export const QUOTA_RESOURCES = ['vcpu', 'memoryMib', 'diskMib', 'vms', 'snapshotMib'] as const;
 /** A resource with a quota. */
 export type QuotaResource = (typeof QUOTA_RESOURCES)[number];
 
@@ -24,7 +31,7 @@ export const quotaSchema = z
   .strictObject({
     /** Amount that other projects' VMs can never take from this project's running VMs. */
     guaranteed: amountSchema.optional(),
-    /** Most that all VMs of the project may use together, running or not. */
+    /** Most that the project may use, whether its VMs run or not. */
     maximum: amountSchema.optional(),
   })
   .refine(
@@ -40,6 +47,8 @@ export const quotasSchema = z.strictObject({
   memoryMib: quotaSchema.optional(),
   diskMib: quotaSchema.optional(),
   vms: quotaSchema.optional(),
+  /** It has no guarantee. */
+  snapshotMib: quotaSchema.optional(),
 });
 /** The quotas of a project. */
 export type Quotas = z.infer<typeof quotasSchema>;
@@ -55,6 +64,7 @@ export const quotaChangesSchema = z.strictObject({
   memoryMib: quotaChangeSchema.optional(),
   diskMib: quotaChangeSchema.optional(),
   vms: quotaChangeSchema.optional(),
+  snapshotMib: quotaChangeSchema.optional(),
 });
 /** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
@@ -101,7 +111,7 @@ export function untouchedDefault(createdAtMs: number): Project {
 }
 
 /** Zero of every resource. */
-export const NO_AMOUNTS: Amounts = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0 };
+export const NO_AMOUNTS: Amounts = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0, snapshotMib: 0 };
 
 /** Total size of a VM's volumes today, in MiB. They may have grown beyond the sizes in its spec. */
 function grownMib({ volumes }: Vm): number {
@@ -118,14 +128,33 @@ function diskMib({ source }: Pick<VmSpec, 'source'>): number {
 
 /**
  * How much of its project's quotas a VM uses, from its creation until it is deleted, running or not. A VM that is held
- * for exceeding a quota counts with the requested size, because it stays stopped until its real size fits.
+ * for exceeding a quota counts with the requested size, because it stays stopped until its real size fits. Snapshots
+ * count on their own.
  */
 export function quotaUse(vm: Vm): Amounts {
   const { vcpu, memoryMib } = vm.overQuota === undefined ? vmResources(vm) : vm.spec;
-  return { vcpu, memoryMib, diskMib: Math.max(diskMib(vm.spec), grownMib(vm)), vms: 1 };
+  return { vcpu, memoryMib, diskMib: Math.max(diskMib(vm.spec), grownMib(vm)), vms: 1, snapshotMib: 0 };
 }
 
 /** How much of its project's quotas a new VM uses at first. */
 export function specUse(spec: VmSpec): Amounts {
-  return { vcpu: spec.vcpu, memoryMib: spec.memoryMib, diskMib: diskMib(spec), vms: 1 };
+  return { vcpu: spec.vcpu, memoryMib: spec.memoryMib, diskMib: diskMib(spec), vms: 1, snapshotMib: 0 };
+}
+
+/** MiB that a volume counts with. Its deletion frees them immediately, so that a lost host cannot hold up a project. */
+export function volumeUse(volume: VmVolume | StoredVolume): number {
+  return 'deleting' in volume && volume.deleting === true ? 0 : volume.sizeMib;
+}
+
+/** MiB that the scheduled snapshots of a volume can take: as many as it keeps, and the next one. */
+export function scheduleUse(volume: VmVolume | StoredVolume): number {
+  const { protection } = volume;
+  if (protection?.snapshotSeconds === undefined) return 0;
+  return volumeUse(volume) * (mostRetained(protection.retention ?? DEFAULT_RETENTION) + 1);
+}
+
+/** MiB that a manual or scheduled snapshot takes once the guest has overwritten everything. Others count nothing. */
+export function snapshotUse({ purpose, failure, parts }: Snapshot): number {
+  if (failure !== undefined || (purpose !== 'user' && purpose !== 'schedule')) return 0;
+  return parts.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
 }

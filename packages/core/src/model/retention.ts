@@ -49,6 +49,11 @@ export function retained<T extends { readonly atMs: number }>(retention: Retenti
   return kept;
 }
 
+/** The most items that a retention keeps. */
+export function mostRetained(retention: Retention): number {
+  return Object.values(retention).reduce((sum: number, count) => sum + (count ?? 0), 0);
+}
+
 const UNITS = { '': 'last', h: 'hours', d: 'days', w: 'weeks', m: 'months', y: 'years' } as const;
 const SUFFIXES = ['', 'h', 'd', 'w', 'm', 'y'] as const;
 

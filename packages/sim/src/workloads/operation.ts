@@ -113,6 +113,8 @@ export interface Workload {
   readonly data?: 'snapshots' | 'replicas';
   /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */
   readonly backups?: true;
+  /** With `data`: adds an admin who keeps the quotas of disk and snapshots tight. */
+  readonly quotas?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */

@@ -12,6 +12,7 @@ import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
+import { tightQuotas } from './data-quotas.ts';
 import { FailoverRequests } from './failover-requests.ts';
 import type { Workload } from './operation.ts';
 
@@ -242,6 +243,7 @@ export function snapshotUsers(
   random: Random,
   trace: Trace,
   about: Workload['data'] = 'snapshots',
+  hasQuotas = false,
 ): Asker<Command> {
   let made = 0;
   const failovers = new FailoverRequests(random);
@@ -251,7 +253,7 @@ export function snapshotUsers(
     if (vm === undefined) return [create(`db-${number}`, `d${++made}`, FAILOVERS[about][number], random)];
     const [volume, stored] = [pick(vmVolumes(vm)), pick([...state.table('volume').all()])];
     const command = pick(WISHES[about])?.({ state, vm, volume, stored, pick, random });
-    return command === undefined ? [] : [command];
+    return [...(command === undefined ? [] : [command]), ...(hasQuotas ? tightQuotas(state, pick, random) : [])];
   };
   return new Asker(world, random, trace, {
     ...{ name: SNAPSHOT_USER, pauseMs: 200 },

@@ -426,4 +426,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false },
     next: vmRead,
   },
+  'snapshot-quotas': {
+    ...{ name: 'snapshot-quotas', summary: 'like snapshots, in a project that is near its quotas' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'snapshots', quotas: true, next: vmRead },
+  },
+  'replica-quotas': {
+    ...{ name: 'replica-quotas', summary: 'like replicas, in a project that failovers take beyond its quota' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', quotas: true, next: vmRead },
+    aims: { step: 10, outages: true },
+  },
 };

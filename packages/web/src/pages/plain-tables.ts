@@ -81,19 +81,20 @@ export function LocksPage(): View {
 function quota(head: string, key: keyof ProjectView['used'], format: (amount: number) => string): Column<ProjectView> {
   const cell = ({ used, quotas }: ProjectView) => {
     const { maximum, guaranteed } = quotas[key] ?? {};
+    const amount = used[key] ?? 0;
     return [
-      maximum === undefined ? format(used[key]) : meter(used[key], maximum, format),
+      maximum === undefined ? format(amount) : meter(amount, maximum, format),
       guaranteed !== undefined && dim(`, ${format(guaranteed)} guaranteed`),
     ];
   };
-  return { head, cell, sort: ({ used }) => used[key] };
+  return { head, cell, sort: ({ used }) => used[key] ?? 0 };
 }
 
 /** The projects with their quotas. */
 export function ProjectsPage(): View {
   return page(
     { title: 'Projects', command: ctl('project list') },
-    useListing(useRead('listProjects', { query: LOCAL }, ['project', 'vm']), {
+    useListing(useRead('listProjects', { query: LOCAL }, ['project', 'vm', 'volume', 'snapshot']), {
       label: 'Projects',
       id: (project) => project.name,
       empty: empty('You have no role in any project'),
@@ -103,6 +104,7 @@ export function ProjectsPage(): View {
         quota('vCPU', 'vcpu', figure),
         quota('Memory', 'memoryMib', roughSizeMib),
         quota('Disk', 'diskMib', roughSizeMib),
+        quota('Snapshots', 'snapshotMib', roughSizeMib),
       ],
     }),
   );

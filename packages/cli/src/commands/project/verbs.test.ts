@@ -59,6 +59,7 @@ t.test('settings of projects as they are written', async (t) => {
     [['vcpu=..'], /^vcpu: "\.\." /],
     [['vcpu=8..4'], /^vcpu: "8\.\.4" guarantees more than its maximum$/],
     [['memory=lots'], /^memory: "lots" is not a size/],
+    [['snapshots=10'], /^snapshots: "10" has no unit/],
     [['strategy=best'], /^strategy: "best" /],
   ];
   for (const [texts, message] of wrong) t.throws(() => parseProjectSettings(texts), { message });
@@ -103,7 +104,7 @@ t.test('projects are shown in every form', async (t) => {
   const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
   t.match(
     (await project('list')).stdout,
-    /^NAME +VMS +VCPU +MEMORY +DISK +STRATEGY +AGE\nshop +2\/2 +6\/8 +3G +0 +least-available/,
+    /^NAME +VMS +VCPU +MEMORY +DISK +SNAPSHOTS +STRATEGY +AGE\nshop +2\/2 +6\/8 +3G +0 +- +least-available/,
   );
   t.match((await project('list', '-o', 'wide')).stdout, /GUARANTEED\n.*vcpu 3 of 4\n$/);
   t.equal((await project('list', '-q')).stdout, 'shop\n');
@@ -114,6 +115,18 @@ t.test('projects are shown in every form', async (t) => {
   );
   t.match((await project('show', 'shop', '-o', 'yaml')).stdout, /^name: shop$/m);
   t.match((await project('show', 'shop', '--stale')).stderr, /^stale: as of index 9/);
+});
+
+t.test('detached volumes and snapshots are shown, and an open quota of snapshots is pointed out', async (t) => {
+  const api = await ApiDouble.start(t);
+  let shop: ProjectView = { ...SHOP, used: { ...SHOP.used, diskMib: 3072, snapshotMib: 2048 }, detachedMib: 1024 };
+  api.on('getProject', () => shop).on('setProject', () => ({ project: shop, changed: true, index: 9 }));
+  const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
+  t.match((await project('set', 'shop', 'disk=4G')).stderr, /disk= does not limit snapshots/);
+  shop = { ...shop, quotas: { snapshotMib: { maximum: 8192 } } };
+  t.match(await project('set', 'shop', 'disk=4G', 'snapshots=8G'), { stdout: /snapshots 2G of 8G/, stderr: /^$/ });
+  t.match(api.seen('setProject')[1]?.body, { quotas: { snapshotMib: { maximum: 8192 } } });
+  t.match((await project('show', 'shop')).stdout, /Disk: +3G\n +detached: +1G\nSnapshots: +2G of 8G at most\n/);
 });
 
 t.test('VMs are those of the project that is meant', async (t) => {

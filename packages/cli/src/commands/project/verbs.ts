@@ -1,4 +1,6 @@
 /** The verbs of projects. */
+import type { ProjectView } from '@n3x/core/api/project-routes';
+import type { QuotaChanges } from '@n3x/core/model/project';
 import { type ApprovalFlags, parseApprovals } from '../../arguments/approvals.ts';
 import { parseNewProject, parseProjectSettings } from '../../arguments/project-settings.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -15,6 +17,13 @@ export const { list, show } = readingVerbs({
   details: (project, _paint, nowMs) => projectDetails(project, nowMs),
 });
 
+/** Says so when a request limits the volumes of a project, and its snapshots can still fill a pool. */
+function tellOpenSnapshots(context: Context, asked: QuotaChanges, { name, quotas, used }: ProjectView): void {
+  const isOpen = quotas.snapshotMib === undefined && used.snapshotMib !== undefined;
+  if (!isOpen || typeof asked.diskMib?.maximum !== 'number') return;
+  context.tell(`disk= does not limit snapshots: "n3xctl project set ${name} snapshots=SIZE" does`);
+}
+
 /** `project create NAME [SETTING...]`. */
 export async function create(context: Context, [name = '', ...texts]: readonly string[]): Promise<void> {
   context.refuseStale();
@@ -22,6 +31,7 @@ export async function create(context: Context, [name = '', ...texts]: readonly s
   const answer = await context.call('createProject', { body });
   const text = () => projectLine(answer.project, answer.changed ? 'created' : 'unchanged');
   await context.show(answer, { names: [name], text });
+  tellOpenSnapshots(context, body.quotas, answer.project);
 }
 
 /** `project set NAME SETTING...`. */
@@ -45,6 +55,7 @@ export async function set(
   );
   await context.show(notes.length === 0 ? answer : { ...answer, notes }, { names: [name], text });
   context.warn(notes);
+  tellOpenSnapshots(context, body.quotas, answer.project);
 }
 
 /** `project delete NAME`. */

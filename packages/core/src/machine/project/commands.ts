@@ -26,7 +26,7 @@ export const PROJECT_COMMANDS = [
     withdraw: approvedSchema.optional(),
     ifModifiedIndex: z.int().optional(),
   }),
-  /** Refused while the project has VMs. */
+  /** Refused while the project has VMs or volumes. */
   z.strictObject({ type: z.literal('projectDelete'), name: projectNameSchema, ifModifiedIndex: z.int().optional() }),
 ] as const;
 

@@ -1,21 +1,67 @@
-/** Invariants of projects, recounted VM by VM. They are written from the rules, independently of `apply`. */
+/** Invariants of projects, recounted object by object. They are written from the rules, independently of `apply`. */
 
-import type { ObjectChange } from '../../model/object.ts';
-import { PROJECTS_MAX, QUOTA_RESOURCES, type QuotaResource, quotaUse } from '../../model/project.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { ClusterObject, ObjectChange } from '../../model/object.ts';
+import { NO_AMOUNTS, PROJECTS_MAX, QUOTA_RESOURCES, type QuotaResource, quotaUse } from '../../model/project.ts';
+import { DEFAULT_RETENTION } from '../../model/protection.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { lineOf, type StoredVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { findProject } from './find.ts';
 
 type Sums = Record<QuotaResource, number>;
+/** An object that counts for a project. */
+type Counted = Vm | StoredVolume | Snapshot;
+
+/** A project may be beyond these maxima. Then no request may add to them. */
+const MAY_EXCEED: readonly QuotaResource[] = ['diskMib', 'snapshotMib'];
 
 function sumOf(vms: Iterable<Vm>): Sums {
-  const sums: Sums = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0 };
+  const sums: Sums = { ...NO_AMOUNTS };
   for (const vm of vms) {
     const use = quotaUse(vm);
     for (const resource of QUOTA_RESOURCES) sums[resource] += use[resource];
   }
   return sums;
+}
+
+function total(numbers: readonly (number | undefined)[]): number {
+  return numbers.reduce((sum: number, one) => sum + (one ?? 0), 0);
+}
+
+/** The usage of these objects. `askedMib` is the part of the snapshots that users have taken or scheduled. */
+function usageOf(objects: readonly Counted[]): Sums & { detachedMib: number; askedMib: number } {
+  const vms = objects.filter((one) => one.kind === 'vm');
+  const detached = objects.filter((one) => one.kind === 'volume').filter(({ deleting }) => deleting !== true);
+  const snapshots = objects.filter((one) => one.kind === 'snapshot').filter(({ failure }) => failure === undefined);
+  const partsOf = (purpose: Snapshot['purpose']) => snapshots.flatMap((one) => (one.purpose === purpose ? one.parts : []));
+  const planned = new Map<string, number>();
+  for (const volume of [...vms.flatMap(vmVolumes), ...detached]) {
+    const { snapshotSeconds, retention = DEFAULT_RETENTION } = volume.protection ?? {};
+    if (snapshotSeconds !== undefined) planned.set(lineOf(volume), volume.sizeMib * total([1, ...Object.values(retention)]));
+  }
+  const taken = new Map<string, number>();
+  for (const { line, sizeMib } of partsOf('schedule')) taken.set(line, (taken.get(line) ?? 0) + sizeMib);
+  const askedMib = total([...planned.values(), ...partsOf('user').map(({ sizeMib }) => sizeMib)]);
+  const unplannedMib = total([...taken].map(([line, mib]) => Math.max(0, mib - (planned.get(line) ?? 0))));
+  const detachedMib = total(detached.map(({ sizeMib }) => sizeMib));
+  const sums = sumOf(vms);
+  return { ...sums, diskMib: sums.diskMib + detachedMib, snapshotMib: askedMib + unplannedMib, detachedMib, askedMib };
+}
+
+function isCounted(object: ClusterObject | null | undefined): object is Counted {
+  return object?.kind === 'vm' || object?.kind === 'volume' || object?.kind === 'snapshot';
+}
+
+function ownerOf(object: Counted): string {
+  return projectOf(object.kind === 'vm' ? object.name : object.kind === 'volume' ? object.formerVm : object.vm);
+}
+
+function objectsOf(state: ClusterState, project: string): Counted[] {
+  const all = [...state.vms(), ...state.table('volume').all(), ...state.table('snapshot').all()];
+  return all.filter((object) => ownerOf(object) === project);
 }
 
 function* vmsOf(state: ClusterState, project: string): Generator<Vm> {
@@ -26,26 +72,54 @@ function isStaying(vm: Vm): boolean {
   return vm.assignment !== null && !vm.deleting && vm.moving?.cause !== 'preempted';
 }
 
-/** Checks the sums and maxima of one project. */
-export function checkProject(state: ClusterState, name: string, found: string[]): void {
+/** Checks the sums and maxima of one project. With `changes`, it also checks the entry that made them. */
+function checkProject(state: ClusterState, name: string, found: string[], changes?: readonly ObjectChange[]): void {
   const project = findProject(state, name);
-  const vms = [...vmsOf(state, name)];
+  const objects = objectsOf(state, name);
+  const vms = objects.filter((one) => one.kind === 'vm');
+  const used = usageOf(objects);
   if (project === undefined) {
     if (vms.length > 0) found.push(`${vms[0]?.name} is in project ${name}, which does not exist`);
+    const isDeleted = changes?.some((change) => change.kind === 'project' && change.name === name) === true;
+    if (isDeleted && used.detachedMib > 0 && inForce(state, 6)) found.push(`project ${name} has left volumes behind`);
     return;
   }
-  const used = sumOf(vms);
   const standing = sumOf(vms.filter(isStaying));
   const counted = state.indexes.projectUse(name);
+  if (used.detachedMib !== counted.detachedMib) found.push(`project ${name}: its detached volumes are counted wrongly`);
   for (const resource of QUOTA_RESOURCES) {
     const { guaranteed = 0, maximum = Number.POSITIVE_INFINITY } = project.quotas[resource] ?? {};
-    if (used[resource] > maximum)
+    const isWrong = (): boolean => {
+      if (!inForce(state, 6)) return sumOf(vms)[resource] > maximum;
+      return !MAY_EXCEED.includes(resource) || (changes !== undefined && adds(state, name, resource, changes));
+    };
+    if (used[resource] > maximum && isWrong())
       found.push(`project ${name} uses ${used[resource]} ${resource}, more than ${maximum}`);
     if (guaranteed > maximum) found.push(`project ${name} is guaranteed more ${resource} than its maximum`);
     if (used[resource] !== counted.used[resource] || standing[resource] !== counted.standing[resource]) {
       found.push(`project ${name}: its ${resource} is counted wrongly`);
     }
   }
+}
+
+/** Whether an entry has taken a project further beyond a maximum, although it could have been refused. */
+function adds(state: ClusterState, name: string, resource: QuotaResource, changes: readonly ObjectChange[]): boolean {
+  const maximum = findProject(state, name)?.quotas[resource]?.maximum ?? 0;
+  const settings = changes.find((change) => change.kind === 'project' && change.name === name);
+  const former = settings?.before?.kind === 'project' ? settings.before.quotas[resource]?.maximum : undefined;
+  if (settings !== undefined && maximum < (former ?? Number.POSITIVE_INFINITY)) return true;
+  // A host reports the size of an image as a fact.
+  if (changes.some(({ object }) => object?.kind === 'event' && object.reason === 'SizeFound')) return false;
+  const own = (list: readonly (ClusterObject | null | undefined)[]): Counted[] =>
+    list.filter(isCounted).filter((object) => ownerOf(object) === name);
+  const [old, made] = [own(changes.map(({ before }) => before)), own(changes.map(({ object }) => object))];
+  const now = objectsOf(state, name);
+  const [before, after] = [usageOf([...now.filter((one) => !made.includes(one)), ...old]), usageOf(now)];
+  if (after[resource] <= before[resource]) return false;
+  if (resource === 'snapshotMib') return after.askedMib > before.askedMib;
+  const isFailover = changes.some(({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover');
+  const isChosen = old.some((one) => one.kind === 'vm' && state.host(one.assignment?.hostId ?? 0)?.reachable === true);
+  return !isFailover || (isChosen && before.diskMib > maximum);
 }
 
 /** Checks all projects. */
@@ -60,7 +134,7 @@ export function checkProjects(state: ClusterState, found: string[]): void {
     names.add(name);
   }
   if (count > PROJECTS_MAX) found.push(`there are ${count} projects`);
-  for (const vm of state.vms()) names.add(projectOf(vm.name));
+  for (const kind of ['vm', 'volume', 'snapshot'] as const) for (const one of state.table(kind).all()) names.add(ownerOf(one));
   for (const name of names) checkProject(state, name, found);
 }
 
@@ -69,8 +143,9 @@ export function checkProjectStep(state: ClusterState, changes: readonly ObjectCh
   const touched = new Set<string>();
   /** VMs that this entry preempted, by the VM that needs their room. */
   const displaced = new Map<string, Vm[]>();
-  for (const { kind, name, object, index } of changes) {
+  for (const { kind, name, object, before, index } of changes) {
     if (kind === 'project') touched.add(name);
+    for (const one of [before, object]) if (isCounted(one)) touched.add(ownerOf(one));
     if (kind !== 'vm') continue;
     touched.add(projectOf(name));
     if (object?.kind !== 'vm' || object.moving?.cause !== 'preempted' || object.deleting) continue;
@@ -79,7 +154,7 @@ export function checkProjectStep(state: ClusterState, changes: readonly ObjectCh
     others.push(object);
     displaced.set(object.moving.for, others);
   }
-  for (const name of touched) checkProject(state, name, found);
+  for (const name of touched) checkProject(state, name, found, changes);
   for (const [by, victims] of displaced) {
     // A report also changes a VM that is already leaving. An entry that preempts VMs always changes the VM they make
     // room for.

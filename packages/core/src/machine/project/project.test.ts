@@ -85,7 +85,7 @@ t.test('each maximum is held, and the refusal says what is used, what was asked 
   const refusals: [VmSpecInput | object, RegExp][] = [
     [
       { vcpu: 2 },
-      /^VM shop\.b cannot be created: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, ask for less, or raise it: n3xctl project set shop vcpu=5$/,
+      /^VM shop\.b cannot be created: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, or ask an admin to raise it: n3xctl project set shop vcpu=5$/,
     ],
     [{ memoryMib: 4096 }, /may have 4G of memory at most, has 512M, and 4G more are asked for.* memory=4608M$/],
     [{ source: VOLUME }, /may have 3G of disk at most, has 2G, and 2G more are asked for.* disk=4G$/],
@@ -158,7 +158,7 @@ t.test('a VM that turns out larger than its project may have is stopped, and sta
   t.match(effectiveStatus(held, cluster.state.host(1)), {
     reason: 'QuotaExceeded',
     message:
-      'turned out larger than was asked for: project shop may have 4 vcpu at most, has 4, and 1 more is asked for; raise it and start the VM again: n3xctl project set shop vcpu=5',
+      'turned out larger than was asked for: project shop may have 4 vcpu at most, has 4, and 1 more is asked for; start it again after an admin has run: n3xctl project set shop vcpu=5',
   });
   const start = { type: 'vmSetPower', name: 'shop.a', power: 'running' } as const;
   t.match(cluster.apply(start), {

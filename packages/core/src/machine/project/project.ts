@@ -12,7 +12,9 @@ import {
   type QuotaResource,
   type Quotas,
 } from '../../model/project.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import { secretsIn } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -22,7 +24,7 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
-import { amountText, QUOTA_WORDS } from './quota.ts';
+import { amountText, countedUse, freedBy, QUOTA_WORDS } from './quota.ts';
 
 function about(name: string): { kind: 'project'; name: string } {
   return { kind: 'project', name };
@@ -64,15 +66,21 @@ function capacityOf(state: ClusterState, resource: QuotaResource): number | unde
  * Why a project cannot have these quotas; undefined when it can. The cost grows with the number of hosts and projects.
  */
 function refusalOf(state: ClusterState, name: string, before: Quotas, after: Quotas): Verdict | undefined {
-  const { used } = state.indexes.projectUse(name);
+  if (after.snapshotMib?.guaranteed !== undefined) {
+    const message = `project ${name} cannot be guaranteed snapshots: give them only a maximum`;
+    return no(ERROR_CODES.invalid, message, { name, resource: 'snapshotMib' });
+  }
+  const { used } = countedUse(state, name);
   for (const resource of QUOTA_RESOURCES) {
     const { guaranteed = 0, maximum } = after[resource] ?? {};
     if (maximum !== undefined && guaranteed > maximum) {
       const message = `project ${name} cannot be guaranteed ${amountText(resource, guaranteed)} with a maximum of ${amountText(resource, maximum)}: raise the maximum, or guarantee less`;
       return no(ERROR_CODES.invalid, message, { name, resource });
     }
-    if (maximum !== undefined && used[resource] > maximum) {
-      const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete VMs of it first`;
+    // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then.
+    const isLowered = (maximum ?? 0) < (before[resource]?.maximum ?? Number.POSITIVE_INFINITY);
+    if (maximum !== undefined && used[resource] > maximum && (isLowered || !inForce(state, 6))) {
+      const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${freedBy(state, name, resource)} of it first`;
       return no(ERROR_CODES.refused, message, { name, resource, used: used[resource], maximum });
     }
     if (guaranteed <= (before[resource]?.guaranteed ?? 0)) continue;
@@ -196,7 +204,8 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   if ('refusal' in found) return found.refusal;
   const { name } = found.project;
   if (name === DEFAULT_PROJECT) {
-    const take = QUOTA_RESOURCES.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
+    const known = QUOTA_RESOURCES.filter((resource) => resource !== 'snapshotMib' || inForce(tx.state, 6));
+    const take = known.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
     const message = `project ${name} is always there: take its quotas away with \`n3xctl project set ${name} ${take}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
@@ -209,6 +218,11 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     if (projectOf(set.name) !== name) continue;
     const message = `project ${name} has the set ${set.name}: delete it first with \`n3xctl vm delete ${set.name}\``;
     return no(ERROR_CODES.refused, message, { name, set: set.name });
+  }
+  const { detachedMib } = countedUse(tx.state, name);
+  if (detachedMib > 0) {
+    const message = `project ${name} has ${formatSizeMib(detachedMib)} in detached volumes: delete them first, \`n3xctl volume list --project ${name}\` shows them`;
+    return no(ERROR_CODES.refused, message, { name, detachedMib });
   }
   const [secret] = secretsIn(tx.state, name);
   if (secret !== undefined) {

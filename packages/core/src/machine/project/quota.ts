@@ -1,19 +1,24 @@
-/** Quotas of projects: how much a VM may still use, and which VMs must not be preempted. */
+/** Quotas of projects: how much a project may still use, and which VMs must not be preempted. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
   type Amounts,
+  NO_AMOUNTS,
   type Project,
   QUOTA_RESOURCES,
   type QuotaResource,
   type Quotas,
   quotaUse,
+  scheduleUse,
   specUse,
+  volumeUse,
 } from '../../model/project.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { NO_USE, plus, stands } from '../state/project-use.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
+import { NO_USE, type ProjectUse, plus, stands } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { findProject } from './find.ts';
@@ -33,6 +38,7 @@ export const QUOTA_WORDS: Readonly<Record<QuotaResource, string>> = {
   memoryMib: 'memory',
   diskMib: 'disk',
   vms: 'vms',
+  snapshotMib: 'snapshots',
 };
 
 /** An amount for people: `4 vcpu`, `8G of memory`, `3 VMs`. */
@@ -41,9 +47,9 @@ export function amountText(resource: QuotaResource, amount: number): string {
     case 'vcpu':
       return `${amount} vcpu`;
     case 'memoryMib':
-      return `${amount === 0 ? 'no' : `${formatSizeMib(amount)} of`} memory`;
     case 'diskMib':
-      return `${amount === 0 ? 'no' : `${formatSizeMib(amount)} of`} disk`;
+    case 'snapshotMib':
+      return `${amount === 0 ? 'no' : `${formatSizeMib(amount)} of`} ${QUOTA_WORDS[resource]}`;
     case 'vms':
       return `${amount} VM${amount === 1 ? '' : 's'}`;
   }
@@ -51,7 +57,14 @@ export function amountText(resource: QuotaResource, amount: number): string {
 
 /** An amount as written in a setting: `4`, `8G`. */
 function settingText(resource: QuotaResource, amount: number): string {
-  return resource === 'memoryMib' || resource === 'diskMib' ? formatSizeMib(amount) : String(amount);
+  return resource === 'vcpu' || resource === 'vms' ? String(amount) : formatSizeMib(amount);
+}
+
+/** The usage of a project by the rules in force. Before format 6, volumes without a VM do not count. */
+export function countedUse(state: ClusterState, project: string): ProjectUse {
+  const use = state.indexes.projectUse(project);
+  if (use.detachedMib === 0 || inForce(state, 6)) return use;
+  return { ...use, used: { ...use.used, diskMib: use.used.diskMib - use.detachedMib }, detachedMib: 0 };
 }
 
 /** The maxima that are exceeded when `asked` is added to `used`. Resources that are not asked for never count. */
@@ -81,24 +94,84 @@ function raiseText(project: string, found: readonly Excess[]): string {
   return `n3xctl project set ${project} ${settings.join(' ')}`;
 }
 
+/** The things that a project's members can delete to free a resource. */
+export function freedBy(state: ClusterState, project: string, resource: QuotaResource): string {
+  const { detachedMib } = countedUse(state, project);
+  if (resource === 'snapshotMib') return 'snapshots or schedules';
+  if (resource !== 'diskMib' || !inForce(state, 6)) return 'VMs';
+  return detachedMib === 0 ? 'VMs or volumes' : `VMs or detached volumes (${formatSizeMib(detachedMib)})`;
+}
+
+/** `failed` begins the message. `name` is the object of the request. */
+function refusal(state: ClusterState, project: string, name: string, failed: string, found: readonly Excess[]): Verdict {
+  const things = [...new Set(found.map(({ resource }) => freedBy(state, project, resource)))].join(' and ');
+  const wayOut = inForce(state, 6)
+    ? `Delete ${things} of ${project}, or ask an admin to raise it`
+    : `Delete VMs of ${project}, ask for less, or raise it`;
+  const message = `${failed}: ${excessText(project, found)}. ${wayOut}: ${raiseText(project, found)}`;
+  return no(ERROR_CODES.refused, message, { name, project, quota: found.map((excess) => ({ ...excess })) });
+}
+
 /**
  * Why a VM cannot become `after` under the quotas of its project; undefined when it can. `before` is the current VM,
- * absent for a new one. `what` completes the message, as in `be created`.
+ * absent for a new one. `what` completes the message, as in `be created`. `taken` are the detached volumes that it gets.
  */
 export function quotaRefusal(
   state: ClusterState,
   before: Vm | undefined,
   after: Vm,
   what: string,
+  taken: readonly StoredVolume[] = [],
 ): Verdict | undefined {
-  const found = growthExcesses(state, before, after);
-  const project = projectOf(after.name);
-  if (found.length === 0) return undefined;
-  return no(
-    ERROR_CODES.refused,
-    `VM ${after.name} cannot ${what}: ${excessText(project, found)}. Delete VMs of ${project}, ask for less, or raise it: ${raiseText(project, found)}`,
-    { name: after.name, project, quota: found.map((excess) => ({ ...excess })) },
-  );
+  const found = growthExcesses(state, before, after, taken);
+  const { name } = after;
+  return found.length === 0 ? undefined : refusal(state, projectOf(name), name, `VM ${name} cannot ${what}`, found);
+}
+
+/** Volumes and snapshots that a request adds to a project, or changes there. */
+export interface DataGrowth {
+  readonly before?: readonly (VmVolume | StoredVolume)[];
+  readonly after?: readonly (VmVolume | StoredVolume)[];
+  /** Further amounts. */
+  readonly adds?: Partial<Amounts>;
+}
+
+/**
+ * Why the project of the VM `owner`, which may be gone, cannot have more data; undefined when it can. `failed` begins
+ * the message. Formats before 6 have no such limit.
+ */
+export function dataRefusal(
+  state: ClusterState,
+  owner: string,
+  failed: string,
+  { before = [], after = [], adds }: DataGrowth,
+): Verdict | undefined {
+  const project = projectOf(owner);
+  const quotas = findProject(state, project)?.quotas;
+  if (quotas === undefined || !inForce(state, 6)) return undefined;
+  const changed = plus(volumesUse(state, project, after), volumesUse(state, project, before), -1);
+  const found = excesses(quotas, countedUse(state, project).used, plus(changed, { ...NO_AMOUNTS, ...adds }, 1));
+  return found.length === 0 ? undefined : refusal(state, project, owner, failed, found);
+}
+
+/** The sizes of volumes, and the room for the snapshots that their schedules have yet to take. */
+function volumesUse(state: ClusterState, project: string, volumes: readonly (VmVolume | StoredVolume)[]): Amounts {
+  let [diskMib, snapshotMib] = [0, 0];
+  for (const volume of volumes) {
+    diskMib += volumeUse(volume);
+    const planned = scheduleUse(volume);
+    if (planned > 0) snapshotMib += Math.max(0, planned - state.indexes.scheduledMib(project, lineOf(volume)));
+  }
+  return { ...NO_AMOUNTS, diskMib, snapshotMib };
+}
+
+/** Why a project is beyond its maximum of disk, as text; undefined when it is within it. */
+export function beyondDiskText(state: ClusterState, project: string): string | undefined {
+  const maximum = findProject(state, project)?.quotas.diskMib?.maximum;
+  const { diskMib } = countedUse(state, project).used;
+  if (maximum === undefined || diskMib <= maximum || !inForce(state, 6)) return undefined;
+  const raise = raiseText(project, [{ resource: 'diskMib', maximum, used: diskMib, asked: 0 }]);
+  return `project ${project} may have ${amountText('diskMib', maximum)} at most, and has ${formatSizeMib(diskMib)}. Delete ${freedBy(state, project, 'diskMib')} of ${project}, or ask an admin to raise it: ${raise}`;
 }
 
 /**
@@ -114,31 +187,42 @@ export function setQuotaExcess(
   const quotas = findProject(state, project)?.quotas;
   if (quotas === undefined) return undefined;
   const asked = specUse(spec);
-  let { used } = state.indexes.projectUse(project);
+  let { used } = countedUse(state, project);
   for (let allowed = 0; allowed < count; allowed++) {
     const found = excesses(quotas, used, asked);
     if (found.length > 0) {
-      const message = `waits for room in its project: ${excessText(project, found)}. Raise it: ${raiseText(project, found)}`;
-      return { allowed, message };
+      const wayOut = `${inForce(state, 6) ? 'Ask an admin to raise' : 'Raise'} it: ${raiseText(project, found)}`;
+      return { allowed, message: `waits for room in its project: ${excessText(project, found)}. ${wayOut}` };
     }
     used = plus(used, asked, 1);
   }
   return undefined;
 }
 
-/** The maxima that are exceeded when a VM grows from `before` to `after`. */
-export function growthExcesses(state: ClusterState, before: Vm | undefined, after: Vm): Excess[] {
+/** The maxima that are exceeded when a VM grows from `before` to `after`. `taken` are the detached volumes that it gets. */
+export function growthExcesses(
+  state: ClusterState,
+  before: Vm | undefined,
+  after: Vm,
+  taken: readonly StoredVolume[] = [],
+): Excess[] {
   const project = projectOf(after.name);
   const quotas = findProject(state, project)?.quotas;
-  if (quotas === undefined) return [];
-  const growth = before === undefined ? quotaUse(after) : plus(quotaUse(after), quotaUse(before), -1);
-  return excesses(quotas, state.indexes.projectUse(project).used, growth);
+  if (quotas === undefined || Object.keys(quotas).length === 0) return [];
+  const useOf = (vm: Vm): Amounts => ({
+    ...quotaUse(vm),
+    snapshotMib: volumesUse(state, project, vmVolumes(vm)).snapshotMib,
+  });
+  const counted = taken.filter(({ formerVm }) => inForce(state, 6) && projectOf(formerVm) === project);
+  const had = plus(before === undefined ? NO_AMOUNTS : useOf(before), volumesUse(state, project, counted), 1);
+  return excesses(quotas, countedUse(state, project).used, plus(useOf(after), had, -1));
 }
 
 /** Why a VM that turned out larger than requested is held, in one line. */
-export function heldText(vmName: string, found: readonly Excess[]): string {
+export function heldText(state: ClusterState, vmName: string, found: readonly Excess[]): string {
   const project = projectOf(vmName);
-  return `turned out larger than was asked for: ${excessText(project, found)}; raise it and start the VM again: ${raiseText(project, found)}`;
+  const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';
+  return `turned out larger than was asked for: ${excessText(project, found)}; ${wayOut}: ${raiseText(project, found)}`;
 }
 
 /**

@@ -9,11 +9,13 @@ import type { Host } from '../../model/host.ts';
 import { poolAbilities } from '../../model/pool.ts';
 import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';
 import { assign } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
+import { beyondDiskText } from '../project/quota.ts';
 import { isReadyOn } from '../standby/readiness.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -60,6 +62,15 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
   return `it runs without a lease, so it may still run on ${host?.name}. Make sure that this host is off, and run \`n3xctl host remove ${host?.name}\` first`;
 }
 
+/**
+ * Why a quota forbids a failover. It never does once the VM's host is lost. But users can repeat the failover of a stopped
+ * VM from a working host, and each one leaves volumes behind.
+ */
+function quotaProblem(state: ClusterState, { name, assignment }: Vm): string | undefined {
+  if (state.host(assignment?.hostId ?? 0)?.reachable !== true) return undefined;
+  return beyondDiskText(state, projectOf(name));
+}
+
 /** A failover that `apply` would carry out, or its reason to refuse. */
 export type FailoverChoice =
   | { readonly ok: true; readonly replica: Replica; readonly host: Host; readonly lossMs: number }
@@ -77,6 +88,8 @@ export function chooseFailover(
   if (replica === undefined) return refuse('no other host has a replica of all its volumes');
   const mayRun = mayRunProblem(state, vm);
   if (mayRun !== undefined) return refuse(mayRun);
+  const crowded = quotaProblem(state, vm);
+  if (crowded !== undefined) return refuse(crowded);
   const holders = replica.hosts.map(({ name }) => name).join(', ');
   if (!replica.hosts.some(({ reachable }) => reachable)) {
     return refuse(`its newest replica is on ${holders}, which is unreachable too: bring one of these hosts back`);

@@ -5,6 +5,7 @@ import { poolAbilities } from '../../model/pool.ts';
 import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { dataRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -92,16 +93,21 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
     snapshotProblem(state, request) ??
     (/^s\d+$/.test(request.name ?? '') ? `${name} looks like the id of a snapshot: choose another name` : undefined) ??
     volumes.map((volume) => (isKept ? crowdedProblem(state, volume, name) : undefined)).find(Boolean);
+  const what = request.volumes === undefined ? `VM ${vm?.name}` : `volume ${first?.name}`;
   if (problem !== undefined || first?.place === undefined) {
-    const what = request.volumes === undefined ? `VM ${vm?.name}` : `volume ${first?.name}`;
     return no(ERROR_CODES.refused, `no snapshot of ${what} can be taken: ${problem}`, { name: vm?.name ?? first?.uid });
   }
+  const owner = vm?.name ?? ('formerVm' in first ? first.formerVm : first.name);
+  // A schedule has had its room since it was set, and n3x deletes the other kinds by itself.
+  const snapshotMib = purpose === 'user' ? volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0) : 0;
+  const over = dataRefusal(state, owner, `no snapshot of ${what} can be taken`, { adds: { snapshotMib } });
+  if (over !== undefined) return over;
   // The new attempt replaces a failed one with the same name.
   for (const volume of volumes) for (const old of snapshotsOf(state, volume)) if (old.name === name) tx.delete(old);
   const of = vm && { uid: vm.uid, generation: vm.generation, build: vm.revision?.generation ?? 1 };
   tx.put<Snapshot>({
     ...{ kind: 'snapshot', id, name, purpose, hostId: first.place.hostId, atMs: tx.atMs, modifiedIndex: tx.index },
-    vm: vm?.name ?? ('formerVm' in first ? first.formerVm : first.name),
+    vm: owner,
     ...(vm === undefined || of === undefined ? {} : { of: isStopped(state, vm) ? { ...of, stopped: true } : of }),
     ...(request.for === undefined ? {} : { for: request.for }),
     ...(request.quiesce === true ? { quiesce: true } : {}),

@@ -8,6 +8,7 @@ import { isPending, type Snapshot, type SnapshotPart } from '../../model/snapsho
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { lineOf, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { dataRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
@@ -109,6 +110,12 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
     const wayOut = 'bring it back, or restore to a new volume with --as';
     return refuse(snapshot, `the volume is on ${place?.host ?? 'no host'}, which is unreachable: ${wayOut}`);
   }
+  // A volume that is still being restored is not kept.
+  const kept = volumes.filter(({ origin }) => origin === undefined);
+  const diskMib = kept.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
+  const failed = `snapshot ${snapshot.name} cannot be restored beside the current data`;
+  const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
+  if (over !== undefined) return over;
   const replaced = replacements(tx.index, snapshot, volumes, host);
   const full = roomProblem(tx.state, host, volumes);
   if (full === undefined) return replaced;
@@ -135,6 +142,9 @@ function restoreVm(tx: Transaction, vm: Vm, snapshot: Snapshot, volumes: readonl
 
 /** Restores to a new volume without a VM, on the host of the old one if possible. */
 function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: string, near?: number): Verdict {
+  const failed = `snapshot ${snapshot.name} cannot be restored as ${as}`;
+  const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib: part.sizeMib } });
+  if (over !== undefined) return over;
   const hosts = [tx.state.host(near ?? 0), ...holdersOf(tx.state, snapshot)];
   const host = hosts.find((one) => one?.reachable === true);
   const full = host === undefined ? 'is unreachable' : roomProblem(tx.state, host, [part]);

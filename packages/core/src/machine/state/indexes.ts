@@ -6,6 +6,7 @@
 import { allocatedTexts } from '../../model/allocated-texts.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 import { LabelCounts } from './label-counts.ts';
@@ -156,7 +157,16 @@ export class VmIndexes implements Loads {
     if (after !== undefined) this.#countStored(after, 1);
   }
 
+  /** Call this when a snapshot was replaced. Same rules as {@link replace}. */
+  replaceSnapshot(before: Snapshot | undefined, after: Snapshot | undefined): void {
+    for (const index of [this.snapshots, this.#projects]) {
+      index.countSnapshot(before, -1);
+      index.countSnapshot(after, 1);
+    }
+  }
+
   #countStored(volume: StoredVolume, by: 1 | -1): void {
+    this.#projects.countStored(volume, by);
     this.#count(volume, by);
     const { moving, pool, sizeMib } = volume;
     if (moving !== undefined) this.#store(moving.targetId, pool, by * sizeMib);
@@ -201,6 +211,11 @@ export class VmIndexes implements Loads {
   /** Resource usage of a project. The result is a snapshot, not live. */
   projectUse(project: string): ProjectUse {
     return this.#projects.of(project);
+  }
+
+  /** MiB of the scheduled snapshots that a line of volumes has in a project. */
+  scheduledMib(project: string, line: string): number {
+    return this.#projects.scheduled(project, line);
   }
 
   /** The lowest priority of any assigned VM; infinity when there is none. */

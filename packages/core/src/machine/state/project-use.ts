@@ -2,20 +2,24 @@
  * Resource usage by project, updated with every change, so that checking a quota costs the same for any number of VMs.
  */
 import { displacedBy } from '../../model/move.ts';
-import { type Amounts, NO_AMOUNTS, QUOTA_RESOURCES, quotaUse } from '../../model/project.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Amounts, NO_AMOUNTS, quotaUse, scheduleUse, snapshotUse, volumeUse } from '../../model/project.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
 
 /** Resource usage of one project. */
 export interface ProjectUse {
-  /** Usage of all its VMs. Maxima are compared with this. */
+  /** Usage of all its VMs, volumes and snapshots. Maxima are compared with this. */
   readonly used: Amounts;
   /** Usage of its VMs that have a host and will keep it. Guarantees are compared with this. */
   readonly standing: Amounts;
+  /** The part of `used.diskMib` that is in volumes without a VM. */
+  readonly detachedMib: number;
 }
 
-/** Usage of a project without VMs. */
-export const NO_USE: ProjectUse = { used: NO_AMOUNTS, standing: NO_AMOUNTS };
+/** Usage of an empty project. */
+export const NO_USE: ProjectUse = { used: NO_AMOUNTS, standing: NO_AMOUNTS, detachedMib: 0 };
 
 /** Whether a VM has a host and is not about to lose it. */
 export function stands(vm: Vm): boolean {
@@ -29,6 +33,7 @@ export function plus(amounts: Amounts, use: Amounts, by: 1 | -1): Amounts {
     memoryMib: amounts.memoryMib + by * use.memoryMib,
     diskMib: amounts.diskMib + by * use.diskMib,
     vms: amounts.vms + by * use.vms,
+    snapshotMib: amounts.snapshotMib + by * use.snapshotMib,
   };
 }
 
@@ -44,13 +49,30 @@ function countsAlike(a: Vm, b: Vm): boolean {
   );
 }
 
+/** The scheduled snapshots of one volume, in MiB. The larger figure counts. */
+interface Schedule {
+  /** The most that its settings allow. */
+  readonly planned: number;
+  /** The existing snapshots. They outlast the settings. */
+  readonly taken: number;
+}
+
+const NO_SCHEDULE: Schedule = { planned: 0, taken: 0 };
+
 /** Usage of all projects. */
 export class ProjectUses {
   readonly #uses = new Map<string, ProjectUse>();
+  /** By project and line of the volume. */
+  readonly #schedules = new Map<string, Schedule>();
 
   /** Resource usage of a project. The result is a snapshot, not live. */
   of(project: string): ProjectUse {
     return this.#uses.get(project) ?? NO_USE;
+  }
+
+  /** MiB of the scheduled snapshots that a line of volumes has in a project. */
+  scheduled(project: string, line: string): number {
+    return this.#schedules.get(`${project}/${line}`)?.taken ?? 0;
   }
 
   /** Call this when a VM was replaced. `before` is absent for a new VM, `after` for a deleted one. */
@@ -63,16 +85,53 @@ export class ProjectUses {
   #count(vm: Vm, by: 1 | -1): void {
     const project = projectOf(vm.name);
     const use = quotaUse(vm);
-    const { used, standing } = this.of(project);
-    const next = { used: plus(used, use, by), standing: stands(vm) ? plus(standing, use, by) : standing };
-    if (next.used.vms === 0) this.#uses.delete(project);
-    else this.#uses.set(project, next);
+    const { used, standing, detachedMib } = this.of(project);
+    const next = stands(vm) ? plus(standing, use, by) : standing;
+    this.#set(project, { used: plus(used, use, by), standing: next, detachedMib });
+    for (const volume of vmVolumes(vm)) this.#plan(project, volume, by);
   }
 
-  /** Usage of one project in a comparable form. */
-  summary(project: string): string {
-    const { used, standing } = this.of(project);
-    return JSON.stringify([used, standing].map((amounts) => QUOTA_RESOURCES.map((resource) => amounts[resource])));
+  /** Adds or removes a volume without a VM. It belongs to the project of its last VM. */
+  countStored(volume: StoredVolume, by: 1 | -1): void {
+    const project = projectOf(volume.formerVm);
+    const mib = by * volumeUse(volume);
+    const { used, standing, detachedMib } = this.of(project);
+    this.#set(project, { used: { ...used, diskMib: used.diskMib + mib }, standing, detachedMib: detachedMib + mib });
+    this.#plan(project, volume, by);
+  }
+
+  /** Adds or removes a snapshot. */
+  countSnapshot(snapshot: Snapshot | undefined, by: 1 | -1): void {
+    const mib = snapshot === undefined ? 0 : by * snapshotUse(snapshot);
+    if (snapshot === undefined || mib === 0) return;
+    const project = projectOf(snapshot.vm);
+    if (snapshot.purpose === 'user') this.#addSnapshots(project, mib);
+    else this.#addToSchedule(project, snapshot.parts[0]?.line ?? '', { planned: 0, taken: mib });
+  }
+
+  #plan(project: string, volume: VmVolume | StoredVolume, by: 1 | -1): void {
+    const mib = scheduleUse(volume);
+    if (mib > 0) this.#addToSchedule(project, lineOf(volume), { planned: by * mib, taken: 0 });
+  }
+
+  #addToSchedule(project: string, line: string, more: Schedule): void {
+    const key = `${project}/${line}`;
+    const before = this.#schedules.get(key) ?? NO_SCHEDULE;
+    const [planned, taken] = [before.planned + more.planned, before.taken + more.taken];
+    if (planned === 0 && taken === 0) this.#schedules.delete(key);
+    else this.#schedules.set(key, { planned, taken });
+    this.#addSnapshots(project, Math.max(planned, taken) - Math.max(before.planned, before.taken));
+  }
+
+  #addSnapshots(project: string, mib: number): void {
+    const use = this.of(project);
+    this.#set(project, { ...use, used: { ...use.used, snapshotMib: use.used.snapshotMib + mib } });
+  }
+
+  #set(project: string, use: ProjectUse): void {
+    const { vms, diskMib, snapshotMib } = use.used;
+    if (vms === 0 && diskMib === 0 && snapshotMib === 0) this.#uses.delete(project);
+    else this.#uses.set(project, use);
   }
 }
 

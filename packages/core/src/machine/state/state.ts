@@ -140,7 +140,7 @@ export class ClusterState {
   }
 
   /** Indexes over the VMs: usage, ports, allocations and pending VMs. */
-  get indexes(): Omit<VmIndexes, 'replace' | 'replaceStored' | 'moveHost'> {
+  get indexes(): Omit<VmIndexes, 'replace' | 'replaceStored' | 'replaceSnapshot' | 'moveHost'> {
     return this.#tables.indexes;
   }
 

@@ -135,8 +135,7 @@ export class StateTables {
         this.indexes.replaceStored(this.#named.volume.put(object), object);
         return undefined;
       case 'snapshot':
-        this.indexes.snapshots.countSnapshot(this.#named.snapshot.put(object), -1);
-        this.indexes.snapshots.countSnapshot(object, 1);
+        this.indexes.replaceSnapshot(this.#named.snapshot.put(object), object);
         return undefined;
       default:
         putNamed(this.#named, object.kind, object);
@@ -169,7 +168,7 @@ export class StateTables {
         this.indexes.replaceStored(object, undefined);
         return;
       case 'snapshot':
-        this.indexes.snapshots.countSnapshot(this.#named.snapshot.get(object.id), -1);
+        this.indexes.replaceSnapshot(this.#named.snapshot.get(object.id), undefined);
         this.#named.snapshot.delete(object);
         return;
       default:

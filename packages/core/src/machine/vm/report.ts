@@ -117,7 +117,7 @@ function heldToQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   const { overQuota: before, ...free } = next;
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;
-  const overQuota = clip(heldText(vm.name, found), 256);
+  const overQuota = clip(heldText(tx.state, vm.name, found), 256);
   if (overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
   if (vm.power === 'stopped') return { ...free, overQuota };
   const generation = vm.generation + 1;

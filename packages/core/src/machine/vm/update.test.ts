@@ -167,7 +167,7 @@ t.test('a change counts against the quotas of the project, and only what it asks
   t.match(
     cluster.update('shop.web', { vcpu: 4, memoryMib: 512 }),
     refused(
-      /^VM shop\.web cannot be changed so: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, ask for less, or raise it: n3xctl project set shop vcpu=5/,
+      /^VM shop\.web cannot be changed so: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, or ask an admin to raise it: n3xctl project set shop vcpu=5/,
     ),
   );
   t.match(

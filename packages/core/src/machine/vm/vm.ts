@@ -177,7 +177,7 @@ export function draftVm(
       observedRestarts: 0,
     },
   };
-  const overQuota = quotaRefusal(state, undefined, vm, 'be created');
+  const overQuota = quotaRefusal(state, undefined, vm, 'be created', drafted.taken);
   if (overQuota !== undefined) return { type: 'refused', verdict: overQuota };
   const { nextVmOrdinal } = allocated;
   return { type: 'new', vm, nextVmOrdinal, addresses: given.draft, taken: drafted.taken };

@@ -349,7 +349,10 @@ t.test('quotas count what comes', (t) => {
     ),
   );
   t.match(lab.more('shop.web', { name: 'tmp', sizeMib: 1024 }), refusal(/^VM shop\.web cannot be given volume tmp/));
-  lab.detach(lab.uid('shop.web', 'logs'));
+  const logs = lab.uid('shop.web', 'logs');
+  lab.detach(logs);
+  t.match(lab.attach(uid, 'shop.web'), refusal(/Delete VMs or detached volumes \(512M\) of shop/));
+  lab.apply({ type: 'volumeDelete', uid: logs });
   t.match(lab.attach(uid, 'shop.web'), { ok: true, changed: true });
   t.equal(lab.state.indexes.projectUse('shop').used.diskMib, 1024);
   t.end();

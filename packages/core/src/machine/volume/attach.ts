@@ -162,7 +162,7 @@ function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Ver
  * The VM with its new volume, or the reason why it cannot have it. The VM is assigned to its host again if that is
  * needed.
  */
-function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume): Draft {
+function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume, taken: StoredVolume[] = []): Draft {
   const { assignment } = vm;
   // The host stamps the volume with the epoch of the assignment, and a stamp must never be older than the previous one.
   const anew = assignment !== null && volume.writer > assignment.epoch;
@@ -175,7 +175,7 @@ function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume)
       }
     : listed;
   const refusal =
-    quotaRefusal(tx.state, vm, next, `be given volume ${volume.name}`) ??
+    quotaRefusal(tx.state, vm, next, `be given volume ${volume.name}`, taken) ??
     placeRefusal(tx.state, vm, next, volume.name, anew);
   return refusal === undefined ? { vm: next } : { refusal };
 }
@@ -208,7 +208,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     apartRefusal(tx.state, found.vm, stored);
   if (refusal !== undefined) return refusal;
   const volume = ownVolume(stored, asked);
-  const draft = draftAttached(tx, found.vm, volume, asked);
+  const draft = draftAttached(tx, found.vm, volume, asked, [stored]);
   if ('refusal' in draft) return draft.refusal;
   tx.delete(stored);
   put(tx, draft.vm);

@@ -2,10 +2,11 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/protection.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
+import { mostRetained } from '../../model/retention.ts';
 import { SNAPSHOTS_MAX } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
-import { quotaRefusal } from '../project/quota.ts';
+import { dataRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import { poolProblem } from '../snapshot/request.ts';
 import { same } from '../state/difference.ts';
@@ -37,6 +38,14 @@ function change(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes):
   else if ('kind' in volume) tx.put(changed(volume, changes));
 }
 
+/** Why the quotas of its project do not let a volume change. `what` completes the message, as in `get 2G for data`. */
+function overQuota(state: ClusterState, { volume, vm }: OwnedVolume, changes: Changes, what: string): Verdict | undefined {
+  if (vm !== undefined) return quotaRefusal(state, vm, withChanged(vm, volume.uid, changes), what);
+  if (!('formerVm' in volume)) return undefined;
+  const growth = { before: [volume], after: [changed(volume, changes)] };
+  return dataRefusal(state, volume.formerVm, `volume ${volume.uid} cannot ${what}`, growth);
+}
+
 function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: number): string | undefined {
   if (sizeMib < volume.sizeMib) {
     return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
@@ -62,13 +71,13 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
 export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand<'volumeGrow'>): Verdict {
   const found = volumeOf(tx.state, uid);
   if (found === undefined) return unknownVolume(uid);
-  const { volume, vm } = found;
+  const { volume } = found;
   if (sizeMib === volume.sizeMib) return unchanged();
   const size = formatSizeMib(sizeMib);
   const problem = growProblem(tx.state, found, sizeMib);
   if (problem !== undefined)
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot get ${size}: ${problem}`, { uid });
-  const over = vm && quotaRefusal(tx.state, vm, withChanged(vm, uid, { sizeMib }), `get ${size} for ${volume.name}`);
+  const over = overQuota(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
   if (over !== undefined) return over;
   change(tx, found, { sizeMib, growing: true });
   const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${size}`;
@@ -84,7 +93,7 @@ function setProblem(state: ClusterState, { volume, vm }: OwnedVolume, changes: P
   const replicates = (replicateSeconds ?? 0) > 0;
   if (replicates && vm === undefined) return 'only volumes of a VM are replicated: attach it first';
   if (replicates && vm?.spec.disposable === true) return `VM ${vm.name} is disposable, so its data is not kept`;
-  const keeps = Object.values(retention ?? {}).reduce((sum: number, count) => sum + (count ?? 0), 0);
+  const keeps = mostRetained(retention ?? {});
   if (keeps >= SNAPSHOTS_MAX) return `that keeps up to ${keeps} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
   const taken = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
   return taken.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
@@ -102,7 +111,10 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
   const problem = setProblem(tx.state, found, changes);
   if (problem !== undefined)
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot be set so: ${problem}`, { uid });
-  change(tx, found, { protection: Object.keys(next).length === 0 ? undefined : next });
+  const protection = Object.keys(next).length === 0 ? undefined : next;
+  const over = overQuota(tx.state, found, { protection }, `keep that many snapshots of ${volume.name}`);
+  if (over !== undefined) return over;
+  change(tx, found, { protection });
   tx.event(
     { kind: 'volume', name: uid },
     'SettingsChanged',

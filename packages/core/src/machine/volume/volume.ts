@@ -6,6 +6,7 @@ import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
+import { dataRefusal } from '../project/quota.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
@@ -181,6 +182,9 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
     return { ...emptied(volume, volumeUid(tx.index, position)), ...place };
   });
   if (renewed.length === 0 && vm.home === undefined) return unchanged();
+  const failed = `VM ${vm.name} cannot get empty volumes beside its old ones`;
+  const over = dataRefusal(tx.state, vm.name, failed, { before: vmVolumes(vm), after: [...volumes, ...left] });
+  if (over !== undefined) return over;
   const what =
     renewed.length === 0
       ? 'begins anew, without what it had on its host'

@@ -84,10 +84,27 @@ t.test('a volume that is begun anew stays in its project, and what was there kee
   t.match(after, { name: 'data', created: false, writer: 0, place: { host: 'n1' } });
   t.not(after?.uid, before?.uid);
   t.match([...shop.state.table('volume').all()], [{ uid: before?.uid, formerVm: 'shop.db', place: { host: 'n1' } }]);
-  t.equal(shop.used('shop'), 1024, 'a volume of no VM is no use of the project');
+  t.equal(shop.used('shop'), 2048, 'the old volume still counts');
   shop.made('shop.db');
+  t.match(shop.apply(recreate('shop.db')), {
+    error: { message: /^VM shop\.db cannot get empty volumes beside its old ones: project shop may have 2G of disk/ },
+  });
+  shop.apply({ type: 'projectSet', name: 'shop', quotas: { diskMib: { maximum: 3072 } } });
   t.match(shop.apply(recreate('shop.db')), { ok: true, changed: true }, 'and again');
   t.equal(shop.state.table('volume').size, 2);
+  t.end();
+});
+
+t.test('a project is deleted only after its volumes', (t) => {
+  const shop = new Shop();
+  const { uid, assignment, volumes } = shop.vm('shop.db');
+  shop.apply({ type: 'vmDelete', name: 'shop.db', keepVolumes: true });
+  shop.apply({ type: 'vmRemoved', hostId: 1, name: 'shop.db', uid, epoch: assignment?.epoch ?? 0 });
+  t.match(shop.apply({ type: 'projectDelete', name: 'shop' }), {
+    error: { code: 'N3X_REFUSED', message: /^project shop has 1G in detached volumes: delete them first/ },
+  });
+  shop.apply({ type: 'volumeDelete', uid: volumes?.[0]?.uid ?? '' });
+  t.match(shop.apply({ type: 'projectDelete', name: 'shop' }), { ok: true });
   t.end();
 });
 
@@ -106,7 +123,7 @@ t.test('who takes a volume over has it counted in its own project', (t) => {
     },
   });
   shop.apply({ type: 'vmDelete', name: 'shop.heir', keepVolumes: true });
-  t.equal(shop.used('shop'), 1024);
+  t.equal(shop.used('shop'), 2048);
   t.ok(shop.create('blog.heir', disk({ from: uid })).ok);
   t.same([shop.used('shop'), shop.used('blog')], [1024, 1024]);
   t.match(shop.vm('blog.heir').volumes, [{ uid, created: true, place: { host: 'n1' } }]);
