@@ -102,7 +102,8 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ],
     ['On disk', usedText(volume)],
     ['File system', volume.fsType],
-    ['Last writer', volume.writer === 0 ? 'nobody' : `epoch ${volume.writer}`],
+    ['Made from', sourceText(volume)],
+    ['Last writer', volume.writer === 0 ? 'no VM yet' : `epoch ${volume.writer}`],
     ['Outlives VM', volume.keep ? 'yes' : 'no'],
     ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl volume snapshot list ${uid}`],
     ['Schedule', scheduleText(volume)],
@@ -110,4 +111,10 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ...mirrorFields(volume.mirror, paint),
     ...replicaFields(volume.replicas, paint, nowMs),
   ]);
+}
+
+/** The snapshot, replica, backup or file that a volume was restored from; undefined when none is known. */
+export function sourceText({ madeFrom }: VolumeView): string | undefined {
+  if (madeFrom === undefined) return undefined;
+  return madeFrom.type === 'file' ? 'an imported file' : `${madeFrom.type} ${madeFrom.name}`;
 }

@@ -6,7 +6,7 @@ import { nameSchema } from '../model/names.ts';
 import { protectionChangesSchema, protectionSchema } from '../model/protection.ts';
 import { volumeSchema } from '../model/vm.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
-import { fileSystemSchema, volumeSizeSchema } from '../model/volume.ts';
+import { fileSystemSchema, volumeSizeSchema, volumeSourceSchema } from '../model/volume.ts';
 import { replacedViewSchema, replicasViewSchema } from './replica-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
@@ -50,8 +50,10 @@ export const volumeViewSchema = z.object({
   fsType: fileSystemSchema,
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().nullable(),
-  /** Epoch of its last writer; 0 when it was never written. */
+  /** Epoch of its last writer; 0 until a VM has started with it. A restored volume has data before that. */
   writer: z.int(),
+  /** The snapshot, replica, backup or file that it was restored from. Absent when none is known. */
+  madeFrom: volumeSourceSchema.optional(),
   /** Raft index since which the data has been on this host. */
   since: z.int().nullable(),
   /** The previous host, while it still has the old copy; otherwise null. */

@@ -38,6 +38,14 @@ export const volumeOriginSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('outside') }),
 ]);
 
+/** Where a volume got its first data from, for display. `name` is that of the snapshot, or the short id of the backup. */
+export const volumeSourceSchema = z.strictObject({
+  type: z.enum(['snapshot', 'replica', 'backup', 'file']),
+  name: z.string().max(64).optional(),
+});
+/** Where a volume got its first data from. */
+export type VolumeSource = z.infer<typeof volumeSourceSchema>;
+
 /** Where the data of a volume is. */
 export const volumePlaceSchema = z.strictObject({
   hostId: z.int().min(1),
@@ -78,6 +86,8 @@ const fields = {
   line: volumeUidSchema.optional(),
   /** Set until its host has reported the image of a restored volume. It counts as created, but no VM starts with it. */
   origin: volumeOriginSchema.optional(),
+  /** Set when `origin` ends, from format 6 on. */
+  madeFrom: volumeSourceSchema.optional(),
   /** Set until its host has enlarged the image to `sizeMib`. */
   growing: z.literal(true).optional(),
   /** Why its host cannot restore or grow it. The host keeps trying. */

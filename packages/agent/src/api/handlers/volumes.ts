@@ -9,6 +9,7 @@ import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
 import { originProblem } from '@n3x/core/machine/snapshot/find';
 import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { sourceOf } from '@n3x/core/machine/volume/source';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
 import { formatRetention } from '@n3x/core/model/retention';
@@ -69,6 +70,7 @@ function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<Vol
   const fields: Partial<VolumeView> = {
     line,
     protection,
+    madeFrom: sourceOf(state, { volume, vm }),
     restoring: restoringView(state, volume),
     growing: volume.growing && { problem: volume.problem ?? null },
     replaced: 'kind' in volume ? replacedView(volume) : undefined,

@@ -2,7 +2,7 @@
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import type { Context } from '../../context.ts';
 import { agree } from '../../output/consent.ts';
-import { volumeDetails, volumeTable } from '../../output/volume-text.ts';
+import { sourceText, volumeDetails, volumeTable } from '../../output/volume-text.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 import { showList } from '../listing.ts';
 import { findStale } from '../stale-lookup.ts';
@@ -50,11 +50,18 @@ export interface ConsentFlags {
   readonly yes?: true;
 }
 
+/** An older n3xd has not recorded the source of a volume, so a volume without a writer need not be empty. */
+function historyText(volume: VolumeView): string {
+  const source = sourceText(volume);
+  const written = `last written at epoch ${volume.writer}`;
+  if (source !== undefined) return `It was restored from ${source}${volume.writer === 0 ? '' : `, and ${written}`}`;
+  return volume.writer === 0 ? 'No VM has started with it, but it may hold restored data' : `It was ${written}`;
+}
+
 function dataText(volume: VolumeView): string {
   const where = volume.host === null ? '' : ` on ${volume.host}`;
-  const writer = volume.writer === 0 ? 'It was never written to' : `It was last written at epoch ${volume.writer}`;
   const snapshots = volume.snapshots === undefined ? '' : ` and its snapshots (${volume.snapshots})`;
-  return `volume ${volume.uid} (${volume.name}${volume.formerVm === null ? '' : ` of the former VM ${volume.formerVm}`})${where} with its data${snapshots}. ${writer}`;
+  return `volume ${volume.uid} (${volume.name}${volume.formerVm === null ? '' : ` of the former VM ${volume.formerVm}`})${where} with its data${snapshots}. ${historyText(volume)}`;
 }
 
 /** `volume delete VOLUME`. */

@@ -6,6 +6,7 @@ import { mostRetained } from '../../model/retention.ts';
 import { SNAPSHOTS_MAX } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import { dataRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import { poolProblem } from '../snapshot/request.ts';
@@ -15,16 +16,17 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { roomProblem } from './room.ts';
+import { sourceOf } from './source.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 type Changes = {
-  readonly [K in 'sizeMib' | 'growing' | 'origin' | 'problem' | 'protection']?: VmVolume[K] | undefined;
+  readonly [K in 'sizeMib' | 'growing' | 'origin' | 'madeFrom' | 'problem' | 'protection']?: VmVolume[K] | undefined;
 };
 
 /** The volume with these fields changed. An undefined one is removed. */
 function changed<T extends VmVolume>(volume: T, changes: Changes): T {
   const next = { ...volume, ...changes, sizeMib: changes.sizeMib ?? volume.sizeMib };
-  for (const key of ['growing', 'origin', 'problem', 'protection'] as const)
+  for (const key of ['growing', 'origin', 'madeFrom', 'problem', 'protection'] as const)
     if (next[key] === undefined) delete next[key];
   return next;
 }
@@ -138,7 +140,8 @@ export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'vol
   const found = volumeOf(tx.state, command.uid);
   if (found?.volume.origin === undefined || found.volume.place?.hostId !== command.hostId) return unchanged();
   if (command.problem !== undefined) return noteProblem(tx, found, 'restore', command.problem);
-  change(tx, found, { origin: undefined, problem: undefined });
+  const madeFrom = inForce(tx.state, 6) ? sourceOf(tx.state, found) : undefined;
+  change(tx, found, { origin: undefined, madeFrom, problem: undefined });
   return done();
 }
 

@@ -44,7 +44,7 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
 
 /** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
 export function emptied(volume: VmVolume, uid: string): VmVolume {
-  const { place: _p, former: _f, usedBytes: _u, madeAs: _m, ...fields } = volume;
+  const { place: _p, former: _f, usedBytes: _u, madeAs: _m, madeFrom: _s, ...fields } = volume;
   const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, ...rest } = fields;
   return { ...rest, uid, created: false, writer: 0 };
 }
