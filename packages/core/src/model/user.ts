@@ -49,6 +49,11 @@ export const keyIdSchema = z.string().regex(/^[0-9a-f]{16}$/, 'the id of a key h
 /** Tells logins apart, for example by the name of the laptop. */
 export const deviceSchema = z.string().regex(/^[A-Za-z0-9@._-]{1,64}$/, 'use 1 to 64 of A-Z a-z 0-9 @ . _ -');
 
+/** How users refer to a key: by its id, its name, or `PROJECT.NAME`. */
+export const keyReferenceSchema = z
+  .string()
+  .regex(/^(?:[a-z0-9-]{1,31}\.)?[a-z0-9-]{1,63}$/, 'use the id or the name of the key');
+
 /** The id of the key with this hash. */
 export function keyIdOf(secretHash: string): string {
   return secretHash.slice(0, 16);
@@ -63,8 +68,8 @@ export const keySchema = z.strictObject({
   secretHash: secretHashSchema,
   /** The key never allows more than this user may do. Absent for a machine key that was created on a host's socket. */
   user: userNameSchema.optional(),
-  /** The unique name of a machine key, or the device of a login. */
-  name: deviceSchema.optional(),
+  /** The device of a login, or the unique name of a machine key: `PROJECT.NAME` if NAME was taken outside its project. */
+  name: z.union([deviceSchema, keyReferenceSchema]).optional(),
   grant: grantSchema.optional(),
   /** The principal that created it. */
   maker: z.string().max(128),
@@ -81,6 +86,16 @@ export const keySchema = z.strictObject({
 });
 /** A credential. */
 export type Key = z.infer<typeof keySchema>;
+
+/** The name that the creator of a machine key has chosen. */
+export function chosenName({ name = '' }: Pick<Key, 'name'>): string {
+  return name.slice(name.indexOf('.') + 1);
+}
+
+/** `PROJECT.NAME` for a machine key of one project, otherwise its name. */
+export function fullKeyName(key: Pick<Key, 'name' | 'grant'>): string {
+  return key.grant?.project === undefined ? chosenName(key) : `${key.grant.project}.${chosenName(key)}`;
+}
 
 /** The principal that a key acts as: its user, or `key:NAME` for a machine key. */
 export function principalOf({ type, name, user }: Pick<Key, 'type' | 'name' | 'user'>): string {

@@ -4,10 +4,10 @@ import { findPrincipal, type Principal } from '@n3x/core/access/decide';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Reach, Whoami } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { UserCommand } from '@n3x/core/machine/user/commands';
 import { isConfined } from '@n3x/core/machine/user/guarded';
-import { machineKey } from '@n3x/core/machine/user/key';
-import { type Key, keyIdOf, keyIdSchema } from '@n3x/core/model/user';
+import { chosenName, fullKeyName, type Key, keyIdOf, keyIdSchema } from '@n3x/core/model/user';
 import { type Caller, unauthenticated } from '../../access/caller.ts';
 import { keyView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
@@ -115,17 +115,43 @@ async function listKeys(call: Call<'listKeys'>): Promise<RouteResult<'listKeys'>
 
 /** `POST /v1/keys` */
 async function createKey(call: Call<'createKey'>): Promise<RouteResult<'createKey'>> {
-  return await create(call, { type: 'keyCreate', ...call.body });
+  const answer = await create(call, { type: 'keyCreate', ...call.body });
+  const [asked, { name }] = [call.body.name, answer.key];
+  if (name === asked) return answer;
+  const note = `the name ${asked} is in use outside its project, so policies and the audit log call it ${name}`;
+  return { ...answer, notes: [...answer.notes, note] };
+}
+
+/** The key that a caller means, among the keys that it may revoke. Throws `N3X_CONFLICT` if several have the name. */
+function meantKey(state: ClusterState, caller: Caller, name: string): Key | undefined {
+  const byId = state.table('key').get(name);
+  if (byId !== undefined) return byId;
+  const isOwn = ownedBy(caller);
+  const found = [...state.table('key').all()]
+    .filter((key) => key.type === 'machine' && (chosenName(key) === name || fullKeyName(key) === name))
+    .filter((key) => isOwn(key) || caller.allows({ action: 'user.set' }));
+  if (found.length < 2) return found[0];
+  const which = found.slice(0, 8).map((key) => `${key.id} is ${fullKeyName(key)}`);
+  throw new N3xError('N3X_CONFLICT', `key ${name} is ambiguous (${which.join(', ')}): use one of these ids`);
+}
+
+/** Requires the right to revoke the keys of others. The refusal does not tell whether such a key exists. */
+function requireOthers(caller: Caller, name: string): void {
+  try {
+    caller.require({ action: 'user.set' });
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
+    const message = `${caller.name} has no key ${name}, and may not revoke the keys of others: \`n3xctl key list\` shows yours`;
+    throw new N3xError(error.code, message, { details: { ...error.details } });
+  }
 }
 
 /** `DELETE /v1/keys/:name` */
 async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKey'>> {
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
-  const key = state.table('key').get(name) ?? machineKey(state, name);
-  if (key === undefined || !ownedBy(call.caller)(key)) {
-    call.caller.require({ action: 'user.set', because: `You have no key ${name}` });
-  }
+  const key = meantKey(state, call.caller, name);
+  if (key === undefined || !ownedBy(call.caller)(key)) requireOthers(call.caller, name);
   // An id needs no key here, so that a repeated request gets its first answer.
   const id = key?.id ?? keyIdSchema.safeParse(name).data;
   if (id === undefined) throw unknownObject(state, 'key', name);

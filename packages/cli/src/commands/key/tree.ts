@@ -30,7 +30,7 @@ export function addKeys(program: Command, terminal: Terminal): void {
     description: 'revoke a key, login or invitation',
     means: 'delete',
     destructive: true,
-    examples: ['n3xctl key revoke ci', 'n3xctl key revoke 0102030405060708'],
+    examples: ['n3xctl key revoke ci', 'n3xctl key revoke ci --project shop', 'n3xctl key revoke 0102030405060708'],
     load: async () => (await import('./verbs.ts')).revoke,
   }).argument('<key-id>', 'its id, or the name of the key of a program');
 }

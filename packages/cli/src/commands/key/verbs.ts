@@ -1,4 +1,5 @@
 /** The verbs of keys. */
+import { N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/role';
 import { parseLifetime } from '../../arguments/duration.ts';
 import type { Context } from '../../context.ts';
@@ -7,7 +8,7 @@ import { keySecret } from '../../contexts/key-secret.ts';
 import { keyTable } from '../../output/access-text.ts';
 import { formatTime } from '../../output/age.ts';
 import { showList } from '../listing.ts';
-import { grantOf, type ScopeFlags } from '../user/scope.ts';
+import { grantOf, namedProject, type ScopeFlags } from '../user/scope.ts';
 
 const KEY_DAYS_MAX = 3650;
 
@@ -48,6 +49,12 @@ function idOrName(text: string): string {
 export async function revoke(context: Context, [text = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const name = idOrName(text);
-  const answer = await context.call('revokeKey', { params: { name } });
+  const project = /^[0-9a-f]{16}$|\./.test(name) ? undefined : namedProject(context, {});
+  const send = (reference: string) => context.call('revokeKey', { params: { name: reference } });
+  const answer = await send(project === undefined ? name : `${project}.${name}`).catch((error: unknown) => {
+    // An older n3xd has one key of each name, and refuses the project.
+    if (project === undefined || !(error instanceof N3xError) || error.code !== 'N3X_INVALID') throw error;
+    return send(name);
+  });
   await context.show({ name, ...answer }, { names: [name], text: () => `key ${name}: revoked\n` });
 }

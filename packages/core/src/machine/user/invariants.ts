@@ -1,5 +1,6 @@
 /** Invariants of users and keys. */
 import type { Grant } from '../../model/role.ts';
+import { fullKeyName } from '../../model/user.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -10,7 +11,13 @@ export function checkUsers(state: ClusterState, found: string[]): void {
     found.push(`${whose} has a grant in project ${grant.project}, which does not exist`);
   };
   for (const { name, grants } of state.table('user').all()) for (const grant of grants) check(`user ${name}`, grant);
-  for (const { id, user, grant } of state.table('key').all()) {
+  const names = new Map<string, string>();
+  for (const key of state.table('key').all()) {
+    const { id, user, grant } = key;
+    for (const name of key.type === 'machine' ? new Set([key.name ?? '', fullKeyName(key)]) : []) {
+      if (names.has(name)) found.push(`keys ${names.get(name)} and ${id} are both called ${name}`);
+      names.set(name, id);
+    }
     check(`key ${id}`, grant);
     if (user !== undefined && state.table('user').get(user) === undefined) {
       found.push(`key ${id} belongs to user ${user}, who does not exist`);

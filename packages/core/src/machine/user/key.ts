@@ -2,7 +2,8 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { SOCKET_PRINCIPAL } from '../../model/actor.ts';
 import { grantText } from '../../model/role.ts';
-import { DAY_MS, KEYS_MAX, type Key, keyIdOf, LOGIN_LIFE_MS, principalOf, USER_KEYS_MAX } from '../../model/user.ts';
+import { DAY_MS, fullKeyName, KEYS_MAX, type Key, keyIdOf, LOGIN_LIFE_MS, principalOf, USER_KEYS_MAX } from '../../model/user.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -12,9 +13,11 @@ import { cannotGive } from './grants.ts';
 /** Time in ms for which an expired key stays in the list, so that people can see why a job has stopped. */
 const KEPT_MS = 30 * DAY_MS;
 
-/** The machine key with this name. The cost grows with the number of keys. */
+/** The machine key with this name, or with this `PROJECT.NAME`. The cost grows with the number of keys. */
 export function machineKey(state: ClusterState, name: string): Key | undefined {
-  for (const key of state.table('key').all()) if (key.type === 'machine' && key.name === name) return key;
+  for (const key of state.table('key').all()) {
+    if (key.type === 'machine' && (key.name === name || fullKeyName(key) === name)) return key;
+  }
   return undefined;
 }
 
@@ -57,7 +60,20 @@ export function addKey(
   });
 }
 
-/** `keyCreate`. The new key replaces an expired one with the same name. */
+function nameTaken(tx: Transaction, name: string, { user, grant }: Key): Verdict {
+  const isNew = inForce(tx.state, 6);
+  const where = isNew && grant?.project !== undefined ? ` in project ${grant.project}` : '';
+  const message =
+    isNew && tx.by?.user !== undefined && tx.by.user !== user
+      ? `somebody else has a key ${name}${where}: choose another name`
+      : `key ${name} exists already${where}: choose another name, or revoke it first`;
+  return no(ERROR_CODES.conflict, message, { name });
+}
+
+/**
+ * `keyCreate`. The new key replaces an expired one with the same name. Each project has its own names. But policies and
+ * the audit log must tell all keys apart, so a key whose name is taken outside its project is called `PROJECT.NAME`.
+ */
 export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'>): Verdict {
   const { name, grant, secretHash, ttlSeconds } = command;
   const { user, key: used = '' } = tx.by ?? {};
@@ -69,14 +85,14 @@ export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'
   }
   const refusal = cannotGive(tx, grant) ?? cannotAddKey(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
-  const former = machineKey(tx.state, name);
-  if (former !== undefined && former.expiresAtMs > tx.atMs) {
-    return no(ERROR_CODES.conflict, `key ${name} exists already: choose another name, or revoke it first`, { name });
-  }
+  const full = inForce(tx.state, 6) ? fullKeyName(command) : name;
+  const former = machineKey(tx.state, full);
+  if (former !== undefined && former.expiresAtMs > tx.atMs) return nameTaken(tx, name, former);
+  const unique = former?.name ?? (machineKey(tx.state, name) === undefined ? name : full);
   if (former !== undefined) tx.delete(former);
   const owner = user === undefined ? {} : { user };
-  const { id } = addKey(tx, { type: 'machine', name, grant, secretHash, ...owner }, ttlSeconds * 1000);
-  tx.event({ kind: 'key', name: id }, 'Created', `${name}, as ${grantText(grant)}`);
+  const { id } = addKey(tx, { type: 'machine', name: unique, grant, secretHash, ...owner }, ttlSeconds * 1000);
+  tx.event({ kind: 'key', name: id }, 'Created', `${unique}, as ${grantText(grant)}`);
   return done();
 }
 
