@@ -112,7 +112,7 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
 }
 
 /** Total, allocated and free space of a host's pools. */
-function poolViews(state: ClusterState, host: Host): HostView['pools'] {
+export function poolViews(state: ClusterState, host: Host): HostView['pools'] {
   return poolNames(host).map((name) => {
     const settings = host.settings.pools?.find((pool) => pool.name === name);
     const usedMib = state.indexes.stored(host.id, name) + state.load(host.id).disk(name);

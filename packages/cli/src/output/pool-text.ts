@@ -1,5 +1,6 @@
 /** What pools can do, as text for people. */
 import type { PoolView } from '@n3x/core/api/schemas';
+import type { PoolOffer } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { formatMemory } from './memory.ts';
 import { exactSpan } from './replica-text.ts';
@@ -12,7 +13,7 @@ const SNAPSHOTS = {
   none: { cell: 'no', tone: 'bad', text: 'no snapshots' },
 } as const;
 
-function replicateText({ replicateSeconds, replicas = 1 }: PoolView): string | undefined {
+function replicateText({ replicateSeconds, replicas = 1 }: Pick<PoolView, 'replicateSeconds' | 'replicas'>): string | undefined {
   return replicateSeconds === undefined ? undefined : `every ${exactSpan(replicateSeconds)} to ${replicas}`;
 }
 
@@ -26,12 +27,13 @@ export function abilitiesText(pool: PoolView): string | undefined {
   return printable(`${can.backend}: ${parts.join('; ')}${can.note === undefined ? '' : ` (${can.note})`}`);
 }
 
-type Row = PoolView & { readonly host: string; readonly freeBytes: number | null };
+/** A pool of a host. Only users who may see hosts get its space. */
+export type PoolRow = PoolOffer & Partial<PoolView & { readonly freeBytes: number | null }>;
 
 /** The pools of several hosts as a table. */
-export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): string {
-  const size = (mib: number | null): string => (mib === null ? '-' : formatMemory(mib));
-  const columns: Column<Row>[] = [
+export function poolTable(pools: readonly PoolRow[], paint: Paint, wide: boolean): string {
+  const size = (mib: number | null = null): string => (mib === null ? '-' : formatMemory(mib));
+  const columns: Column<PoolRow>[] = [
     { head: 'HOST', cell: ({ host }) => host },
     { head: 'POOL', cell: ({ name }) => name },
     { head: 'BACKEND', cell: ({ can }) => printable(can?.backend ?? '-') },
@@ -40,7 +42,7 @@ export function poolTable(pools: readonly Row[], paint: Paint, wide: boolean): s
     { head: 'UNASSIGNED', cell: ({ freeMib }) => size(freeMib) },
     {
       head: 'FREE',
-      cell: ({ freeBytes }) => (freeBytes === null ? '-' : roughSizeMib(Math.floor(freeBytes / 2 ** 20))),
+      cell: ({ freeBytes = null }) => (freeBytes === null ? '-' : roughSizeMib(Math.floor(freeBytes / 2 ** 20))),
     },
     {
       head: 'SNAPSHOTS',

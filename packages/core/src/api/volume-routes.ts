@@ -15,6 +15,7 @@ import {
   changeResponseSchema,
   listQuerySchema,
   listSchema,
+  poolViewSchema,
   readQuerySchema,
   vmChangeResponseSchema,
   vmDeleteQuerySchema,
@@ -104,6 +105,13 @@ export const volumeViewSchema = z.object({
 /** A volume as clients see it. */
 export type VolumeView = z.infer<typeof volumeViewSchema>;
 
+/** A pool as all users of volumes see it. Its size and usage would tell about other projects. */
+export const poolOfferSchema = poolViewSchema
+  .pick({ name: true, can: true, replicateSeconds: true, replicas: true })
+  .extend({ host: z.string() });
+/** A pool as all users of volumes see it. */
+export type PoolOffer = z.infer<typeof poolOfferSchema>;
+
 const refParams = z.strictObject({ ref: volumeRefSchema });
 
 /** Response to a change of a volume's owner. */
@@ -123,6 +131,15 @@ export const VOLUME_ROUTES = routeTable('volumes', {
     access: { action: 'read', resource: 'volume', verb: 'list', anywhere: true },
     query: listQuerySchema,
     answer: { type: 'json', schema: listSchema(volumeViewSchema) },
+    errors: LIST,
+  },
+  listPools: {
+    method: 'GET',
+    path: '/v1/pools',
+    summary: 'List the pools of all hosts, and what they can do',
+    access: { action: 'read', resource: 'volume', verb: 'list', anywhere: true },
+    query: listQuerySchema,
+    answer: { type: 'json', schema: listSchema(poolOfferSchema) },
     errors: LIST,
   },
   getVolume: {

@@ -19,6 +19,7 @@ import { type StoredVolume, tooSmall, type VmVolume } from '@n3x/core/model/volu
 import type { Caller } from '../../access/caller.ts';
 import { mirrorView } from '../../views/mirror-view.ts';
 import { keptSnapshots, replacedView, replicasView, scheduleProblem } from '../../views/snapshot-view.ts';
+import { poolViews } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
@@ -131,6 +132,17 @@ function listVolumes(call: Call<'listVolumes'>): Promise<RouteResult<'listVolume
     [...allVolumes(state)]
       .map((owned) => volumeView(state, owned))
       .filter(({ vm, formerVm }) => call.caller.seesIn('volume', projectOf(vm ?? formerVm ?? ''))),
+  );
+}
+
+/** `GET /v1/pools` */
+function listPools(call: Call<'listPools'>): Promise<RouteResult<'listPools'>> {
+  return call.list(call.query, (state) =>
+    [...state.hosts()].flatMap((host) =>
+      poolViews(state, host).map(({ name, can, replicateSeconds, replicas }) => {
+        return { host: host.name, name, can, replicateSeconds, replicas };
+      }),
+    ),
   );
 }
 
@@ -258,6 +270,7 @@ export const VOLUME_HANDLERS = {
   detachVolume,
   createVolume,
   listVolumes,
+  listPools,
   getVolume,
   moveVolume,
   cancelVolumeMove,

@@ -5,7 +5,7 @@ import { parseProtection } from '../../arguments/protection.ts';
 import { parseSize } from '../../arguments/volume.ts';
 import type { Context } from '../../context.ts';
 import { formatMemory } from '../../output/memory.ts';
-import { poolTable } from '../../output/pool-text.ts';
+import { type PoolRow, poolTable } from '../../output/pool-text.ts';
 import { planText, scheduleText } from '../../output/replica-text.ts';
 import { printable } from '../../output/table.ts';
 import { waitForImage } from '../../wait/snapshot-wait.ts';
@@ -66,15 +66,13 @@ async function measuredHosts(context: Context, host: string | undefined): Promis
   }
 }
 
-/** `volume pool list`. */
-export async function pools(
-  context: Context,
-  _args: readonly string[],
-  flags: { readonly host?: string },
-): Promise<void> {
+/** A list of pools. */
+type Pools = { readonly items: PoolRow[]; readonly index: number; readonly stale: boolean };
+
+/** The pools with their space. */
+async function poolsOfHosts(context: Context, name: string | undefined): Promise<Pools> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const answer = await context.call('listHosts', read);
-  const { host: name } = flags;
   const hosts = name === undefined ? answer.items : [await context.call('getHost', { ...read, params: { name } })];
   const measured = context.quiet ? [] : await measuredHosts(context, name);
   const items = hosts.flatMap((host) => {
@@ -84,9 +82,33 @@ export async function pools(
       return { host: host.name, ...pool, freeBytes };
     });
   });
+  return { ...answer, items };
+}
+
+/** The pools without their space, for a user who may not see hosts. */
+async function offeredPools(context: Context, name: string | undefined, refusal: N3xError): Promise<Pools> {
+  const answer = await context.call('listPools', { query: context.consistency }).catch((error: unknown) => {
+    // An older n3xd lacks the route.
+    throw error instanceof N3xError && error.code === 'N3X_NOT_FOUND' ? refusal : error;
+  });
+  const items = answer.items.filter(({ host }) => (name ?? host) === host);
+  if (name === undefined || items.length > 0) return { ...answer, items };
+  throw new N3xError('N3X_NOT_FOUND', `host ${name} has no pools: \`n3xctl volume pool list\` shows all hosts`);
+}
+
+/** `volume pool list`. */
+export async function pools(
+  context: Context,
+  _args: readonly string[],
+  { host }: { readonly host?: string },
+): Promise<void> {
+  const answer = await poolsOfHosts(context, host).catch((error: unknown) => {
+    if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
+    return offeredPools(context, host, error);
+  });
   await showList(
     context,
-    { ...answer, items },
+    answer,
     {
       name: (pool) => `${pool.host}/${pool.name}`,
       table: (rows, paint, _nowMs, wide) => poolTable(rows, paint, wide),
