@@ -4,6 +4,7 @@ import { nameSchema } from '../model/names.ts';
 import { grantSchema } from '../model/role.ts';
 import {
   deviceSchema,
+  keyReferenceSchema,
   policySchema,
   policyTextSchema,
   secretHashSchema,

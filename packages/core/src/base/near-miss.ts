@@ -36,12 +36,13 @@ export function editDistance(a: string, b: string, limit: number): number {
 
 /**
  * The candidate closest to `name`, if it is close enough to be a typo: at most one change in three characters, and
- * never more than three. Case is ignored. Undefined if several are equally close.
+ * never more than three. Case is ignored. Undefined if several are equally close. `typed` is the number of characters
+ * that count for this, if n3x has added others.
  */
-export function nearest(name: string, candidates: Iterable<string>): string | undefined {
+export function nearest(name: string, candidates: Iterable<string>, typed = name.length): string | undefined {
   if (name.length === 0 || name.length > MAX_LENGTH) return undefined;
   const wanted = name.toLowerCase();
-  let limit = Math.min(3, Math.max(1, Math.floor(wanted.length / 3)));
+  let limit = Math.min(3, Math.max(1, Math.floor(typed / 3)));
   const found = new Set<string>();
   for (const candidate of candidates) {
     if (candidate.length > MAX_LENGTH) continue;

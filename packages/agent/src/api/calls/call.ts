@@ -12,7 +12,7 @@ import type { Caller } from '../../access/caller.ts';
 import { callerOf } from '../../access/gate.ts';
 import { abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
-import { isPast, type Moment, pastState, refuseFormerProjects } from './past-state.ts';
+import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
 
@@ -106,14 +106,14 @@ export class Call<Id extends OperationId = OperationId> {
 
   /** A list at one index: `items` of a state that is as fresh as the request demands, or of a past one. */
   async list<T>(
-    { consistency, ...moment }: Moment & { readonly consistency: 'linearizable' | 'stale' },
+    { consistency, project, ...moment }: Moment & { consistency: 'linearizable' | 'stale'; project?: string | undefined },
     items: (state: ClusterState) => T[],
   ): Promise<{ items: T[]; index: number; stale: boolean }> {
     let state: ClusterState = await this.stateFor(consistency);
     if (isPast(moment)) {
       state = await pastState(this.backend, () => this.stateNow(), moment, this.signal);
       this.caller.recheck();
-      refuseFormerProjects(this.caller, state, this.stateNow());
+      hideFormerProjects(this.caller, state, this.stateNow(), project);
     }
     return { items: items(state), index: state.index, stale: consistency === 'stale' };
   }

@@ -108,6 +108,7 @@ t.test('watches and events: brief, of one project, and without earlier versions'
 
 t.test('a new project does not inherit the past of its name', async (t) => {
   const { cluster, vm, user, root, must } = await guarded(t);
+  vm('blog.web');
   vm('shop.web');
   const path = `/v1/vms?at=${cluster.state?.index}`;
   must({ type: 'vmDelete', name: 'shop.web' });
@@ -116,5 +117,11 @@ t.test('a new project does not inherit the past of its name', async (t) => {
   must({ type: 'projectCreate', name: 'shop', quotas: {} });
   t.equal((await user('new', { role: 'viewer', project: 'shop' }).ask('GET', path)).status, 403);
   t.equal((await user('other', { role: 'viewer', project: 'blog' }).ask('GET', path)).status, 200);
-  t.equal((await root('GET', path)).at('items.0.name'), 'shop.web');
+  t.equal((await root('GET', path)).at('items.1.name'), 'shop.web');
+  const both = user('both', { role: 'viewer', project: 'shop' }, { role: 'viewer', project: 'blog' });
+  for (const asked of [path, `${path}&project=blog`, path.replace('vms', 'projects')]) {
+    const { status, text } = await both.ask('GET', asked);
+    t.same([status, /blog/.test(text), /shop/.test(text)], [200, true, false], asked);
+  }
+  t.equal((await both.ask('GET', `${path}&project=shop`)).status, 403);
 });

@@ -1,10 +1,12 @@
 /** Earlier states of the cluster: the current objects, with all later changes undone. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { projectOfObject } from '@n3x/core/access/needs';
 import { N3xError } from '@n3x/core/base/errors';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange, Subject } from '@n3x/core/model/object';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
 import type { Caller } from '../../access/caller.ts';
 import type { ApiBackend } from './backend.ts';
 
@@ -98,11 +100,24 @@ export function pastState(
   return built;
 }
 
-/** A role in a project does not reach an earlier project with the same name. Throws `N3X_FORBIDDEN`. */
-export function refuseFormerProjects(caller: Caller, past: ClusterState, now: ClusterState): void {
+/**
+ * A role in a project does not reach an earlier project with the same name, so this removes such projects from `past`.
+ * Throws `N3X_FORBIDDEN` if the request is about one of them (`asked`), or if the caller has no other project.
+ */
+export function hideFormerProjects(caller: Caller, past: ClusterState, now: ClusterState, asked?: string): void {
   if (caller.seesIn('vm', undefined)) return;
-  for (const { name, createdAtMs } of past.table('project').all()) {
-    if (now.table('project').get(name)?.createdAtMs === createdAtMs || !caller.seesIn('vm', name)) continue;
-    throw new N3xError('N3X_FORBIDDEN', `your project ${name} did not exist yet: choose a later moment`);
+  const seen = [...past.table('project').all()].filter(({ name }) => caller.seesIn('vm', name));
+  const former = seen
+    .filter(({ name, createdAtMs }) => now.table('project').get(name)?.createdAtMs !== createdAtMs)
+    .map(({ name }) => name);
+  const isAll = former.length === seen.length && !caller.seesIn('vm', DEFAULT_PROJECT);
+  const refused = former.find((name) => (asked === undefined ? isAll : name === asked));
+  if (refused !== undefined) {
+    throw new N3xError('N3X_FORBIDDEN', `your project ${refused} did not exist yet: choose a later moment`);
   }
+  if (former.length === 0) return;
+  const hidden = subjectsOf(past).filter((one) =>
+    former.includes(projectOfObject(past, one.kind, nameOf(one.kind, one)) ?? ''),
+  );
+  for (const object of hidden) past.delete(object);
 }

@@ -49,10 +49,9 @@ function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
 
 /** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name that `caller` sees. */
 export function unknownObject(state: ClusterState, kind: SubjectKind, name: string, caller?: Caller): N3xError {
-  const suggestion = nearest(
-    name,
-    [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false),
-  );
+  const seen = [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false);
+  // All names of a project begin alike, which is no likeness.
+  const suggestion = nearest(name, seen, name.length - name.indexOf('.') - 1);
   const word = wordFor(kind);
   const otherwise = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
   const hint = suggestion === undefined ? otherwise : `did you mean ${suggestion}?`;
