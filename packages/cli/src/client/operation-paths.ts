@@ -122,6 +122,7 @@ export const OPERATIONS = {
   updateSet: { method: 'POST', path: '/v1/sets/:name/template' },
   rollbackSet: { method: 'POST', path: '/v1/sets/:name/rollback' },
   listVolumes: { method: 'GET', path: '/v1/volumes' },
+  listPools: { method: 'GET', path: '/v1/pools' },
   getVolume: { method: 'GET', path: '/v1/volumes/:ref' },
   deleteVolume: { method: 'DELETE', path: '/v1/volumes/:ref' },
   attachVolume: { method: 'POST', path: '/v1/volumes/:ref/attach' },

@@ -13,7 +13,10 @@ const SNAPSHOTS = {
   none: { cell: 'no', tone: 'bad', text: 'no snapshots' },
 } as const;
 
-function replicateText({ replicateSeconds, replicas = 1 }: Pick<PoolView, 'replicateSeconds' | 'replicas'>): string | undefined {
+function replicateText({
+  replicateSeconds,
+  replicas = 1,
+}: Pick<PoolView, 'replicateSeconds' | 'replicas'>): string | undefined {
   return replicateSeconds === undefined ? undefined : `every ${exactSpan(replicateSeconds)} to ${replicas}`;
 }
 

@@ -11,7 +11,13 @@ import { changeQuerySchema, changeResponseSchema, listQuerySchema, listSchema, r
 
 const nameParams = z.strictObject({ name: projectNameSchema });
 
-const amountsSchema = z.object({ vcpu: z.int(), memoryMib: z.int(), diskMib: z.int(), vms: z.int(), snapshotMib: z.int().optional() });
+const amountsSchema = z.object({
+  vcpu: z.int(),
+  memoryMib: z.int(),
+  diskMib: z.int(),
+  vms: z.int(),
+  snapshotMib: z.int().optional(),
+});
 
 /** A project as clients see it. */
 export const projectViewSchema = projectSchema.extend({

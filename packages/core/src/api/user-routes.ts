@@ -178,7 +178,8 @@ export const USER_ROUTES = routeTable('access', {
     method: 'DELETE',
     path: '/v1/keys/:name',
     summary: 'Revoke a key, by its id or name',
-    description: 'Without user.set, callers can revoke only their own keys. `PROJECT.NAME` names the key of one project.',
+    description:
+      'Without user.set, callers can revoke only their own keys. `PROJECT.NAME` names the key of one project.',
     access: { action: 'own', resource: 'key', verb: 'revoke', anywhere: true },
     params: z.strictObject({ name: keyReferenceSchema }),
     answer: { type: 'json', schema: changeResponseSchema },

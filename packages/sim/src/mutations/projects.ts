@@ -73,7 +73,10 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
     ...{ name: 'detached-volume-grows-freely', summary: 'only a volume of a VM asks the quota before it grows' },
     ...{ budget: 100, ...TIGHT },
     rewrites: [
-      { find: "if (!('formerVm' in volume)) return undefined;", replace: "if ('formerVm' in volume) return undefined;" },
+      {
+        find: "if (!('formerVm' in volume)) return undefined;",
+        replace: "if ('formerVm' in volume) return undefined;",
+      },
     ],
   },
   {
@@ -97,7 +100,10 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'if (planned > 0) snapshotMib +=', replace: 'if (planned < 0) snapshotMib +=' }],
   },
   {
-    ...{ name: 'quota-stops-schedule', summary: 'a scheduled snapshot is counted again, although its schedule has room' },
+    ...{
+      name: 'quota-stops-schedule',
+      summary: 'a scheduled snapshot is counted again, although its schedule has room',
+    },
     ...{ budget: 40, ...TIGHT },
     rewrites: [{ find: "const snapshotMib = purpose === 'user' ?", replace: 'const snapshotMib = isKept ?' }],
   },

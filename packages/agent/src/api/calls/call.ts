@@ -106,7 +106,11 @@ export class Call<Id extends OperationId = OperationId> {
 
   /** A list at one index: `items` of a state that is as fresh as the request demands, or of a past one. */
   async list<T>(
-    { consistency, project, ...moment }: Moment & { consistency: 'linearizable' | 'stale'; project?: string | undefined },
+    {
+      consistency,
+      project,
+      ...moment
+    }: Moment & { consistency: 'linearizable' | 'stale'; project?: string | undefined },
     items: (state: ClusterState) => T[],
   ): Promise<{ items: T[]; index: number; stale: boolean }> {
     let state: ClusterState = await this.stateFor(consistency);

@@ -26,7 +26,9 @@ t.test('the commands of the manual work as typed', async (t) => {
   }
   const page = await readFile(PAGE, 'utf8');
   await writeFile(join(lab.one.directory, 'teams.cedar'), /```cedar\n([^`]+)/.exec(page)?.[1] ?? '');
-  const [ofAdmin = [], ofTeam = []] = page.split('## What a team does').map((part) => part.match(/(?<=^n3xctl ).+/gm) ?? []);
+  const [ofAdmin = [], ofTeam = []] = page
+    .split('## What a team does')
+    .map((part) => part.match(/(?<=^n3xctl ).+/gm) ?? []);
   t.ok(ofAdmin.length > 10 && ofTeam.length > 3);
   for (const line of ofAdmin) t.match(await root(line), { code: 0 }, line);
   const dev = as({ N3X_TOKEN: lab.user('shop-dev').text });

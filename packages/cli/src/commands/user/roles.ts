@@ -65,8 +65,8 @@ export async function can(
   args: readonly string[],
   flags: ScopeFlags & { readonly ip?: string },
 ): Promise<void> {
-  // Actions have a dot, and principals have none.
-  const [principal, action, object, ...rest] = args[0]?.includes('.') ? [undefined, ...args] : args;
+  // Actions have a dot. Users have none, and keys begin with `key:`.
+  const [principal, action, object, ...rest] = /^[^:]*\./.test(args[0] ?? '') ? [undefined, ...args] : args;
   if (action === undefined || rest.length > 0) {
     throw new UsageError('name one action, such as vm.create', 'usage: n3xctl can [user] <action> [name]');
   }

@@ -106,12 +106,8 @@ export async function pools(
     if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
     return offeredPools(context, host, error);
   });
-  await showList(
-    context,
-    answer,
-    {
-      name: (pool) => `${pool.host}/${pool.name}`,
-      table: (rows, paint, _nowMs, wide) => poolTable(rows, paint, wide),
-    },
-  );
+  await showList(context, answer, {
+    name: (pool) => `${pool.host}/${pool.name}`,
+    table: (rows, paint, _nowMs, wide) => poolTable(rows, paint, wide),
+  });
 }

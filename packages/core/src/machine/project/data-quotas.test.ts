@@ -3,6 +3,7 @@ import t from 'tap';
 import type { QuotaChanges } from '../../model/project.ts';
 import type { Command } from '../command.ts';
 import { newerFields } from '../fields-since.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { ClusterState } from '../state/state.ts';
 import { countedUse } from './quota.ts';
@@ -53,7 +54,10 @@ t.test('a restore to a new volume, and the growth of that volume, stay within th
     `snapshot ${snapshot} cannot be restored as two: project default may have 350M of disk at most, has 300M, and 100M more are asked for. Delete VMs or detached volumes (100M) of default, or ask an admin to raise it: n3xctl project set default disk=400M`,
   );
   const [uid = ''] = lab.detached;
-  t.match(lab.try({ type: 'volumeGrow', uid, sizeMib: 151 }), /^volume v\d+-0 cannot get 151M for one: project default/);
+  t.match(
+    lab.try({ type: 'volumeGrow', uid, sizeMib: 151 }),
+    /^volume v\d+-0 cannot get 151M for one: project default/,
+  );
   t.equal(lab.try({ type: 'volumeGrow', uid, sizeMib: 150 }), 'ok');
   t.equal(lab.used.diskMib, 350);
   lab.idle.add(1);
@@ -105,7 +109,8 @@ t.test('failovers from a working host cannot be repeated beyond the quota', asyn
   const failOver = (): string => {
     lab.stop();
     lab.settle(10);
-    return lab.try({ type: 'vmUseReplica', name: 'db', snapshot: lab.all('replica').at(-1)?.id ?? '', acceptLoss: true });
+    const snapshot = newestReplica(lab.state, lab.db)?.snapshot.id ?? '';
+    return lab.try({ type: 'vmUseReplica', name: 'db', snapshot, acceptLoss: true });
   };
   t.equal(failOver(), 'ok');
   t.match(failOver(), /^VM db cannot fail over: project default may have 200M of disk at most, and has 400M\. Delete/);

@@ -36,11 +36,13 @@ function usageOf(objects: readonly Counted[]): Sums & { detachedMib: number; ask
   const vms = objects.filter((one) => one.kind === 'vm');
   const detached = objects.filter((one) => one.kind === 'volume').filter(({ deleting }) => deleting !== true);
   const snapshots = objects.filter((one) => one.kind === 'snapshot').filter(({ failure }) => failure === undefined);
-  const partsOf = (purpose: Snapshot['purpose']) => snapshots.flatMap((one) => (one.purpose === purpose ? one.parts : []));
+  const partsOf = (purpose: Snapshot['purpose']) =>
+    snapshots.flatMap((one) => (one.purpose === purpose ? one.parts : []));
   const planned = new Map<string, number>();
   for (const volume of [...vms.flatMap(vmVolumes), ...detached]) {
     const { snapshotSeconds, retention = DEFAULT_RETENTION } = volume.protection ?? {};
-    if (snapshotSeconds !== undefined) planned.set(lineOf(volume), volume.sizeMib * total([1, ...Object.values(retention)]));
+    if (snapshotSeconds !== undefined)
+      planned.set(lineOf(volume), volume.sizeMib * total([1, ...Object.values(retention)]));
   }
   const taken = new Map<string, number>();
   for (const { line, sizeMib } of partsOf('schedule')) taken.set(line, (taken.get(line) ?? 0) + sizeMib);
@@ -117,7 +119,9 @@ function adds(state: ClusterState, name: string, resource: QuotaResource, change
   const [before, after] = [usageOf([...now.filter((one) => !made.includes(one)), ...old]), usageOf(now)];
   if (after[resource] <= before[resource]) return false;
   if (resource === 'snapshotMib') return after.askedMib > before.askedMib;
-  const isFailover = changes.some(({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover');
+  const isFailover = changes.some(
+    ({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover',
+  );
   const isChosen = old.some((one) => one.kind === 'vm' && state.host(one.assignment?.hostId ?? 0)?.reachable === true);
   return !isFailover || (isChosen && before.diskMib > maximum);
 }
@@ -134,7 +138,8 @@ export function checkProjects(state: ClusterState, found: string[]): void {
     names.add(name);
   }
   if (count > PROJECTS_MAX) found.push(`there are ${count} projects`);
-  for (const kind of ['vm', 'volume', 'snapshot'] as const) for (const one of state.table(kind).all()) names.add(ownerOf(one));
+  for (const kind of ['vm', 'volume', 'snapshot'] as const)
+    for (const one of state.table(kind).all()) names.add(ownerOf(one));
   for (const name of names) checkProject(state, name, found);
 }
 

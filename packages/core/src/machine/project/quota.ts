@@ -103,7 +103,13 @@ export function freedBy(state: ClusterState, project: string, resource: QuotaRes
 }
 
 /** `failed` begins the message. `name` is the object of the request. */
-function refusal(state: ClusterState, project: string, name: string, failed: string, found: readonly Excess[]): Verdict {
+function refusal(
+  state: ClusterState,
+  project: string,
+  name: string,
+  failed: string,
+  found: readonly Excess[],
+): Verdict {
   const things = [...new Set(found.map(({ resource }) => freedBy(state, project, resource)))].join(' and ');
   const wayOut = inForce(state, 6)
     ? `Delete ${things} of ${project}, or ask an admin to raise it`

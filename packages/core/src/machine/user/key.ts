@@ -2,7 +2,16 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { SOCKET_PRINCIPAL } from '../../model/actor.ts';
 import { grantText } from '../../model/role.ts';
-import { DAY_MS, fullKeyName, KEYS_MAX, type Key, keyIdOf, LOGIN_LIFE_MS, principalOf, USER_KEYS_MAX } from '../../model/user.ts';
+import {
+  DAY_MS,
+  fullKeyName,
+  KEYS_MAX,
+  type Key,
+  keyIdOf,
+  LOGIN_LIFE_MS,
+  principalOf,
+  USER_KEYS_MAX,
+} from '../../model/user.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -41,7 +41,12 @@ function change(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes):
 }
 
 /** Why the quotas of its project do not let a volume change. `what` completes the message, as in `get 2G for data`. */
-function overQuota(state: ClusterState, { volume, vm }: OwnedVolume, changes: Changes, what: string): Verdict | undefined {
+function overQuota(
+  state: ClusterState,
+  { volume, vm }: OwnedVolume,
+  changes: Changes,
+  what: string,
+): Verdict | undefined {
   if (vm !== undefined) return quotaRefusal(state, vm, withChanged(vm, volume.uid, changes), what);
   if (!('formerVm' in volume)) return undefined;
   const growth = { before: [volume], after: [changed(volume, changes)] };

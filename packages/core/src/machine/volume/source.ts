@@ -5,7 +5,10 @@ import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The source of a volume: the current one while it is being restored. Undefined when none is known. */
-export function sourceOf(state: ClusterState, { volume: { origin, madeFrom }, vm }: OwnedVolume): VolumeSource | undefined {
+export function sourceOf(
+  state: ClusterState,
+  { volume: { origin, madeFrom }, vm }: OwnedVolume,
+): VolumeSource | undefined {
   if (origin === undefined) return madeFrom;
   if (origin.type === 'snapshot') {
     const { name = origin.snapshot, purpose } = state.table('snapshot').get(origin.snapshot) ?? {};
