@@ -198,7 +198,8 @@ export class SimulatedVolumes {
       this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
       this.#onData(uid, 'filled', content);
     }
-    this.#tell();
+    // Another driver has made them, so the loop may hear of its end first.
+    this.#time.after(this.#between(ACTION_MS), () => this.#tell());
     return { ok: true };
   }
 
