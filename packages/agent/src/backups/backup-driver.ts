@@ -48,11 +48,14 @@ async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   return {};
 }
 
-function failureText(error: unknown, host: string): string {
+function failure(error: unknown, host: string): BackupOutcome {
   const code = errorCode(error) ?? '';
-  if (code === 'ENOSPC' || code === 'EDQUOT') return `a pool of host ${host} is full: make room, and try again`;
-  if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code)) return 'the client has disconnected';
-  return (error instanceof Error ? error.message : describeError(error)).replace(/\s*\n\s*/g, '; ');
+  if (code === 'ENOSPC' || code === 'EDQUOT')
+    return { ok: false, isPoolFull: true, message: `a pool of host ${host} is full: make room, and try again` };
+  if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code))
+    return { ok: false, message: 'the client has disconnected' };
+  const text = error instanceof Error ? error.message : describeError(error);
+  return { ok: false, message: text.replace(/\s*\n\s*/g, '; ') };
 }
 
 /** The backup driver of one member. */
@@ -157,7 +160,7 @@ export class BackupDriver implements BackupPort {
     };
     const outcome = await act(work, action).then(
       (result): BackupOutcome => ({ ...result, ok: true }),
-      (error: unknown): BackupOutcome => ({ ok: false, message: failureText(error, name) }),
+      (error: unknown) => failure(error, name),
     );
     this.#running.delete(token);
     if (outcome.ok && 'volumes' in action) this.#options.onFilled();

@@ -27,6 +27,26 @@ t.test('the leader times a lost host by its own clock, and another host takes ov
   t.match(look(312_000), [{ type: 'prune', hostId: 1 }]);
 });
 
+t.test('the jobs of a host that a recovery has left behind end immediately', async (t) => {
+  const { lab, look } = led();
+  lab.run({ type: 'backupTargetVerify', on: 3, name: 'vault' });
+  lab.reach(3, false);
+  t.same(look(0), []);
+});
+
+t.test('a failed prune goes to a host that has used the target', async (t) => {
+  const { lab, look } = led();
+  for (const [hostId, ok] of [
+    [2, true],
+    [1, false],
+  ] as const) {
+    lab.run({ type: 'backupTargetPrune', on: hostId, name: 'vault' });
+    lab.run({ type: 'backupEnd', hostId, job: activeJobs(lab.state)[0]?.name ?? '', ok, message: '', bytes: 0 });
+  }
+  look(0);
+  t.match(look(11_000), [{ type: 'prune', hostId: 2 }]);
+});
+
 t.test('a prune that keeps failing is repeated ever more rarely', async (t) => {
   const { lab, look } = led();
   lab.run({ type: 'backupTargetPrune', on: 1, name: 'vault' });

@@ -26,9 +26,11 @@ function decide(key: string, command: BackupCommand): Decision {
   return { type: 'command', key, command };
 }
 
-function planSweep(state: ClusterState, nowMs: number, { wallMs, peers }: View): Decision[] {
+function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }: View): Decision[] {
   const busy = new Set(activeJobs(state).map(({ hostId }) => hostId));
-  const lost = [...busy].filter((id) => nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ABANDONED_MS);
+  // After a recovery, the hosts that it has left behind are no peers.
+  const isLost = (id: number) => !peers.has(id) || nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ABANDONED_MS;
+  const lost = [...busy].filter((id) => id !== selfId && isLost(id));
   const isDue = abandonedJobs(state, wallMs, lost).length + needlessSnapshots(state, wallMs).length > 0;
   return isDue ? [decide('backupSweep', { type: 'backupSweep', ...(lost.length > 0 ? { lost } : {}) })] : [];
 }
@@ -43,6 +45,13 @@ function planOverdue(state: ClusterState, wallMs: number): Decision[] {
     }
   }
   return decisions;
+}
+
+/** The wanted host, or else the last one that has used the target well. Not every host may have its key. */
+function prunerOf(state: ClusterState, target: string, wanted: number | undefined): number | undefined {
+  const done = [...state.table('backup').all()].filter((job) => job.target === target && job.state === 'done');
+  const hostIds = done.sort((a, b) => b.index - a.index).map(({ hostId }) => hostId);
+  return [wanted ?? 0, ...hostIds].find((id) => state.host(id)?.reachable === true);
 }
 
 /** The controller. It remembers only when it has last looked, and how often it has asked for a prune. */
@@ -77,9 +86,9 @@ export class BackupControl {
       if (untidy === undefined || this.#prunes.has(name)) return [];
       const isDue = nowMs - sinceMs >= backoffDelay(asked + 1, PRUNE_BACKOFF);
       this.#prunes.set(name, isDue ? { asked: asked + 1, sinceMs: nowMs } : { asked, sinceMs });
-      const { hostId = selfId } = untidy;
-      const on = state.host(hostId)?.reachable === true ? hostId : selfId;
-      return isDue ? [decide(`backupTidy/${name}`, { type: 'backupTidy', name, on })] : [];
+      if (!isDue) return [];
+      const on = prunerOf(state, name, untidy.hostId) ?? selfId;
+      return [decide(`backupTidy/${name}`, { type: 'backupTidy', name, on })];
     });
   }
 }

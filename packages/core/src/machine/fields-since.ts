@@ -70,6 +70,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'stateVersion'], since: 6, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'template'], since: 6, before: 'omit' },
   { command: 'backupStart', path: ['starts'], since: 6, before: 'omit' },
+  { command: 'backupEnd', path: ['isPoolFull'], since: 6, before: 'omit' },
   { command: 'backupSweep', path: ['lost'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
   { command: 'rolloutControl', path: ['step', 'type'], since: 6, before: 'refuse', isNew: isNewStep },

@@ -45,7 +45,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     'retention-never-runs',
     'no prune follows a scheduled backup',
     ["if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);", ''],
-    ['if (isMarked) markUntidy(tx, target, hostId);', ''],
+    ["if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);", ''],
   ),
   bug('failed-backup-not-pruned', 'the data of a failed backup stays in its target', [
     'const mayHaveUnused = results.length === 1 && (job.full || isRepeated);',

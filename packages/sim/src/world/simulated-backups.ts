@@ -184,7 +184,7 @@ export class SimulatedBackups {
     const { job, manifest, facts } = action;
     const contents = this.#read(run, repository, action);
     if (contents === undefined) return failure('its snapshot is gone from its pool');
-    if (run.host.volumes.lacksRoom()) return failure('a pool is full');
+    if (run.host.volumes.lacksRoom()) return { ok: false, message: 'a pool is full', isPoolFull: true };
     const { name: vm, uid: vmUid, cluster: clusterId, atMs, consistency, volumes } = manifest;
     const about = { ...facts, job, target: repository.name, vm, vmUid, clusterId, atMs, consistency, sizeMib: 0 };
     const hasSteps = this.#random.below(4) === 0;

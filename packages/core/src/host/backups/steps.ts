@@ -30,7 +30,7 @@ export interface Begun {
 }
 
 /** The end of a job. */
-export type End = { readonly type: 'end' } & Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isUntidy'>;
+export type End = { readonly type: 'end' } & Omit<BackupCommand<'backupEnd'>, 'type' | 'hostId' | 'job' | 'bytes'>;
 
 /** The job fails if it waits for `limitMs`. `what` says what has not happened then. */
 export interface Wait {

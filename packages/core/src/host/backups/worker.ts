@@ -59,7 +59,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     if (input.type === 'backupMoved') return;
     task.token = undefined;
     if (input.outcome.ok) task.results.push(input.outcome);
-    else task.end ??= failed(input.outcome.message);
+    else task.end ??= { ...input.outcome, type: 'end' };
   }
 
   protected override isReady(state: ClusterState): boolean {

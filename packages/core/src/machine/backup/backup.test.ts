@@ -133,8 +133,12 @@ t.test('the snapshot of the last backup never blocks the next', async (t) => {
   lab.run({ type: 'snapshotFailed', hostId: 1, id: activeJobs(lab.state)[0]?.snapshot ?? '', failure: 'no room' });
   lab.end('backup', false);
   t.same(lab.all('backup'), []);
-  t.match(lab.db.backups?.failure?.message, /to make room, so try again$/);
+  t.match(lab.db.backups?.failure?.message, /took the room, so try again$/);
   lab.idle.clear();
+  backUp();
+  lab.run(NOW);
+  lab.run({ type: 'backupEnd', ...lab.job('backup'), ok: false, message: '', bytes: 0, isPoolFull: true });
+  t.same(lab.all('backup'), [], 'also when the pieces of a backup find no room');
   t.equal(said(lab.apply({ type: 'snapshotDelete', id: backUp() })), 'ok');
   backUp();
   lab.settle(31 * 3600);

@@ -20,7 +20,7 @@ import { unknown } from './unknown.ts';
 /** A job fails when n3xd has ended this often during it. */
 const STARTS_MAX = 3;
 
-type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made'>;
+type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isPoolFull'>;
 
 /** The active job that a host reports on. */
 function ownJob(tx: Transaction, { hostId, job }: { hostId: number; job: string }): BackupJob | undefined {
@@ -108,19 +108,20 @@ function dropSnapshots(tx: Transaction): number {
   return needless.length;
 }
 
-/** When the snapshot of a job has failed, the bases of its VM may be what fills the pool. Returns whether there were any. */
-function dropBases(tx: Transaction, job: BackupJob): boolean {
+/** When a job finds no room or gets no snapshot, the bases of its VM may be what fills the pool. Returns whether there were any. */
+function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): boolean {
   const vm = vmOf(tx, job);
   const hasFailed = tx.state.table('snapshot').get(job.snapshot ?? '')?.failure !== undefined;
-  const bases = vm !== undefined && hasFailed && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
+  const bases =
+    vm !== undefined && (hasFailed || isPoolFull) && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
   for (const base of bases) tx.delete(base);
   return bases.length > 0;
 }
 
 /** Ends an active job. */
 export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
-  const freed = 'n3x has deleted the snapshot of the last backup to make room, so try again';
-  const outcome = dropBases(tx, job) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
+  const freed = 'n3x has deleted the snapshot of the last backup in case it took the room, so try again';
+  const outcome = dropBases(tx, job, given) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
   const { ok, message, made } = outcome;
   const { saved: _, ...rest } = job;
   const backup = made === undefined ? {} : { backup: made.id };
@@ -183,7 +184,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   const { type, target, hostId } = job;
   const isUntidy = type === 'backup' ? command.isUntidy === true : !command.ok && mayLeaveData(job);
   const isMarked = isUntidy && inForce(tx.state, 6);
-  if (isMarked) markUntidy(tx, target, hostId);
+  if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
   const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
   if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);
   return done();
