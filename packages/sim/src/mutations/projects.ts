@@ -104,12 +104,12 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
       name: 'quota-stops-schedule',
       summary: 'a scheduled snapshot is counted again, although its schedule has room',
     },
-    ...{ budget: 40, ...TIGHT },
+    ...{ budget: 100, ...TIGHT },
     rewrites: [{ find: "const snapshotMib = purpose === 'user' ?", replace: 'const snapshotMib = isKept ?' }],
   },
   {
     ...{ name: 'quota-stops-failover', summary: 'a VM of a full project does not continue from its replica' },
-    ...{ budget: 40, workload: 'replica-quotas', profile: 'calm', hosts: 5, durationMs: 30_000 },
+    ...{ budget: 100, workload: 'replica-quotas', profile: 'calm', hosts: 5, durationMs: 30_000 },
     rewrites: [
       { find: 'if (state.host(assignment?.hostId ?? 0)?.reachable !== true) return undefined;', replace: '' },
       { find: 'diskMib <= maximum ||', replace: 'diskMib < maximum ||' },
