@@ -27,6 +27,7 @@ import { benchMetrics } from './metrics.ts';
 import { benchNames } from './names.ts';
 import { benchNetworks } from './networks.ts';
 import { FILES, LOAD_MAX, record } from './page.ts';
+import { benchPauses } from './pauses.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchReplicas } from './replicas.ts';
@@ -65,6 +66,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   metrics: benchMetrics,
   names: benchNames,
   networks: benchNetworks,
+  pauses: benchPauses,
   placement: benchPlacement,
   placing: benchPlacing,
   replicas: benchReplicas,

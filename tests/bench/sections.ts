@@ -93,6 +93,11 @@ export const SECTIONS = {
     about: 'Fragmented images in loop files, compared with `cp --reflink=always` and `sync`.',
     hidden: /of 10000? fragments|relative to that/,
   },
+  pauses: {
+    title: 'Backups of a running VM on ext4',
+    about:
+      "Five backups of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's.",
+  },
   metrics: {
     title: 'Metrics',
     about: "Scrapes of a leader with 200 VMs, in processor time of the loop's thread. Medians of 15.",

@@ -4,7 +4,8 @@ import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import { Pace } from '@n3x/agent/base/pace';
-import type { Guests } from '@n3x/agent/drivers/guests/running-guests';
+import type { Guests, RunningGuest } from '@n3x/agent/drivers/guests/running-guests';
+import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-driver';
 import { VolumeDriver } from '@n3x/agent/drivers/storage/volume-driver';
 import { VolumeServer } from '@n3x/agent/drivers/storage/volumes/volume-server';
@@ -20,7 +21,6 @@ import { volumeCompliance } from './volume-suite.ts';
 const BLOCK = 4_096;
 /** Bytes of an image that count as its content. Growth adds only zeros after them. */
 const CONTENT_BYTES = volumeOf('').sizeMib * 1_048_576;
-const NO_GUESTS: Guests = { isRunning: async () => false, hold: (_name, work) => work(undefined) };
 const journal = { log: () => undefined, fatal: () => undefined };
 
 /** The drivers of one host. It copies from `other` through a stream in memory. */
@@ -29,12 +29,15 @@ class RealHost implements PoolHost {
   readonly reported: Reported = { volumes: [], copies: [], snapshots: [] };
   isReachable = true;
   other: RealHost | undefined;
+  readonly copies: boolean;
+  #guest: RunningGuest | undefined;
   readonly #path: string;
   readonly #waiting = new Map<number, (outcome: VolumeOutcome) => void>();
   #tokens = 0;
   #daemon: { volumes: VolumeDriver; snapshots: SnapshotDriver; server: VolumeServer };
 
-  constructor(id: number, path: string) {
+  constructor(id: number, path: string, copies: boolean) {
+    this.copies = copies;
     this.id = id;
     this.#path = path;
     this.#daemon = this.#start();
@@ -48,8 +51,9 @@ class RealHost implements PoolHost {
       onObserved: (found) => Object.assign(this.reported, found),
       source: (id) => ({ name: `n${id}`, open: () => this.#open() }),
     });
+    const guests: Guests = { isRunning: async () => this.#guest !== undefined, hold: (_, work) => work(this.#guest) };
     const snapshots = new SnapshotDriver({
-      ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests: NO_GUESTS, journal, onDone },
+      ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests, journal, onDone },
       fetch: (action, signal) => volumes.fetch(action, signal),
       onObserved: (snapshots) => Object.assign(this.reported, { snapshots }),
     });
@@ -96,6 +100,22 @@ class RealHost implements PoolHost {
     await volumes.observe();
   }
 
+  async run(volumes: readonly HostVolume[]) {
+    const found = await Promise.all(volumes.map((volume) => this.#daemon.volumes.store.find(volume)));
+    const guest = await diskGuest(found.map((volume) => volume?.image ?? ''));
+    this.#guest = guest;
+    let writes = 0;
+    return {
+      write: async () => {
+        for (const drive of volumes.keys()) await guest.write(drive, 600 * BLOCK, BLOCK, ++writes);
+      },
+      end: () => {
+        this.#guest = undefined;
+        return guest.end();
+      },
+    };
+  }
+
   async content(volume: HostVolume): Promise<string | undefined> {
     const found = await this.#daemon.volumes.store.find(volume);
     if (found === undefined) return undefined;
@@ -117,9 +137,9 @@ class RealHost implements PoolHost {
   }
 }
 
-async function hostsOn(t: Test, disk: string): Promise<PoolHosts> {
+async function hostsOn(t: Test, disk: string, copies: boolean): Promise<PoolHosts> {
   const root = await mkdtemp(join(disk, 'hosts-'));
-  const [a, b] = [new RealHost(1, join(root, 'n1')), new RealHost(2, join(root, 'n2'))];
+  const [a, b] = [new RealHost(1, join(root, 'n1'), copies), new RealHost(2, join(root, 'n2'), copies)];
   [a.other, b.other] = [b, a];
   t.teardown(async () => {
     await Promise.all([a.close(), b.close()]);
@@ -136,7 +156,7 @@ for (const type of ['xfs', 'ext4'] as const) {
     t.setTimeout(5 * 60_000);
     const disk = await loopDisk(type);
     t.teardown(() => disk.remove());
-    await volumeCompliance(t, (t) => hostsOn(t, disk.path));
-    await snapshotCompliance(t, (t) => hostsOn(t, disk.path));
+    await volumeCompliance(t, (t) => hostsOn(t, disk.path, type === 'ext4'));
+    await snapshotCompliance(t, (t) => hostsOn(t, disk.path, type === 'ext4'));
   });
 }

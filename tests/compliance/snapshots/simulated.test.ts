@@ -30,9 +30,10 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
       (from, uid, _move, base) => read(from, uid, base),
     );
     volumes.isFlaky = false;
+    let runs = false;
     const snapshots = new SimulatedSnapshots({
       ...{ time, random, volumes, can, read },
-      ...{ wallMs: () => time.nowMs, runs: () => false, happened: () => undefined },
+      ...{ wallMs: () => time.nowMs, runs: () => runs, happened: () => undefined },
     });
     const reported: Reported = { volumes: [], copies: [], snapshots: [] };
     const outcomes = new Map<number, VolumeOutcome>();
@@ -52,12 +53,21 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
       return outcomes.get(token) ?? Promise.reject(new Error('the action did not end'));
     };
     const host: PoolHost = {
-      ...{ id, reported, isReachable: true },
+      ...{ id, reported, isReachable: true, copies: can === 'copy' },
       volume: (action) => act((token) => ports.volumes.perform(token, action)),
       snapshot: (action) => act((token) => ports.snapshots.perform(token, action)),
       write: async (volume, epoch) => {
         volumes.open([{ ...volume, writer: 0 }], epoch);
         volumes.write([{ ...volume, writer: 0 }]);
+      },
+      run: async (used) => {
+        const attached = used.map((volume) => ({ ...volume, writer: 1 }));
+        volumes.open(attached, 2);
+        runs = true;
+        const end = async (): Promise<void> => {
+          runs = false;
+        };
+        return { write: async () => void volumes.write(attached), end };
       },
       content: async ({ uid }) => volumes.image(uid)?.content.toString(),
       restart: async () => {

@@ -25,6 +25,26 @@ export async function snapshotCompliance(t: Test, make: (t: Test) => Promise<Poo
     t.same([await contentIn(host, 's2', DATA), await contentIn(host, 's2', LOG)], before, 'it outlives its volumes');
   });
 
+  await t.test('a running guest gets a snapshot in every pool, and writes on', async (t) => {
+    const [host] = await make(t);
+    for (const volume of [DATA, LOG]) await filled(host, volume);
+    const volumes = [DATA, LOG].map((volume) => ({ ...volume, writer: 1 }));
+    const action = { type: 'take', id: 's2', vm: 'db', shouldRun: true, volumes } as const;
+    const guest = await host.run([DATA, LOG]);
+    t.teardown(() => guest.end());
+    await guest.write();
+    const before = [await host.content(DATA), await host.content(LOG)];
+    t.same(await host.snapshot(action), OK);
+    await Promise.all([host.snapshot({ ...action, id: 's3' }), host.snapshot({ type: 'drop', id: 's3' })]);
+    t.match(host.reported.snapshots, [{ id: 's2', isWhole: true, moment: { consistency: 'running' } }]);
+    t.equal(host.reported.snapshots.length, 1, 'a drop ends a running take');
+    await guest.write();
+    t.not(await host.content(DATA), before[0]);
+    t.same([await contentIn(host, 's2', DATA), await contentIn(host, 's2', LOG)], before);
+    await guest.end();
+    t.match(await host.snapshot({ ...action, id: 's4' }), { ok: !host.copies }, 'no start waits for a full copy');
+  });
+
   await t.test('a snapshot needs every volume, with the stamp of its last writer', async (t) => {
     const [host] = await make(t);
     const data = await filled(host, DATA);

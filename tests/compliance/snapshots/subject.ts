@@ -19,6 +19,10 @@ export interface PoolHost {
   snapshot(action: SnapshotAction): Promise<VolumeOutcome>;
   /** A guest starts at this epoch, writes something new, and ends. */
   write(volume: HostVolume, epoch: number): Promise<void>;
+  /** Starts the VM `db` with these volumes, which have been written at epoch 1. */
+  run(volumes: readonly HostVolume[]): Promise<{ write(): Promise<void>; end(): Promise<void> }>;
+  /** Whether its snapshots are full copies. */
+  readonly copies: boolean;
   /** Equal for images with equal data. Undefined when the host has no such volume. */
   content(volume: HostVolume): Promise<string | undefined>;
   /** Replaces the daemon, and waits for the first reports of the new one. */

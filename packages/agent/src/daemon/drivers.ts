@@ -121,6 +121,7 @@ export async function createDrivers(
   const snapshots = new SnapshotDriver({
     ...{ volumes: volumes.store, snapshots: volumes.snapshots, guests: driver.guests, journal },
     fetch: (action, signal) => volumes.fetch(action, signal),
+    copying: () => driver.guests.copying(),
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
   });

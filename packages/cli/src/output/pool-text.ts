@@ -9,7 +9,7 @@ import type { Paint } from './terminal.ts';
 
 const SNAPSHOTS = {
   instant: { cell: 'instant', tone: 'good', text: 'instant snapshots' },
-  copy: { cell: 'when stopped', tone: 'busy', text: 'snapshots only of stopped VMs, as full copies' },
+  copy: { cell: 'full copy', tone: 'busy', text: 'snapshots as full copies' },
   none: { cell: 'no', tone: 'bad', text: 'no snapshots' },
 } as const;
 

@@ -37,7 +37,7 @@ export type PoolSettings = z.infer<typeof poolSettingsSchema>;
 export const poolAbilitiesSchema = z.strictObject({
   /** What stores the images, for display: `xfs`, `ext4`, `zfs`, `lvm-thin`. */
   backend: z.string().min(1).max(32),
-  /** `instant`: also of a running VM. `copy`: as a full copy, and only while no guest runs. */
+  /** `instant`: they share blocks with the volume. `copy`: each is a full copy, which QEMU makes if the VM runs. */
   snapshots: z.enum(['instant', 'copy', 'none']),
   /** Whether it knows what has changed since a snapshot without reading the data. */
   changes: z.boolean(),

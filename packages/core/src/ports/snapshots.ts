@@ -15,12 +15,14 @@ export interface PartRef {
   readonly uid: string;
 }
 
-/** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow a `fetch`. */
+/** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow the others. */
 export type SnapshotAction =
   /**
    * Take a snapshot of volumes of this host. No guest writes between two of them, even if it is just starting. It
    * fails unless every volume is here, with a stamp of at least `writer`. A whole snapshot with this id stays as it is;
    * the rest of an interrupted attempt is deleted first. The guest continues whatever happens, even if n3xd dies.
+   *
+   * Where snapshots are full copies, the moment is the end of the copy. The take fails if the guest ends before that.
    */
   | {
       readonly type: 'take';
@@ -29,6 +31,8 @@ export type SnapshotAction =
       /** The VM that may be writing to them. */
       readonly vm?: string;
       readonly quiesce?: true;
+      /** Set if the VM should run. If it does not, a full copy would delay its start, so the take fails instead. */
+      readonly shouldRun?: true;
     }
   /**
    * Copy a snapshot from `sourceId`. An interrupted attempt is resumed. `base` is an older state of the volume that both
@@ -40,7 +44,7 @@ export type SnapshotAction =
       readonly volumes: readonly (HostVolume & { readonly base?: PartRef })[];
       readonly sourceId: NodeId;
     }
-  /** Delete a snapshot, whole or not. It first aborts a `fetch` of it. Volumes that were made from it stay. */
+  /** Delete a snapshot, whole or not. It first aborts a `fetch` or `take` of it. Volumes that were made from it stay. */
   | { readonly type: 'drop'; readonly id: string };
 
 /** A snapshot as found on the host. It is read from disk, never from memory alone. */

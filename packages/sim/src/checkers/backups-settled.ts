@@ -27,7 +27,7 @@ export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene)
     for (const vm of [...state.vms()].filter((one) => selects(schedule, one))) {
       const backup = snapshots.get(vm.backups?.good.find(({ target }) => target === name)?.id ?? '');
       if (backup !== undefined && isFresh(backup)) continue;
-      if (condition !== 'silent' && snapshotProblem(state, { vm }) === undefined)
+      if (condition !== 'silent' && snapshotProblem(state, { vm, purpose: 'backup' }) === undefined)
         return `schedule ${schedule.name} has made no backup of VM ${vm.name} since the faults`;
       if (vm.backups?.schedules.some((one) => one.schedule === schedule.name && one.overdue) !== true)
         return `schedule ${schedule.name} cannot back up VM ${vm.name}, and it is not reported as overdue`;

@@ -1,11 +1,13 @@
 /**
  * S5 for snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same content.
  * A host that the log calls a holder has the snapshot on its disk. A user's snapshot stays until a user gives it up.
+ * L2: only a user or a backup has a running VM copied in full.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { poolAbilities } from '@n3x/core/model/pool';
 import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
 import { holds, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { vmVolumes } from '@n3x/core/model/vm';
@@ -18,6 +20,7 @@ import type { DataHistory } from './data-history.ts';
 export const SNAPSHOT_MOMENT = 'S5 snapshot-moment';
 export const SNAPSHOT_HELD = 'S5 snapshot-held';
 export const SNAPSHOT_KEPT = 'S5 snapshot-kept';
+export const SNAPSHOT_COPY = 'L2 snapshot-copy';
 
 /** What the rules about snapshots and replicas look at. */
 export interface DataWorld {
@@ -42,7 +45,7 @@ const DELETIONS: ReadonlySet<Command['type'] | undefined> = new Set(['volumeDele
 
 /** Watches snapshots on the disks and in the log. */
 export class SnapshotRules implements WorldObserver {
-  readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0 };
+  readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0, liveCopies: 0 };
   readonly #view: DataWorld;
   /** For each pending snapshot, the content of its volumes at its request. */
   readonly #least = new Map<string, ReadonlyMap<string, number>>();
@@ -97,6 +100,7 @@ export class SnapshotRules implements WorldObserver {
       const [was, now] = [before, object].map((one) => (one?.kind === 'snapshot' ? one : undefined));
       if (now !== undefined && was === undefined) this.#requested(state, now, command);
       if (now !== undefined) this.#checkHolders(now, was);
+      if (now !== undefined) this.#checkCopy(state, now, was);
       if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#least.delete(was.id);
       if (was !== undefined && was.holders.length > 0 && (now?.holders.length ?? 0) === 0)
         this.#gone(state, was, command);
@@ -126,6 +130,16 @@ export class SnapshotRules implements WorldObserver {
       ({ uid, created }) => created && !parts.some((part) => part.uid === uid),
     );
     if (left !== undefined) throw new Violation(SNAPSHOT_MOMENT, `snapshot ${id} of VM ${vm} lacks volume ${left.uid}`);
+  }
+
+  #checkCopy(state: ClusterState, now: Snapshot, was: Snapshot | undefined): void {
+    const { id, purpose, parts, moment, of } = now;
+    const [host, vm] = [state.host(now.hostId), of && state.vm(now.vm)];
+    if (host === undefined || !parts.some(({ pool }) => poolAbilities(host, pool)?.snapshots === 'copy')) return;
+    if (was?.moment === undefined && (moment?.consistency ?? 'stopped') !== 'stopped') this.counts.liveCopies += 1;
+    if (was !== undefined || purpose === 'user' || purpose === 'backup') return;
+    if (vm?.power !== 'running' || vm.assignment === null) return;
+    throw new Violation(SNAPSHOT_COPY, `snapshot ${id} copies the running VM ${vm.name} in full, for a ${purpose}`);
   }
 
   #checkHolders({ id, holders }: Snapshot, was: Snapshot | undefined): void {

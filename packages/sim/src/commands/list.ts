@@ -40,7 +40,7 @@ import {
 import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers/single-faults.ts';
-import { SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
+import { SNAPSHOT_COPY, SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
 import { SOURCES } from '../checkers/sources.ts';
 import { NEVER_BUILDS } from '../checkers/standby.ts';
 import { PAUSE_HOLDS, ROLLOUT_WAITS, SET_SPARED, VMS_RETURN, VOTE_FIRST } from '../checkers/upkeep.ts';
@@ -104,6 +104,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [VOLUME_DATA]: 'a VM always finds the latest data on its volumes, and wanted data always exists somewhere',
   [SNAPSHOT_MOMENT]: 'a snapshot has all its volumes at one moment, and every copy of it has the same content',
   [SNAPSHOT_HELD]: 'a host that the log calls a holder has the whole snapshot on its disk',
+  [SNAPSHOT_COPY]: 'only a user or a backup has a running VM copied in full',
   [SNAPSHOT_KEPT]: 'a snapshot stays until its user or its retention gives it up, also when its volume moves',
   [REPLICA_NEWEST]: 'a VM fails over to the newest replica that the log knows',
   [REPLICA_LOSS]: 'a VM that fails over automatically loses no more than its limit',

@@ -1,5 +1,6 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
 import { BACKUP_MEANINGS } from './backup-meanings.ts';
+import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
 
 /** Kinds of events that a story can show. */
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';
@@ -165,21 +166,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'The VM found other data, another VM writes to the volume too, or the last copy was removed. Look at which VM got the volume on which host, and at what that host knew at the time.',
     shows: ['clients', 'applies'],
   },
-  'S5 snapshot-moment': {
-    promise: 'A snapshot has all its volumes at one moment after its request. Every copy of it has the same content.',
-    broken: 'The snapshot has other data. Look at where its volumes were, and at which VM the host paused.',
-    shows: ['clients', 'applies'],
-  },
-  'S5 snapshot-held': {
-    promise: 'A host that the log calls a holder has the whole snapshot on its disk.',
-    broken: 'The log counts on a copy that does not exist. Look at what the host knew when it reported or deleted it.',
-    shows: ['clients', 'applies'],
-  },
-  'S5 snapshot-kept': {
-    promise: 'A snapshot stays until its user or its retention gives it up.',
-    broken: 'Nobody asked for this loss. Look at the last entry, and at the moves of the volume before it.',
-    shows: ['clients', 'applies'],
-  },
+  ...SNAPSHOT_MEANINGS,
   ...BACKUP_MEANINGS,
   'S5 replica-newest': {
     promise: 'A VM fails over to the newest replica that the log knows.',

@@ -75,6 +75,16 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    ...{ name: 'full-copies-unasked', summary: 'schedules, replicas and moves copy a running VM in full' },
+    ...{ budget: 40, ...SNAPSHOTS },
+    rewrites: [
+      {
+        find: "const mayCopy = subject.purpose === 'user' || subject.purpose === 'backup';",
+        replace: 'const mayCopy = true;',
+      },
+    ],
+  },
+  {
     ...{ name: 'growth-only-reported', summary: 'a host reports that a volume has grown, and leaves its image alone' },
     ...{ budget: 40, ...SNAPSHOTS },
     rewrites: [

@@ -3,6 +3,7 @@
  * between two of them, a part of a snapshot stays on the disk.
  *
  * Only the VM that an action names is paused. Any other writer continues, so the volumes may be of different moments.
+ * The full copy of a running VM has the data of its end, and fails if the guest ends before that.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { PoolAbilities } from '@n3x/core/model/pool';
@@ -42,6 +43,11 @@ type Action<T extends SnapshotAction['type']> = Extract<SnapshotAction, { type: 
 /** The steps of an action. Each yields the time until the next one. */
 type Steps = Generator<readonly [number, number], VolumeOutcome>;
 
+/** A take or fetch that runs. */
+interface Work {
+  readonly isAborted: boolean;
+}
+
 /** In ms: time between two regular checks, and for a clone, a full copy and a fetched piece of one volume. */
 const LOOK_MS = 5_000;
 const CLONE_MS = [2, 150] as const;
@@ -55,8 +61,8 @@ const DONE: VolumeOutcome = { ok: true };
 /** The snapshots of one host. */
 export class SimulatedSnapshots {
   readonly #machine: SnapshotMachine;
-  /** Snapshots with a running fetch, and whether a drop has aborted it. */
-  readonly #fetches = new Map<string, { isAborted: boolean }>();
+  /** Snapshots with a running take or fetch, and whether a drop has aborted it. */
+  readonly #running = new Map<string, { isAborted: boolean }>();
   #listener: SnapshotListener | undefined;
 
   constructor(machine: SnapshotMachine) {
@@ -80,7 +86,7 @@ export class SimulatedSnapshots {
   /** The daemon ends, and its actions with it. */
   detach(): void {
     this.#listener = undefined;
-    this.#fetches.clear();
+    this.#running.clear();
   }
 
   #look(listener: SnapshotListener): void {
@@ -115,9 +121,9 @@ export class SimulatedSnapshots {
   #steps(action: SnapshotAction): Steps {
     switch (action.type) {
       case 'take':
-        return this.#take(action);
+        return this.#abortable(action.id, (work) => this.#take(action, work));
       case 'fetch':
-        return this.#fetch(action);
+        return this.#abortable(action.id, (work) => this.#fetch(action, work));
       case 'drop':
         return this.#drop(action);
     }
@@ -138,33 +144,38 @@ export class SimulatedSnapshots {
   }
 
   /** Why this host cannot take the snapshot now. */
-  #obstacle({ volumes: wanted, vm }: Action<'take'>): VolumeOutcome | undefined {
-    const { volumes, can, runs } = this.#machine;
+  #obstacle({ volumes: wanted }: Action<'take'>): VolumeOutcome | undefined {
+    const { volumes, can } = this.#machine;
     for (const { uid, writer } of wanted) {
       const image = volumes.image(uid);
       if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
       if (image.epoch < writer) return refusal('VolumeStale', `volume ${uid} is older than its last writer`);
     }
-    if (can === 'none' || (can === 'copy' && vm !== undefined && runs(vm))) {
+    if (can === 'none') {
       return { ok: false, reason: 'NoSnapshots', message: 'the simulated pool cannot do that', retriable: false };
     }
     return volumes.lacksRoom() ? NO_ROOM : undefined;
   }
 
-  *#take(action: Action<'take'>): Steps {
+  *#take(action: Action<'take'>, work: Work): Steps {
     const { id, vm, quiesce } = action;
     const { volumes, can, runs, wallMs } = this.#machine;
     yield CLONE_MS;
     if (!volumes.isMounted) return NOT_MOUNTED;
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
+    const isUp = (): boolean => vm !== undefined && runs(vm);
+    const isLiveCopy = can === 'copy' && isUp();
+    if (can === 'copy' && !isLiveCopy && action.shouldRun === true) return refusal('HostError', 'it is about to start');
     const snapshot = this.#begin(id);
     let consistency: Consistency = 'stopped';
     for (const { uid } of action.volumes) {
       if (vm === undefined || snapshot.volumes.size === 0) {
         yield can === 'copy' ? COPY_MS : CLONE_MS;
+        if (isLiveCopy && work.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
+        if (can === 'copy' && isUp() !== isLiveCopy) return refusal('HostError', 'it has started or stopped');
         const obstacle = this.#obstacle(action);
         if (obstacle !== undefined) return obstacle;
-        if (vm !== undefined && runs(vm)) consistency = quiesce === true ? 'quiesced' : 'running';
+        if (isUp()) consistency = quiesce === true ? 'quiesced' : 'running';
       }
       const image = volumes.image(uid);
       if (image !== undefined) snapshot.volumes.set(uid, { content: image.content, sizeMib: image.sizeMib });
@@ -174,15 +185,15 @@ export class SimulatedSnapshots {
     return this.#finish(snapshot, 'taken');
   }
 
-  *#fetch(action: Action<'fetch'>): Steps {
-    const fetch = { isAborted: false };
-    this.#fetches.set(action.id, fetch);
-    const outcome = yield* this.#fetchPieces(action, fetch);
-    if (this.#fetches.get(action.id) === fetch) this.#fetches.delete(action.id);
+  *#abortable(id: string, steps: (work: Work) => Steps): Steps {
+    const work = { isAborted: false };
+    this.#running.set(id, work);
+    const outcome = yield* steps(work);
+    if (this.#running.get(id) === work) this.#running.delete(id);
     return outcome;
   }
 
-  *#fetchPieces({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: { readonly isAborted: boolean }): Steps {
+  *#fetch({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: Work): Steps {
     const { volumes, read } = this.#machine;
     for (;;) {
       yield PIECE_MS;
@@ -205,10 +216,10 @@ export class SimulatedSnapshots {
 
   *#drop({ id }: Action<'drop'>): Steps {
     const { volumes } = this.#machine;
-    const fetch = this.#fetches.get(id);
-    if (fetch !== undefined) fetch.isAborted = true;
+    const work = this.#running.get(id);
+    if (work !== undefined) work.isAborted = true;
     do yield CLONE_MS;
-    while (this.#fetches.has(id));
+    while (this.#running.has(id));
     const { snapshots } = volumes.visible;
     const snapshot = snapshots.get(id);
     if (snapshot === undefined) return DONE;

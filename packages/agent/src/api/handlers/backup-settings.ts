@@ -5,7 +5,7 @@ import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import { selects } from '@n3x/core/machine/backup/due';
-import { poolProblem } from '@n3x/core/machine/snapshot/request';
+import { liveCopyProblem } from '@n3x/core/machine/snapshot/request';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
@@ -89,7 +89,7 @@ async function putSchedule(
   const view = scheduleView(state, schedule);
   const notes = view.vms.flatMap((one) => {
     const vm = state.vm(one);
-    const problem = vm?.volumes?.map((volume) => poolProblem(state, volume, true)).find(Boolean);
+    const problem = vm?.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);
     return problem === undefined ? [] : `its backups of ${one} fail while that runs: ${problem}`;
   });
   return { changed, index, schedule: view, notes: notes.slice(0, NOTES_MAX) };

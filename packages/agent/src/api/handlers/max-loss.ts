@@ -22,7 +22,7 @@ function problemOf(state: ClusterState, spec: VmSpec): { text: string; everywher
   const names = hosts.filter((host) => blocksReplicas(host, pool)).map(({ name }) => name);
   const where = `${names.slice(0, HOSTS_NAMED).join(', ')}${names.length > HOSTS_NAMED ? ' and others' : ''}`;
   return {
-    text: `pool ${pool} of ${where} cannot take snapshots of a running VM`,
+    text: `pool ${pool} of ${where} has no instant snapshots`,
     everywhere: hosts.every((host) => pools.some((one) => blocksReplicas(host, one))),
   };
 }

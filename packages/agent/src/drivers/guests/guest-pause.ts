@@ -92,7 +92,7 @@ function controlOf({ name, hypervisor }: RunningGuest): Control {
 }
 
 /** A ready connection to a guest's control socket, and whether the guest runs. Rejects with a `DriverFailure`. */
-export async function connectControl(guest: RunningGuest): Promise<{ conversation: Conversation; runs: boolean }> {
+async function connectControl(guest: RunningGuest): Promise<{ conversation: Conversation; runs: boolean }> {
   const control = controlOf(guest);
   const deadline = performance.now() + CONNECT_MS;
   for (;;) {
@@ -115,19 +115,29 @@ export async function connectControl(guest: RunningGuest): Promise<{ conversatio
   }
 }
 
+/** Runs `work` with a connection to a guest's control socket, and closes that. No other client is served meanwhile. */
+export async function withControl<T>(guest: RunningGuest, work: (control: Conversation) => Promise<T>): Promise<T> {
+  const { conversation } = await connectControl(guest);
+  try {
+    return await work(conversation);
+  } finally {
+    conversation.close();
+  }
+}
+
 /**
  * Runs `work` while the guest is paused, and returns the length of the pause in ms. The guest continues after `limitMs`
  * at the latest, even if n3xd dies. Rejects if that was before `work` had ended, but never while `work` runs.
  */
 export async function whilePaused(
   guest: RunningGuest,
-  work: () => Promise<void>,
+  work: (control: Conversation) => Promise<void>,
   limitMs = PAUSE_LIMIT_MS,
 ): Promise<number> {
   const control = controlOf(guest);
   const { conversation, runs } = await connectControl(guest);
   try {
-    if (!runs) return await work().then(() => 0);
+    if (!runs) return await work(conversation).then(() => 0);
     await guest.note('paused', true);
     const guard = await startGuard(conversation, control.undo, limitMs);
     const began = performance.now();
@@ -137,7 +147,7 @@ export async function whilePaused(
         throw new DriverFailure('HostError', `${guest.name} could not be paused: ${describeError(error)}`, true);
       });
       isPaused = true;
-      await work();
+      await work(conversation);
       if (!guard.isWaiting()) {
         const message = `the snapshot took more than ${limitMs / 1000} s, so ${guest.name} has continued without it: stop it first, or take snapshots of single volumes`;
         throw new DriverFailure('HostError', message, false);
@@ -161,10 +171,5 @@ export async function whilePaused(
 
 /** Lets a guest continue that an earlier n3xd has paused. */
 export async function resumeGuest(guest: RunningGuest): Promise<void> {
-  const { conversation } = await connectControl(guest);
-  try {
-    await controlOf(guest).resume(conversation);
-  } finally {
-    conversation.close();
-  }
+  await withControl(guest, (conversation) => controlOf(guest).resume(conversation));
 }

@@ -16,7 +16,7 @@ interface Inspector {
 }
 
 /** What n3xd may have done to a guest and must undo. */
-export type Held = 'paused' | 'frozen';
+export type Held = 'paused' | 'frozen' | 'copying';
 
 /** A guest whose process runs. */
 export interface RunningGuest {
@@ -65,7 +65,7 @@ export class RunningGuests implements Guests {
 
   /** Undoes what the notes of an earlier n3xd name. Never rejects. */
   async recover(
-    undo: Readonly<Record<Held, (guest: RunningGuest) => Promise<void>>>,
+    undo: Readonly<Record<Exclude<Held, 'copying'>, (guest: RunningGuest) => Promise<void>>>,
     journal: JournalPort,
   ): Promise<void> {
     const failed = (error: unknown) => journal.log('warn', 'microvm.notResumed', { error: describeError(error) });
@@ -84,6 +84,19 @@ export class RunningGuests implements Guests {
     } catch (error) {
       failed(error);
     }
+  }
+
+  /** The guests in which an earlier n3xd has begun to copy volumes. Notes of guests that have ended are removed. */
+  async copying(): Promise<RunningGuest[]> {
+    const found: RunningGuest[] = [];
+    for (const name of await this.#layout.names()) {
+      const note = this.#layout.path(name, noteFile('copying'));
+      if (!(await exists(note))) continue;
+      const pid = await this.#pid(name);
+      if (pid === undefined) await rm(note, { force: true });
+      else found.push(await this.#guest(name, pid));
+    }
+    return found;
   }
 
   async #pid(name: string): Promise<number | undefined> {

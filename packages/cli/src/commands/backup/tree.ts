@@ -11,7 +11,7 @@ const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the 
 const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as const;
 const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months'] as const;
 const JOB = { until: 'the job has ended', waits: true } as const;
-const STOPPED = 'If its pool cannot take instant snapshots, as on ext4, the VM must be stopped.';
+const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs room for a full copy of the data.';
 const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
 ports. An existing VM is never changed.`;
 
@@ -64,7 +64,7 @@ function addSchedules(add: AddVerb): void {
     name: 'create',
     description: 'back up VMs of a project every day',
     examples: ['n3xctl backup schedule create nightly --select tier=prod --at 02:30 --keep 7d,4w,12m'],
-    notes: STOPPED,
+    notes: FULL_COPY,
     load: async () => (await import('./settings.ts')).addSchedule,
   })
     .argument('<name>', 'name of the schedule')
@@ -148,7 +148,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     description: 'back up a VM with all its volumes',
     work: JOB,
     examples: ['n3xctl backup create web'],
-    notes: `${STOPPED} No retention deletes this backup.`,
+    notes: `${FULL_COPY} No retention deletes this backup.`,
     load: async () => (await import('./verbs.ts')).now,
   })
     .argument('<vm>', 'name of the VM')
@@ -208,7 +208,7 @@ export function addVmFiles(add: AddVerb): void {
     name: 'export',
     description: 'write a VM with its volumes to a file',
     examples: ['n3xctl vm export web web.tar'],
-    notes: `${STOPPED} The file is not encrypted.`,
+    notes: `${FULL_COPY} The file is not encrypted.`,
     load: async () => (await import('./files.ts')).exportVm,
   })
     .argument('<name>', 'name of the VM')

@@ -61,8 +61,15 @@ function take({ state, hostId, observed, running, trouble }: SnapshotInput, snap
   } else {
     const owned = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
     const volumes = owned.map(({ volume }) => ({ ...hostVolume(volume), writer: volume.writer }));
-    const vm = owned.find((one) => one.vm !== undefined)?.vm?.name;
-    steps.actions.push({ type: 'take', id, volumes, ...(vm === undefined ? {} : { vm }), ...(quiesce && { quiesce }) });
+    const owner = owned.find((one) => one.vm !== undefined)?.vm;
+    const vm = owner?.name;
+    const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
+    // The snapshot of a stopped VM comes before its next start.
+    const shouldRun = isUp && snapshot.of?.stopped !== true;
+    steps.actions.push({
+      ...{ type: 'take', id, volumes, ...(vm === undefined ? {} : { vm }), ...(quiesce && { quiesce }) },
+      ...(shouldRun && { shouldRun }),
+    });
   }
 }
 
@@ -120,7 +127,7 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
     if (action === 'drop') continue;
     if (snapshot === undefined || !isWanted(state, hostId, id)) {
       if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) continue;
-      const isHere = action === 'fetch' || (found !== undefined && action === undefined);
+      const isHere = action !== undefined || (found !== undefined && action === undefined);
       const mayTry = trouble(id)?.type !== 'drop' || trouble(id)?.isDue === true;
       if (isHere && mayTry && !isFromLostFuture(state, snapshotIndex(id))) steps.actions.push({ type: 'drop', id });
       continue;

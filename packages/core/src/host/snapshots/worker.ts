@@ -10,7 +10,7 @@ import type { Schedule } from '../worker.ts';
 import { type Turn, Worker } from '../worker.ts';
 import { reconcileSnapshots, type SnapshotTrouble } from './reconcile.ts';
 
-/** One action at a time for each snapshot, except for a drop that aborts a fetch. */
+/** One action at a time for each snapshot, except for a drop that aborts a fetch or a take. */
 export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
   readonly #attempts = new Attempts<Omit<SnapshotTrouble, 'attempts' | 'isDue'>>();
   /** Everything on the disks, whoever left it; null before the first look. */
@@ -53,7 +53,7 @@ export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
       state,
       hostId,
       observed: this.#observed,
-      // A drop comes after the fetch that it aborts, so it wins here.
+      // A drop comes after the action that it aborts, so it wins here.
       running: new Map([...this.running.values()].map(({ id, type }) => [id, type])),
       trouble: (id) => {
         const trouble = this.#attempts.get(id);

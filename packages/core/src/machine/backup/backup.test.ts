@@ -77,13 +77,10 @@ t.test('missed times make one backup, and a failure is tried three times', async
   }
 });
 
-t.test('a pool without instant snapshots backs up only stopped VMs, and says so', async (t) => {
+t.test('a pool without instant snapshots backs up running VMs too', async (t) => {
   const lab = new BackedUp({ backend: 'ext4', snapshots: 'copy', changes: false });
-  t.match(said(lab.apply(NOW)), /cannot take snapshots of a running VM: stop the VM/);
-  t.equal(lab.due(lab.wallMs), 0);
-  t.match(lab.events('BackupFailed'), [/stop the VM/]);
-  lab.stop();
   t.equal(said(lab.apply(NOW)), 'ok');
+  t.match(lab.all('backup'), [{ vm: 'db' }]);
 });
 
 t.test('retention runs alone, and the jobs of a lost host end', async (t) => {

@@ -5,6 +5,7 @@ import { poolAbilities } from '../../model/pool.ts';
 import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import { dataRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -15,11 +16,15 @@ import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 
+const BETTER_POOL = 'a pool on XFS, btrfs, ZFS or LVM thin';
+
 /** The volumes of a snapshot. They are on one host. */
 export interface SnapshotSubject {
   readonly vm?: Vm | undefined;
   /** Default: all volumes of the VM. */
   readonly volumes?: readonly (VmVolume | StoredVolume)[];
+  /** Default: a replica, a scheduled snapshot or one for a move, which all have the same needs. */
+  readonly purpose?: SnapshotPurpose;
 }
 
 /** A request for a snapshot. */
@@ -38,7 +43,10 @@ function isStopped(state: ClusterState, vm: Vm): boolean {
   return vm.power === 'stopped' && notStoppedRefusal(state, vm, '') === undefined;
 }
 
-/** Why the pool of a volume cannot take a snapshot of it; undefined when it can. `runs`: a guest may be writing. */
+/**
+ * Why the pool of a volume cannot take replicas or scheduled snapshots of it; undefined when it can. `runs`: a guest may
+ * be writing. Each would then be a full copy, so they need instant snapshots.
+ */
 export function poolProblem(state: ClusterState, { place, pool }: VmVolume, runs: boolean): string | undefined {
   const host = state.host(place?.hostId ?? 0);
   if (host === undefined) return `its host ${place?.host} has left the cluster`;
@@ -47,7 +55,21 @@ export function poolProblem(state: ClusterState, { place, pool }: VmVolume, runs
   if (can === undefined) return `${where} has not reported what it can do: check that it exists and is mounted`;
   if (can.snapshots === 'none') return `${where} cannot take snapshots: ${can.note ?? `it is on ${can.backend}`}`;
   if (can.snapshots === 'instant' || !runs) return undefined;
-  return `${where} is on ${can.backend}, which cannot take snapshots of a running VM: stop the VM, or use a pool on XFS, btrfs, ZFS or LVM thin`;
+  const problem = inForce(state, 6)
+    ? 'has no instant snapshots for replicas and schedules: schedule backups'
+    : 'cannot take snapshots of a running VM: stop the VM';
+  return `${where} is on ${can.backend}, which ${problem}, or use ${BETTER_POOL}`;
+}
+
+/** The same for a backup or a user's snapshot of a VM that runs. These are worth a full copy, which only QEMU makes. */
+export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
+  const host = state.host(volume.place?.hostId ?? 0);
+  const can = host && poolAbilities(host, volume.pool);
+  if (can?.snapshots !== 'copy' || !inForce(state, 6)) return poolProblem(state, volume, true);
+  const { source } = vm.spec;
+  // Only the host knows the hypervisor of a flake.
+  if (source.kind !== 'inline' || source.hypervisor === 'qemu') return undefined;
+  return `pool ${volume.pool} of ${host?.name} is on ${can.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
 }
 
 /** Why no snapshot can be taken now; undefined when it can. */
@@ -58,13 +80,14 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   if (vm?.deleting === true) return 'the VM is being deleted';
   if (vm !== undefined && isLeaving(vm)) return 'the VM is changing hosts: try again when it has arrived';
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
+  const mayCopy = subject.purpose === 'user' || subject.purpose === 'backup';
   for (const volume of volumes) {
     const { name, created, origin, place } = volume;
     if (!created) return `volume ${name} does not exist yet: its host creates it before the VM first starts`;
     if ('deleting' in volume && volume.deleting === true) return `volume ${name} is being deleted`;
     if (origin !== undefined) return `volume ${name} is being restored: try again when that is done`;
     if (state.host(place?.hostId ?? 0)?.reachable === false) return `its host ${place?.host} is unreachable`;
-    const problem = poolProblem(state, volume, runs);
+    const problem = runs && mayCopy ? liveCopyProblem(state, vm, volume) : poolProblem(state, volume, runs);
     if (problem !== undefined) return problem;
   }
   return undefined;

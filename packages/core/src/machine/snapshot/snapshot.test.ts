@@ -1,9 +1,10 @@
 /** Snapshots that users take, restore and delete, and those of a schedule. */
 import t from 'tap';
-import { snapshotHold } from '../../host/snapshots/reconcile.ts';
+import { reconcileSnapshots, snapshotHold } from '../../host/snapshots/reconcile.ts';
 import { reconcileChanges } from '../../host/volumes/changes.ts';
 import { volumeHold } from '../../host/volumes/gate.ts';
 import { moveSnapshotStep } from './before-move.ts';
+import { snapshotProblem } from './request.ts';
 import { DataCluster, said } from './test-cluster.ts';
 
 const EXT4 = { backend: 'ext4', snapshots: 'copy', changes: false } as const;
@@ -37,10 +38,39 @@ t.test('a failed snapshot can be asked for again under its name', async (t) => {
   );
 });
 
-t.test('a pool without reflinks serves only stopped VMs', async (t) => {
+t.test('a pool without reflinks copies a running VM only on request', async (t) => {
   const lab = new DataCluster({}, EXT4);
-  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), /pool default of n1 is on ext4.*stop the VM/);
-  t.match(said(lab.apply({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 60 } })), /is on ext4/);
+  lab.run({ type: 'vmSnapshot', name: 'db' });
+  for (const changes of [{ replicateSeconds: 60 }, { snapshotSeconds: 60 }]) {
+    t.match(said(lab.apply({ type: 'volumeSet', uid: lab.uid(), changes })), /is on ext4.*schedule backups/);
+  }
+  lab.stop();
+  lab.must(lab.apply({ type: 'vmSnapshot', name: 'db' }));
+  lab.run({ type: 'vmSetPower', name: 'db', power: 'running' });
+  const shouldRun = lab.actions.map((action) => action.type === 'take' && action.shouldRun);
+  t.same(shouldRun, [true, undefined], 'a start waits only for the snapshot of a stopped VM');
+});
+
+t.test('a snapshot that is deleted during its copy is dropped at once', async (t) => {
+  const { state } = new DataCluster({}, EXT4);
+  const input = { state, hostId: 1, observed: new Map(), trouble: () => undefined };
+  const { actions } = reconcileSnapshots({ ...input, running: new Map([['s3', 'take']]) });
+  t.same(actions, [{ type: 'drop', id: 's3' }]);
+});
+
+t.test('without reflinks, a VM must be stopped until all hosts are upgraded', async (t) => {
+  const lab = new DataCluster({}, EXT4);
+  if (lab.state.cluster !== undefined) lab.state.put({ ...lab.state.cluster, commandFormat: 5 });
+  t.match(
+    snapshotProblem(lab.state, { vm: lab.db, purpose: 'backup' }),
+    /^pool default of n1 is on ext4, which cannot take snapshots of a running VM: stop the VM, or use a pool on XFS, btrfs, ZFS or LVM thin$/,
+  );
+});
+
+t.test('without reflinks, other hypervisors must be stopped', async (t) => {
+  const volumes = [{ name: 'data', sizeMib: 100 }];
+  const lab = new DataCluster({ source: { kind: 'inline', hypervisor: 'firecracker', volumes } }, EXT4);
+  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), /on ext4, and firecracker cannot copy.*stop the VM/);
   lab.stop();
   t.equal(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), 'ok');
 });

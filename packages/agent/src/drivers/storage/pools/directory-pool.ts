@@ -65,7 +65,7 @@ export class DirectoryPool implements PoolDriver {
         return { backend, snapshots: 'instant', changes: false, note };
       }
       const why = msPerExtent === undefined ? 'only btrfs and XFS have reflinks' : 'it was made without reflinks';
-      return { backend, snapshots: 'copy', changes: false, note: `snapshots are full copies of stopped VMs: ${why}` };
+      return { backend, snapshots: 'copy', changes: false, note: `snapshots are full copies: ${why}` };
     } catch (error) {
       const note = isMissing(error) ? 'its directory does not exist' : String(error).slice(0, 256);
       return { backend: 'directory', snapshots: 'none', changes: false, note };

@@ -10,6 +10,8 @@ import type { PoolAbilities } from '@n3x/core/model/pool';
 
 /** Name of the image in its directory. */
 export const IMAGE_FILE = 'volume.img';
+/** Name in a volume's directory under which its guest's QEMU opens the empty image of a snapshot. */
+export const LENT_FILE = '.snapshot.img';
 
 /** Bytes of an image. Lists of ranges are sorted, and their ranges do not overlap. */
 export interface ByteRange {

@@ -87,7 +87,10 @@ t.test('a refusal leaves nothing', async (t) => {
   t.match(await act({ ...TAKE, volumes: [{ ...ONE, uid: 'v6-0' }] }), { reason: 'VolumeMissing' });
   seen.guest = { name: 'db', pid: 0, hypervisor: 'kvmtool', note: async () => undefined };
   const isCopy = (await volumes.store.driver('fast').abilities()).snapshots === 'copy';
-  t.match(await act(TAKE), { retriable: false, message: isCopy ? /of a running VM: stop db first/ : /cannot pause/ });
+  t.match(await act(TAKE), {
+    retriable: false,
+    message: isCopy ? /kvmtool cannot copy .*: stop db first/ : /cannot pause/,
+  });
   t.same(seen.snapshots, []);
   const full = await hostOf(t, 2 ** 40);
   t.match(await full.act(TAKE), { reason: 'DiskFull', message: /in reserve/ });

@@ -9,6 +9,8 @@ import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { Watcher } from '../../../base/watcher.ts';
+import type { RunningGuest } from '../../guests/running-guests.ts';
+import { LiveCopies } from './live-copies.ts';
 import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
@@ -21,6 +23,8 @@ export interface SnapshotDriverOptions extends TakeContext {
   readonly journal: JournalPort;
   /** Copies a snapshot from another host into `snapshots`. It must end soon after the signal. */
   readonly fetch: (action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal) => Promise<void>;
+  /** Finds the guests in which an earlier n3xd has begun to copy volumes. */
+  readonly copying?: () => Promise<readonly RunningGuest[]>;
   readonly onDone: (token: number, outcome: VolumeOutcome) => void;
   /** Called with all snapshots in the pools when they changed. */
   readonly onObserved: (snapshots: readonly ObservedSnapshot[]) => void;
@@ -30,8 +34,9 @@ export interface SnapshotDriverOptions extends TakeContext {
 export class SnapshotDriver implements SnapshotPort {
   readonly #options: SnapshotDriverOptions;
   readonly #queue = new KeyedQueue();
-  /** Fetches that run or wait. */
-  readonly #fetches = new Set<{ readonly id: string; readonly abort: AbortController }>();
+  readonly #copies: LiveCopies;
+  /** Takes and fetches that run or wait. */
+  readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #unreadable = new Set<string>();
   /** Why the last drop of a snapshot has failed, by id. */
   readonly #undropped = new Map<string, string>();
@@ -44,6 +49,7 @@ export class SnapshotDriver implements SnapshotPort {
 
   constructor(options: SnapshotDriverOptions) {
     this.#options = options;
+    this.#copies = new LiveCopies(options.journal);
     options.snapshots.onProgress = () => void this.observe();
   }
 
@@ -51,6 +57,7 @@ export class SnapshotDriver implements SnapshotPort {
   start(): void {
     const { snapshots, journal } = this.#options;
     snapshots.sweep().catch((error: unknown) => journal.log('error', 'snapshot.sweepFailed', { error: String(error) }));
+    this.#recover().catch((error: unknown) => journal.log('error', 'snapshot.sweepFailed', { error: String(error) }));
     void this.#watcher.start();
   }
 
@@ -64,8 +71,8 @@ export class SnapshotDriver implements SnapshotPort {
     if (this.#watcher.isStopped) return;
     const { id } = action;
     const running = { id, abort: new AbortController() };
-    if (action.type === 'drop') for (const fetch of this.#fetches) if (fetch.id === id) fetch.abort.abort();
-    if (action.type === 'fetch') this.#fetches.add(running);
+    if (action.type === 'drop') for (const other of this.#running) if (other.id === id) other.abort.abort();
+    if (action.type !== 'drop') this.#running.add(running);
     void this.#queue.run(id, async () => {
       let outcome: VolumeOutcome = { ok: true };
       try {
@@ -77,7 +84,7 @@ export class SnapshotDriver implements SnapshotPort {
           this.#options.journal.log('error', 'snapshot.actionFailed', fields);
         }
       }
-      this.#fetches.delete(running);
+      this.#running.delete(running);
       if (action.type === 'drop' && !outcome.ok) this.#undropped.set(id, outcome.message);
       else this.#undropped.delete(id);
       // Report the results first, so that whoever learns of the completion finds current facts.
@@ -102,25 +109,30 @@ export class SnapshotDriver implements SnapshotPort {
     return problem ?? (isHere || wasBusy || this.#queue.keys().has(id) ? '' : undefined);
   }
 
-  /** Aborts running fetches. Their durable parts stay. Resolves once no action is left. */
+  /** Aborts running fetches, whose durable parts stay, and copies of running guests. Resolves once no action is left. */
   async abortFetches(): Promise<void> {
-    for (const { abort } of this.#fetches) abort.abort();
+    for (const { abort } of this.#running) abort.abort();
     await this.#queue.idle();
   }
 
   /**
-   * Stops reporting and aborts running fetches. It does not wait long for a `take`, which may copy for minutes while the
-   * host's lease runs out. The next daemon repeats that.
+   * Stops reporting and aborts what it can. It does not wait long for a `take` of a stopped VM, which may copy for
+   * minutes while the host's lease runs out. The next daemon repeats every take.
    */
   async close(): Promise<void> {
     void this.#watcher.stop();
+    this.#copies.close();
     await Promise.race([this.abortFetches(), sleep(CLOSE_MS, undefined, { ref: false })]);
+  }
+
+  async #recover(): Promise<void> {
+    await Promise.all(((await this.#options.copying?.()) ?? []).map((guest) => this.#copies.recover(guest)));
   }
 
   async #act(action: SnapshotAction, signal: AbortSignal): Promise<void> {
     switch (action.type) {
       case 'take':
-        return await takeSnapshot(this.#options, action);
+        return await takeSnapshot(this.#options, action, { copies: this.#copies, signal });
       case 'fetch':
         return await this.#options.fetch(action, signal);
       case 'drop':

@@ -3,12 +3,15 @@ import { open } from 'node:fs/promises';
 import type { Moment } from '@n3x/core/model/snapshot';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { DriverFailure } from '../../../base/failure.ts';
+import type { Conversation } from '../../guests/conversation.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-agent.ts';
 import { PAUSE_LIMIT_MS, refuseWithoutPause, whilePaused } from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
 import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+import { checkCopyRoom } from './copy-room.ts';
+import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
 /** A guest that waits longer than this many ms gets a note. */
@@ -25,8 +28,20 @@ export interface TakeContext {
   readonly guests: Guests;
 }
 
+/** What a full copy of a running guest needs. It ends soon after the signal. */
+export interface Copying {
+  readonly copies: LiveCopies;
+  readonly signal: AbortSignal;
+}
+
+/** A volume, and the directory of its image in the snapshot. */
+interface Part {
+  readonly from: FoundVolume;
+  readonly to: PooledImage;
+}
+
 /** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
-export async function takeSnapshot(context: TakeContext, action: Take): Promise<void> {
+export async function takeSnapshot(context: TakeContext, action: Take, copying: Copying): Promise<void> {
   const { snapshots, guests } = context;
   const { id, vm } = action;
   if (await snapshots.has(id)) return;
@@ -34,21 +49,54 @@ export async function takeSnapshot(context: TakeContext, action: Take): Promise<
   for (const { pool } of action.volumes) await context.volumes.poolToFill(pool);
   await snapshots.drop(id);
   const found = await findVolumes(context.volumes, action);
-  const copying = await checkPools(snapshots, found);
+  const copyPools = await checkPools(snapshots, found);
+  const partsOf = (targets: readonly PooledImage[]): Part[] =>
+    found.flatMap((from, at) => (targets[at] === undefined ? [] : { from, to: targets[at] }));
+  if (vm !== undefined && copyPools.size > 0) {
+    const guest = await guests.hold(vm, async (running) => running);
+    if (guest !== undefined) {
+      return await snapshots.make(id, action.volumes, (targets) =>
+        byLiveCopy({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
+      );
+    }
+    if (action.shouldRun === true) {
+      const message = `${vm} is about to start, and would have to wait for a full copy: try again when it runs, or stop it first`;
+      throw new DriverFailure('HostError', message, true);
+    }
+  }
   // This may take long, so it comes before anything that makes the guest wait.
-  const isLive = vm !== undefined && copying === undefined && (await guests.isRunning(vm));
+  const isLive = vm !== undefined && copyPools.size === 0 && (await guests.isRunning(vm));
   const estimateMs = isLive ? await prepare(found) : 0;
   await snapshots.make(id, action.volumes, async (targets) => {
-    const clone = () => cloneAll(found, targets);
+    const clone = () => cloneAll(partsOf(targets));
     if (vm === undefined) return await ofStopped(clone);
     return await guests.hold(vm, (guest) => {
       if (guest === undefined) return ofStopped(clone);
-      if (copying !== undefined) {
-        const message = `the pool ${copying} cannot take snapshots of a running VM: stop ${vm} first, or use a pool on XFS or btrfs`;
-        throw new DriverFailure('Unsupported', message, false);
-      }
+      if (copyPools.size > 0) throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
       return ofRunning(guest, action, estimateMs, clone);
     });
+  });
+}
+
+/** QEMU copies the volumes in `copyPools` while the guest runs. The others get their snapshot in the pause at the end. */
+function byLiveCopy(
+  { volumes, guests, copies, signal }: TakeContext & Copying,
+  guest: RunningGuest,
+  action: Take,
+  parts: readonly Part[],
+  copyPools: ReadonlySet<string>,
+): Promise<Moment> {
+  const instant = parts.filter(({ from }) => !copyPools.has(from.pool));
+  return copies.make({
+    ...{ guest, signal, images: parts.filter(({ from }) => copyPools.has(from.pool)) },
+    checkRoom: (pool, bytes) => checkCopyRoom(volumes, pool, bytes),
+    async finish(detach) {
+      const estimateMs = await prepare(instant.map(({ from }) => from));
+      return await guests.hold(guest.name, (now) => {
+        if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
+        return ofRunning(guest, action, estimateMs, () => cloneAll(instant), detach);
+      });
+    },
   });
 }
 
@@ -68,9 +116,9 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
   return all;
 }
 
-/** Rejects unless every pool has snapshots and room. Returns a pool whose snapshots are copies, if there is one. */
-async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[]): Promise<string | undefined> {
-  let copying: string | undefined;
+/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. */
+async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[]): Promise<Set<string>> {
+  const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
     const volumes = found.filter((volume) => volume.pool === pool);
     const can = await volumes[0]?.driver.abilities();
@@ -78,7 +126,7 @@ async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[
       const why = can?.note === undefined ? '' : `: ${can.note}`;
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
-    if (can.snapshots === 'copy') copying = pool;
+    if (can.snapshots === 'copy') copying.add(pool);
     const usedBytes = volumes.reduce((sum, volume) => sum + volume.usedBytes, 0);
     await snapshots.checkRoom(pool, can.snapshots === 'copy' ? usedBytes : 0);
   }
@@ -96,11 +144,10 @@ async function prepare(found: readonly FoundVolume[]): Promise<number> {
   return estimateMs;
 }
 
-async function cloneAll(found: readonly FoundVolume[], targets: readonly PooledImage[]): Promise<void> {
+async function cloneAll(parts: readonly Part[]): Promise<void> {
   const byDriver = new Map<PoolDriver, ImagePair[]>();
-  for (const [at, { driver, directory: to }] of targets.entries()) {
-    const from = found[at]?.directory;
-    if (from !== undefined) byDriver.set(driver, [...(byDriver.get(driver) ?? []), { from, to }]);
+  for (const { from, to } of parts) {
+    byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), { from: from.directory, to: to.directory }]);
   }
   // Every pool must have finished before the directories may be deleted.
   const results = await Promise.allSettled([...byDriver].map(([driver, pairs]) => driver.snapshot(pairs)));
@@ -118,9 +165,10 @@ async function ofRunning(
   { volumes, quiesce }: Take,
   estimateMs: number,
   clone: () => Promise<void>,
+  detach?: (control: Conversation) => Promise<void>,
 ): Promise<Moment> {
-  // The snapshot of a single image is always one moment.
-  const mustPause = volumes.length > 1;
+  // The instant snapshot of a single image is always one moment.
+  const mustPause = volumes.length > 1 || detach !== undefined;
   if (mustPause) refuseWithoutPause(guest);
   if (mustPause && estimateMs > ESTIMATE_MAX_MS) {
     const message = `${guest.name} would be paused for about ${Math.round(estimateMs / 1000)} s, because its images are fragmented: stop it first, or take snapshots of single volumes`;
@@ -130,7 +178,10 @@ async function ofRunning(
   const timed = async (): Promise<void> => {
     atMs = Date.now();
     if (!mustPause) return await clone();
-    pausedMs = await whilePaused(guest, clone);
+    pausedMs = await whilePaused(guest, async (control) => {
+      await detach?.(control);
+      await clone();
+    });
   };
   const frozen = quiesce === true ? await whileFrozen(guest, timed, FREEZE_LIMIT_MS) : await timed();
   pausedMs = Math.round(Math.max(pausedMs, frozen?.frozenMs ?? 0));

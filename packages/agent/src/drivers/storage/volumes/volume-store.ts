@@ -31,7 +31,7 @@ import { COPY_FILE, CopyImage, observedCopy, readCopy } from '../copy/copy-store
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import type { Pool } from '../pools/pool.ts';
-import { IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, LENT_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
 import { poolDriver } from './pool-types.ts';
 import { readStamp, type Stamp, writeStamp } from './stamp.ts';
@@ -373,6 +373,7 @@ export class VolumeStore {
       for (const { uid, kind, path } of await this.#places.all(poolPath)) {
         if (kind !== 'removed' && kind !== 'new') {
           await closeToOthers(join(path, IMAGE_FILE));
+          await rm(join(path, LENT_FILE), { force: true });
           continue;
         }
         // Wait for its turn: a volume that is being created right now is not a leftover.

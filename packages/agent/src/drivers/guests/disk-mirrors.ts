@@ -1,0 +1,115 @@
+/**
+ * QEMU's mirror jobs, which copy the disks of a running guest (qemu-qmp-ref(7), `blockdev-mirror`). A failing target
+ * ends its job, and never fails a write of the guest. docs/decisions/live-copies.md compares them with other jobs.
+ *
+ * Each function holds the control socket only briefly, because that serves one client.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
+import { DriverFailure } from '../../base/failure.ts';
+import type { Conversation } from './conversation.ts';
+import { findDisk } from './guest-disks.ts';
+import { withControl } from './guest-pause.ts';
+import type { RunningGuest } from './running-guests.ts';
+
+/** The names of n3x's jobs and of their targets begin with this. */
+const PREFIX = 'n3x-copy-';
+const ANSWER_MS = 10_000;
+/** Unit of the copy in bytes. A larger one would fill small holes. */
+const GRANULARITY = 4_096;
+
+const jobsSchema = z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() }));
+const nodesSchema = z.array(z.object({ 'node-name': z.string() }));
+type Job = z.infer<typeof jobsSchema>[number];
+
+/** One image of a guest, and the file that gets its data. */
+export interface DiskMirror {
+  /** Name of the volume, for messages. */
+  readonly name: string;
+  readonly image: string;
+  /** Makes an empty file of `bytes`, and calls `use` with a path at which QEMU can open it. */
+  offer(bytes: number, use: (path: string) => Promise<unknown>): Promise<void>;
+}
+
+async function ownJobs(control: Conversation): Promise<Job[]> {
+  const all = jobsSchema.parse(await control.execute('query-jobs', ANSWER_MS));
+  return all.filter(({ id }) => id.startsWith(PREFIX));
+}
+
+/** Waits until all jobs of n3x have ended, and returns them. */
+async function endedJobs(control: Conversation): Promise<Job[]> {
+  for (const deadline = performance.now() + ANSWER_MS; performance.now() < deadline; await sleep(1)) {
+    const jobs = await ownJobs(control);
+    if (jobs.every(({ status }) => status === 'concluded')) return jobs;
+  }
+  throw new Error('its jobs did not end in time');
+}
+
+/** Whether every target has caught up with its disk. Rejects if a job has ended. */
+async function areReady(control: Conversation, count: number): Promise<boolean> {
+  const jobs = await ownJobs(control);
+  // A job that fails makes no progress, and has its error once it is concluded.
+  const ended = jobs.find(({ status }) => status === 'concluded');
+  if (ended !== undefined || jobs.length !== count) throw new Error(ended?.error ?? 'somebody has cancelled its job');
+  return jobs.every(({ status }) => status === 'ready' || status === 'standby');
+}
+
+/** Starts a job for each disk. After a rejection, some of them may run. */
+export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<void> {
+  for (const [at, { name, image, offer }] of mirrors.entries()) {
+    const disk = await withControl(guest, (control) => findDisk(control, guest, image));
+    if (disk === undefined) {
+      const message = `the QEMU of ${guest.name} has no drive with the volume ${name}: restart or stop the VM first`;
+      throw new DriverFailure('Unsupported', message, false);
+    }
+    const id = `${PREFIX}${at}`;
+    // The caller syncs the target. If QEMU did, it would do so while the guest is paused.
+    const target = { driver: 'file', discard: 'unmap', 'detect-zeroes': 'unmap', cache: { 'no-flush': true } };
+    await offer(disk.bytes, (filename) =>
+      withControl(guest, (control) =>
+        control.execute('blockdev-add', ANSWER_MS, { ...target, 'node-name': id, filename }),
+      ),
+    );
+    await withControl(guest, (control) =>
+      control.execute('blockdev-mirror', ANSWER_MS, {
+        ...{ 'job-id': id, device: disk.device, target: id, sync: 'full', granularity: GRANULARITY },
+        // Writes go to both files, so the job catches up with every guest.
+        'copy-mode': 'write-blocking',
+        ...{ 'on-source-error': 'report', 'on-target-error': 'report', 'auto-dismiss': false },
+      }),
+    );
+  }
+}
+
+/** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has ended. */
+export function mirrorsAreReady(guest: RunningGuest, count: number): Promise<boolean> {
+  return withControl(guest, (control) => areReady(control, count));
+}
+
+/** Ends `count` ready jobs of a paused guest. If it resolves, each target has the data that its disk has now. */
+export async function detachMirrors(control: Conversation, count: number): Promise<void> {
+  if (!(await areReady(control, count))) {
+    throw new Error((await ownJobs(control)).find(({ error }) => error)?.error ?? 'its jobs are not ready');
+  }
+  // For a ready job, this command completes the target, and leaves the guest on its own disk.
+  for (let at = 0; at < count; at += 1) {
+    await control.execute('block-job-cancel', ANSWER_MS, { device: `${PREFIX}${at}` });
+  }
+  const jobs = await endedJobs(control);
+  const failed = jobs.find(({ error }) => error !== undefined);
+  if (failed !== undefined || jobs.length !== count) throw new Error(failed?.error ?? 'somebody has cancelled its job');
+}
+
+/** Removes all jobs and targets of n3x from a guest, whichever n3xd has started them. */
+export function removeMirrors(guest: RunningGuest): Promise<void> {
+  return withControl(guest, async (control) => {
+    for (const { id, status } of await ownJobs(control)) {
+      // QEMU refuses if the job is just ending by itself. The next step finds a job that goes on.
+      if (status !== 'concluded') await control.execute('job-cancel', ANSWER_MS, { id }).catch(() => undefined);
+    }
+    for (const { id } of await endedJobs(control)) await control.execute('job-dismiss', ANSWER_MS, { id });
+    for (const node of nodesSchema.parse(await control.execute('query-named-block-nodes', ANSWER_MS))) {
+      if (node['node-name'].startsWith(PREFIX)) await control.execute('blockdev-del', ANSWER_MS, node);
+    }
+  });
+}

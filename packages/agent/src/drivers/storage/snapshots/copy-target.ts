@@ -1,0 +1,93 @@
+/** The image of a snapshot while the QEMU of a running guest writes it. */
+import { type FileHandle, link, open, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { DiskMirror } from '../../guests/disk-mirrors.ts';
+import { announceSize } from '../../guests/guest-disks.ts';
+import type { RunningGuest } from '../../guests/running-guests.ts';
+import { LENT_FILE } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { FoundVolume } from '../volumes/volume-store.ts';
+
+/** The user as which a process opens files: the last id in the line `Uid` of proc_pid_status(5). */
+async function userOf(pid: number): Promise<number> {
+  const uid = /^Uid:.*\s(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
+  if (uid === undefined) throw new Error(`the process ${pid} has no user`);
+  return Number(uid);
+}
+
+/** The copy of one volume. Close it in any case. */
+export class CopyTarget implements DiskMirror {
+  readonly name: string;
+  readonly image: string;
+  readonly #guest: RunningGuest;
+  readonly #from: FoundVolume;
+  readonly #to: PooledImage;
+  /** It is open from the start, so that a sync reports every write that the disk has lost. */
+  #file: FileHandle | undefined;
+
+  constructor(guest: RunningGuest, from: FoundVolume, to: PooledImage) {
+    this.name = from.stamp.name;
+    this.image = from.image;
+    this.#guest = guest;
+    this.#from = from;
+    this.#to = to;
+  }
+
+  /**
+   * QEMU may not enter the directory of a snapshot, and Node cannot send it a descriptor. So the file has a second name
+   * next to the volume, and belongs to QEMU's user, until QEMU has opened it.
+   */
+  readonly offer = async (bytes: number, use: (path: string) => Promise<unknown>): Promise<void> => {
+    const { driver, directory } = this.#to;
+    await driver.create(directory, bytes);
+    const [path, lent] = [await driver.open(directory), join(this.#from.directory, LENT_FILE)];
+    const file = await open(path, 'r+');
+    this.#file = file;
+    const { uid, gid } = await file.stat();
+    await rm(lent, { force: true });
+    await link(path, lent);
+    try {
+      await file.chown(await userOf(this.#guest.pid), gid);
+      await use(lent);
+    } finally {
+      await rm(lent, { force: true });
+      await file.chown(uid, gid);
+    }
+  };
+
+  /** The bytes that the copy may still take in its pool. */
+  async missingBytes(): Promise<number> {
+    const used = async ({ driver, directory }: PooledImage) => (await driver.size(directory))?.usedBytes ?? 0;
+    return Math.max(0, (await used(this.#from)) - (await used(this.#to)));
+  }
+
+  /** Writes out what the host has cached of the volume and of the copy. */
+  async sync(): Promise<void> {
+    await this.#file?.datasync();
+    await using image = await open(this.image, 'r');
+    await image.datasync();
+  }
+
+  /** QEMU refuses a new size while its job runs. Call this afterwards, in case the volume grew just as the job began. */
+  async followGrowth(): Promise<void> {
+    const bytes = (await this.#from.driver.size(this.#from.directory))?.bytes ?? 0;
+    if (this.#file === undefined || bytes <= (await this.#file.stat()).size) return;
+    await this.#to.driver.grow(this.#to.directory, bytes);
+    await announceSize(this.#guest, this.image, bytes);
+  }
+
+  /** Makes a complete copy durable and read-only. */
+  async seal(): Promise<void> {
+    await this.#file?.sync();
+    await this.#to.driver.seal(this.#to.directory);
+  }
+
+  /** Frees the room of a failed copy, even if QEMU still has the file open. */
+  async empty(): Promise<void> {
+    await this.#file?.truncate(0);
+  }
+
+  async close(): Promise<void> {
+    await this.#file?.close();
+  }
+}

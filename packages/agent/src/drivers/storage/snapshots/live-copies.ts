@@ -1,0 +1,155 @@
+/** Full copies of the volumes of running guests, for pools without instant snapshots. QEMU makes them. */
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { DriverFailure } from '../../../base/failure.ts';
+import { isFull } from '../../../base/files.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { readProcess } from '../../../base/process-identity.ts';
+import { pause } from '../../../base/waiting.ts';
+import type { Conversation } from '../../guests/conversation.ts';
+import { detachMirrors, mirrorsAreReady, removeMirrors, startMirrors } from '../../guests/disk-mirrors.ts';
+import type { RunningGuest } from '../../guests/running-guests.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import type { FoundVolume } from '../volumes/volume-store.ts';
+import { CopyTarget } from './copy-target.ts';
+
+/** Time in ms between two looks at the jobs, at first and at most. */
+const LOOK_MS = { first: 20, longest: 1_000 };
+const COPY_LIMIT_MS = 24 * 3_600_000;
+/** A pause waits for the host's cache. So that is written out first, until a round takes less than `quickMs`. */
+const SYNC = { rounds: 8, quickMs: 20 };
+/** Time in ms between two attempts to remove jobs from a guest that does not answer. */
+const REMOVE_AGAIN_MS = 5_000;
+
+/** One copy of some volumes of a guest. */
+export interface LiveCopy<T> {
+  readonly guest: RunningGuest;
+  readonly images: readonly { readonly from: FoundVolume; readonly to: PooledImage }[];
+  /** Rejects unless a pool can spare so many more bytes. */
+  checkRoom(pool: string, bytes: number): Promise<void>;
+  /** Called once the copies follow every write. It must pause the guest and call `detach`, which fixes their moment. */
+  finish(detach: (control: Conversation) => Promise<void>): Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/** The failure of a copy whose guest has ended. */
+export function stoppedDuringCopy(name: string): DriverFailure {
+  return new DriverFailure('HostError', `${name} has stopped while its volumes were copied: try again`, true);
+}
+
+async function isAlive(pid: number, startTicks: string | undefined): Promise<boolean> {
+  return startTicks !== undefined && (await readProcess(pid))?.startTicks === startTicks;
+}
+
+/** The copies of a host. Those of one guest take turns, because a disk can have only one job. */
+export class LiveCopies {
+  readonly #turns = new KeyedQueue();
+  readonly #journal: JournalPort;
+  readonly #closed = new AbortController();
+
+  constructor(journal: JournalPort) {
+    this.#journal = journal;
+  }
+
+  /**
+   * Fills the images, and returns the result of `finish`. They are durable when it resolves. Until `finish`, nothing
+   * keeps the guest from stopping. Rejects with a `DriverFailure`.
+   */
+  async make<T>(copy: LiveCopy<T>): Promise<T> {
+    const { guest, images } = copy;
+    if (guest.hypervisor !== 'qemu') {
+      const message = `${guest.hypervisor} cannot copy the volumes of a running VM: stop ${guest.name} first, or use qemu, or a pool on XFS, btrfs, ZFS or LVM thin`;
+      throw new DriverFailure('Unsupported', message, false);
+    }
+    const startTicks = (await readProcess(guest.pid))?.startTicks;
+    return await this.#turns.run(guest.name, async () => {
+      const targets = images.map(({ from, to }) => new CopyTarget(guest, from, to));
+      try {
+        if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
+        const result = await this.#fill(copy, targets).finally(() => this.#tidy(guest, startTicks, targets));
+        for (const target of targets) await target.seal();
+        return result;
+      } catch (error) {
+        // The caller deletes the files in any case.
+        await Promise.allSettled(targets.map((target) => target.empty()));
+        if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
+        if (error instanceof DriverFailure) throw error;
+        const message = `the volumes of ${guest.name} could not be copied: ${describeError(error)}. The VM is not affected`;
+        throw new DriverFailure(isFull(error) ? 'DiskFull' : 'HostError', message, true, error);
+      } finally {
+        await Promise.all(targets.map((target) => target.close()));
+      }
+    });
+  }
+
+  /** Removes the jobs that an earlier n3xd has left in a guest. It tries for as long as the guest lives. */
+  async recover(guest: RunningGuest): Promise<void> {
+    await this.#keepRemoving(guest, (await readProcess(guest.pid))?.startTicks);
+  }
+
+  /** Ends the attempts to remove jobs. The next n3xd goes on with them. */
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #fill<T>(copy: LiveCopy<T>, targets: readonly CopyTarget[]): Promise<T> {
+    const { guest, images, signal } = copy;
+    const check = async (): Promise<void> => {
+      for (const pool of new Set(images.map(({ from }) => from.pool))) {
+        let bytes = 0;
+        for (const [at, target] of targets.entries())
+          if (images[at]?.from.pool === pool) bytes += await target.missingBytes();
+        await copy.checkRoom(pool, bytes);
+      }
+      if (signal.aborted) throw new DriverFailure('Cancelled', 'the snapshot was cancelled', true);
+    };
+    await check();
+    await guest.note('copying', true);
+    await removeMirrors(guest);
+    await startMirrors(guest, targets);
+    const deadline = performance.now() + COPY_LIMIT_MS;
+    for (let ms = LOOK_MS.first; !(await mirrorsAreReady(guest, targets.length)); ms *= 2) {
+      if (performance.now() > deadline) throw new Error('that took more than a day');
+      await pause(Math.min(ms, LOOK_MS.longest), signal);
+      await check();
+    }
+    for (let [round, tookMs] = [0, SYNC.quickMs]; round < SYNC.rounds && tookMs >= SYNC.quickMs; round += 1) {
+      const began = performance.now();
+      for (const target of targets) await target.sync();
+      tookMs = performance.now() - began;
+      await check();
+    }
+    // A guest that was frozen meanwhile must be noticed before `finish`, for which a stop would wait.
+    await mirrorsAreReady(guest, targets.length);
+    return await copy.finish((control) => detachMirrors(control, targets.length));
+  }
+
+  /** Never rejects. A guest that is frozen or shuts down does not answer, and is asked again later. */
+  async #tidy(guest: RunningGuest, startTicks: string | undefined, targets: readonly CopyTarget[]): Promise<void> {
+    if (!(await this.#remove(guest, startTicks))) return void this.#keepRemoving(guest, startTicks);
+    for (const target of targets) {
+      await target.followGrowth().catch((error: unknown) => {
+        this.#journal.log('warn', 'volume.growthNotAnnounced', { vm: guest.name, error: describeError(error) });
+      });
+    }
+  }
+
+  async #keepRemoving(guest: RunningGuest, startTicks: string | undefined): Promise<void> {
+    const { signal } = this.#closed;
+    while (!signal.aborted && !(await this.#turns.run(guest.name, () => this.#remove(guest, startTicks)))) {
+      await pause(REMOVE_AGAIN_MS, signal);
+    }
+  }
+
+  /** Whether the guest has no jobs any more. Never rejects. */
+  async #remove(guest: RunningGuest, startTicks: string | undefined): Promise<boolean> {
+    try {
+      if (await isAlive(guest.pid, startTicks)) await removeMirrors(guest);
+      await guest.note('copying', false);
+      return true;
+    } catch (error) {
+      this.#journal.log('warn', 'snapshot.jobsNotRemoved', { vm: guest.name, error: describeError(error) });
+      return false;
+    }
+  }
+}

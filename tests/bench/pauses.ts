@@ -1,0 +1,63 @@
+/** How long a guest is paused for a backup from a pool on ext4. */
+import { randomBytes } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import { loopDisk } from '../compliance/pools/loop-disk.ts';
+import { consoleOf, GUEST_FLAGS, items, keyFile, ok, SLOW_MS } from '../e2e/backup-tools.ts';
+import { Cluster, until } from '../e2e/cluster.ts';
+import type { Figure } from './figure.ts';
+import { median, round } from './statistics.ts';
+
+const ROUNDS = 5;
+const DATA_MIB = 128;
+
+/** The time in ms of the next event with this name, by QEMU's clock. */
+async function eventMs(watch: Conversation, name: string): Promise<number> {
+  for (;;) {
+    const { event, timestamp } = JSON.parse(await watch.line(performance.now() + SLOW_MS));
+    if (event === name) return timestamp.seconds * 1_000 + timestamp.microseconds / 1_000;
+  }
+}
+
+/** Runs the measurement in a loop file. Needs root. */
+export async function benchPauses(): Promise<Figure[]> {
+  const [disk, cluster] = [await loopDisk('ext4', 2_048), await Cluster.create(1)];
+  let watch: Conversation | undefined;
+  try {
+    const host = cluster.host(0);
+    await host.configure(`[[pools]]\nname = "default"\npath = "${disk.path}"\nreserve = "1M"\n`);
+    await cluster.form();
+    const module = join(cluster.directory, 'writer.nix');
+    await writeFile(
+      module,
+      `{ microvm.kernelParams = [ "tiny.write" ];
+       microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }`,
+    );
+    const volumes = '--volume one:64M:/one --volume two:64M:/two --volume name=bulk,size=256M';
+    await ok(host, `vm create db ${GUEST_FLAGS} --module ${module} ${volumes}`);
+    const key = await keyFile(cluster.directory);
+    await ok(host, `backup target create vault ${join(cluster.directory, 'repository')} --key-file ${key}`);
+    await until('the guest writes', SLOW_MS, async () => /writes to its volumes/.test(await consoleOf(host, 'db')));
+    // The guest does not mount this volume.
+    const bulk = (await items<{ uid: string; name: string }>(host, 'volume list')).find(({ name }) => name === 'bulk');
+    await writeFile(join(disk.path, bulk?.uid ?? '', 'volume.img'), randomBytes(DATA_MIB * 1_048_576), { flag: 'r+' });
+    watch = await Conversation.open(join(host.stateDirectory, 'db/watch.sock'));
+    await watch.execute('qmp_capabilities', SLOW_MS);
+    const pauses: number[] = [];
+    for (let turn = 0; turn < ROUNDS; turn += 1) {
+      await ok(host, 'backup create db');
+      const stoppedMs = await eventMs(watch, 'STOP');
+      pauses.push((await eventMs(watch, 'RESUME')) - stoppedMs);
+    }
+    const name = 'pause of a guest for a backup';
+    return [
+      { name, value: round(median(pauses)), unit: 'ms', aim: 'under 100' },
+      { name: `${name}, longest`, value: round(Math.max(...pauses)), unit: 'ms' },
+    ];
+  } finally {
+    watch?.close();
+    await cluster.destroy();
+    await disk.remove();
+  }
+}

@@ -1,0 +1,254 @@
+/** Full copies of the volumes of a real QEMU on ext4, and everything that can interrupt them. */
+import { chmod, chown, mkdtemp, open, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { readProcess } from '@n3x/agent/base/process-identity';
+import { startMirrors } from '@n3x/agent/drivers/guests/disk-mirrors';
+import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
+import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
+import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-driver';
+import { VolumeDriver } from '@n3x/agent/drivers/storage/volume-driver';
+import type { SnapshotAction } from '@n3x/core/ports/snapshots';
+import type { VolumeOutcome } from '@n3x/core/ports/volumes';
+import t, { type Test } from 'tap';
+import { until } from '../../e2e/until.ts';
+import { loopDisk, tool } from '../pools/loop-disk.ts';
+import { OK, volumeOf } from './subject.ts';
+
+const MIB = 1_048_576;
+const BLOCK = 4_096;
+const NOBODY = 65_534;
+const WAIT_MS = 120_000;
+const journal = { log: () => undefined, fatal: () => undefined };
+
+t.setTimeout(10 * 60_000);
+const [ext4, xfs] = [await loopDisk('ext4', 256, '-b', '4096', '-m', '0'), await loopDisk('xfs', 320)];
+t.teardown(() => Promise.all([ext4.remove(), xfs.remove()]));
+for (const { path } of [ext4, xfs]) await chmod(dirname(path), 0o755);
+
+type Hook = (() => Promise<unknown>) | undefined;
+
+/** A host whose unprivileged QEMU has two volumes of 32 MiB. The second one is in `secondPool`. */
+async function hostOf(t: Test, secondPool = 'default') {
+  const [slow, fast] = [await mkdtemp(join(ext4.path, 'pool-')), await mkdtemp(join(xfs.path, 'pool-'))];
+  for (const path of [slow, fast]) await chmod(path, 0o755);
+  const waiting = new Map<number, (outcome: VolumeOutcome) => void>();
+  const onDone = (token: number, outcome: VolumeOutcome) => waiting.get(token)?.(outcome);
+  const volumes = new VolumeDriver({
+    pools: [
+      { name: 'default', path: slow, reserveMib: 16 },
+      { name: 'fast', path: fast },
+    ],
+    ...{ hostName: 'n1', journal, onDone, onObserved: () => undefined },
+    own: (path) => chown(path, NOBODY, NOBODY),
+    source: () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is fetched')) }),
+  });
+  const { store } = volumes;
+  const both = [volumeOf('v1-0', 32), { ...volumeOf('v1-1', 32), pool: secondPool }] as const;
+  for (const volume of both) await store.create(volume);
+  const images = both.map(({ pool, uid }) => join(store.pool(pool), uid, 'volume.img'));
+  const guest = await diskGuest(images, ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']);
+  const jobs = async () => JSON.stringify(await guest.ask('query-jobs'));
+  /** Each runs once: at a check of the room while the jobs run, and just before the pause. */
+  const hooks: { copying?: Hook; ready?: Hook } = {};
+  const fire = async (name: keyof typeof hooks): Promise<void> => {
+    const hook = hooks[name];
+    if (hook === undefined || (await jobs()) === '[]') return;
+    hooks[name] = undefined;
+    await hook();
+  };
+  const pool = store.driver('default');
+  const room = pool.room.bind(pool);
+  pool.room = () => fire('copying').then(room);
+  const driver = new SnapshotDriver({
+    ...{ volumes: store, snapshots: volumes.snapshots, journal, onDone, onObserved: () => undefined },
+    guests: { isRunning: async () => true, hold: (_name, work) => fire('ready').then(() => work(guest)) },
+    copying: async () => (guest.notes.has('copying') ? [guest] : []),
+    fetch: () => Promise.reject(new Error('nothing is fetched')),
+  });
+  t.teardown(async () => {
+    await Promise.all([driver.close(), volumes.close(), guest.end()]);
+    for (const path of [slow, fast]) await rm(path, { recursive: true });
+  });
+  const act = (action: SnapshotAction) =>
+    new Promise<VolumeOutcome>((resolve) => {
+      waiting.set(waiting.size, resolve);
+      driver.perform(waiting.size - 1, action);
+    });
+  return {
+    ...{ guest, images, hooks, act, driver, store, both, path: slow },
+    take: (id = 's2') => act({ type: 'take', id, vm: 'db', volumes: both.map((one) => ({ ...one, writer: 0 })) }),
+    copies: (id = 's2') => both.map(({ pool, uid }) => join(store.pool(pool), 'snapshots', id, uid, 'volume.img')),
+    /** Takes all room of the pool but `leftMib`. */
+    async fill(leftMib: number): Promise<void> {
+      const { bavail, bsize } = await statfs(slow);
+      await tool('fallocate', '-l', String(bavail * bsize - leftMib * MIB), join(slow, 'filler'));
+    },
+    /** Checks that the guest runs, that none of its writes has failed, and that only these snapshots are left. */
+    async isTidy(...snapshots: string[]): Promise<void> {
+      t.equal(await jobs(), '[]');
+      t.notMatch(JSON.stringify(await guest.ask('query-named-block-nodes')), /n3x-copy|mirror_top/);
+      t.match(await guest.ask('query-status'), { running: true });
+      t.notMatch(JSON.stringify(await guest.ask('query-blockstats')), /"failed_wr_operations":[1-9]/);
+      t.same([...guest.notes], []);
+      t.same((await readdir(join(slow, 'snapshots')).catch(() => [])).sort(), snapshots);
+      t.notMatch((await readdir(join(slow, 'v1-0'))).join(), /snapshot/);
+    },
+  };
+}
+
+async function areEqual(ones: readonly string[], others: readonly string[]): Promise<boolean> {
+  const [a, b] = await Promise.all([ones, others].map((paths) => Promise.all(paths.map((path) => readFile(path)))));
+  return Buffer.concat(a ?? []).equals(Buffer.concat(b ?? []));
+}
+
+for (const secondPool of ['default', 'fast']) {
+  await t.test(`two volumes have one moment while the guest writes, with the second in ${secondPool}`, async (t) => {
+    const host = await hostOf(t, secondPool);
+    const { guest } = host;
+    const before = await Promise.all(host.images.map((image) => readFile(image)));
+    // Write number n goes to the drive n % 2. They are scattered, and not aligned with the blocks of the copy.
+    const write = (n: number) => [n % 2, 8 * MIB + ((n * 7_919) % 2_000) * 5_120, 1_024, 1 + (n % 251)] as const;
+    let [written, isOver] = [0, false];
+    const writing = (async () => {
+      while (!isOver) {
+        // The monitor also writes while the machine is paused. A guest does not.
+        if (JSON.stringify(await guest.ask('query-status')).includes('"running":false')) continue;
+        await guest.write(...write(written));
+        written += 1;
+      }
+    })();
+    host.hooks.ready = () => {
+      const then = written;
+      return until('the guest writes', WAIT_MS, async () => written > then + 20);
+    };
+    t.same(await host.take(), OK);
+    const atEnd = written;
+    await until('the guest writes on', WAIT_MS, async () => written > atEnd + 20);
+    isOver = true;
+    await writing;
+    const copies = await Promise.all(host.copies().map((path) => readFile(path)));
+    const writes = Array.from({ length: written }, (_, n) => write(n));
+    const moment = writes.findLastIndex(([drive, offset, , value]) => copies[drive]?.[offset] === value) + 1;
+    for (const [drive, offset, bytes, value] of writes.slice(0, moment))
+      before[drive]?.fill(value, offset, offset + bytes);
+    t.ok(moment > 20 && moment <= atEnd + 1, `the snapshot has ${moment} of ${written} writes`);
+    t.ok(
+      Buffer.concat(copies).equals(Buffer.concat(before)),
+      'it has all writes before its last one, and nothing else',
+    );
+    for (const [at, path] of host.copies().entries()) {
+      const [copy, image] = [await stat(path), await stat(host.images[at] ?? '')];
+      t.same([copy.mode & 0o777, copy.nlink], [0o440, 1]);
+      if (at === 0) t.equal(copy.uid, 0, 'QEMU cannot open the copy again');
+      t.ok(copy.blocks <= image.blocks + 64, 'it is sparse');
+    }
+    await host.isTidy('s2');
+  });
+}
+
+await t.test('a full pool fails the snapshot, and no write of the guest', async (t) => {
+  const host = await hostOf(t);
+  // The volume has room for these blocks, and the copy has a hole.
+  await host.guest.write(0, 16 * MIB, 8 * MIB, 0);
+  host.hooks.ready = async () => {
+    await host.fill(1);
+    await host.guest.write(0, 16 * MIB, 8 * MIB, 7);
+  };
+  t.match(await host.take(), { ok: false, message: /No space left on device. The VM is not affected/ });
+  const image = await readFile(host.images[0] ?? '');
+  t.ok(image.subarray(16 * MIB, 24 * MIB).equals(Buffer.alloc(8 * MIB, 7)));
+  await host.isTidy();
+});
+
+await t.test('the copy leaves the reserve, and the room of the volumes', async (t) => {
+  const host = await hostOf(t);
+  await host.fill(48);
+  const refusal = { reason: 'DiskFull', message: /keeps 16 MiB in reserve and \d\d MiB for its volumes/ };
+  t.match(await host.take(), refusal);
+  await rm(join(host.path, 'filler'));
+  host.hooks.copying = () => host.fill(48);
+  t.match(await host.take(), refusal, 'also when the room goes during the copy');
+  t.equal(host.hooks.copying, undefined);
+  await host.isTidy();
+});
+
+await t.test('a job that somebody else ends gives no snapshot', async (t) => {
+  const host = await hostOf(t);
+  host.hooks.copying = () => host.guest.ask('job-cancel', { id: 'n3x-copy-0' });
+  t.match(await host.take(), { ok: false, message: /could not be copied/ });
+  await host.isTidy();
+  // This one ends without an error, but at another moment.
+  host.hooks.ready = () => host.guest.ask('block-job-cancel', { device: 'n3x-copy-1' });
+  t.match(await host.take(), { ok: false, message: /could not be copied/ });
+  await host.isTidy();
+});
+
+await t.test('a drop ends the copy, and the control socket is free during it', async (t) => {
+  const host = await hostOf(t);
+  let dropped: Promise<VolumeOutcome> | undefined;
+  host.hooks.copying = async () => {
+    t.match(await withControl(host.guest, (control) => control.execute('query-status', WAIT_MS)), { running: true });
+    dropped = host.act({ type: 'drop', id: 's2' });
+  };
+  t.match(await host.take(), { reason: 'Cancelled' });
+  t.same(await dropped, OK);
+  await host.isTidy();
+});
+
+await t.test('a guest that ends leaves no snapshot', async (t) => {
+  const host = await hostOf(t);
+  host.hooks.copying = () => host.guest.end();
+  t.match(await host.take(), { ok: false, message: /^db has stopped while its volumes were copied/ });
+  t.same([await readdir(join(host.path, 'snapshots')), [...host.guest.notes]], [[], []]);
+});
+
+await t.test('a frozen guest stays frozen, and loses its jobs when it is thawed', async (t) => {
+  t.setTimeout(2 * WAIT_MS);
+  const host = await hostOf(t);
+  host.hooks.copying = async () => process.kill(host.guest.pid, 'SIGSTOP');
+  t.match(await host.take(), { ok: false, message: /control socket of db cannot be reached/ });
+  t.equal((await readProcess(host.guest.pid))?.state, 'T');
+  process.kill(host.guest.pid, 'SIGCONT');
+  await until('the jobs are removed', WAIT_MS, async () => host.guest.notes.size === 0);
+  await host.isTidy();
+});
+
+await t.test('the next n3xd removes the jobs of an earlier one', async (t) => {
+  const host = await hostOf(t);
+  const leave = async (): Promise<void> => {
+    const path = join(host.path, 'left');
+    await writeFile(path, '');
+    await chown(path, NOBODY, NOBODY);
+    await host.guest.note('copying', true);
+    await using file = await open(path, 'r+');
+    const offer = (bytes: number, use: (path: string) => Promise<unknown>) =>
+      file.truncate(bytes).then(async () => void (await use(path)));
+    await startMirrors(host.guest, [{ name: 'data', image: host.images[0] ?? '', offer }]);
+  };
+  await leave();
+  host.driver.start();
+  await until('the jobs are removed', WAIT_MS, async () => host.guest.notes.size === 0);
+  await host.isTidy();
+  await leave();
+  t.same(await host.take(), OK, 'and so does the next copy');
+  await host.isTidy('s2');
+});
+
+await t.test('copies of one guest take turns, and a volume may grow meanwhile', async (t) => {
+  const host = await hostOf(t);
+  await host.guest.write(1, 32 * MIB - BLOCK, BLOCK, 9);
+  host.hooks.copying = () => host.store.grow({ ...host.both[0], sizeMib: 40 });
+  t.same(await Promise.all([host.take('s2'), host.take('s3')]), [OK, OK]);
+  for (const id of ['s2', 's3']) t.ok(await areEqual(host.copies(id), host.images));
+  t.match(JSON.stringify(await host.guest.ask('query-block')), `"virtual-size":${40 * MIB}`);
+  await host.isTidy('s2', 's3');
+});
+
+await t.test('a volume that QEMU does not have is refused', async (t) => {
+  const host = await hostOf(t);
+  const other = { ...volumeOf('v3-0'), writer: 0 };
+  await host.store.create(other);
+  const volumes = [{ ...host.both[0], writer: 0 }, other];
+  t.match(await host.act({ type: 'take', id: 's2', vm: 'db', volumes }), { message: /has no drive with the volume/ });
+  await host.isTidy();
+});
