@@ -46,6 +46,7 @@ import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
 import { movers as makeMovers } from './workloads/moves.ts';
 import { NetworkClients } from './workloads/networks.ts';
+import { NotificationParts } from './workloads/notifications.ts';
 import { Operators } from './workloads/operators.ts';
 import type { Parts } from './workloads/parts.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
@@ -149,6 +150,7 @@ class Run {
     const world = () => this.#world;
     if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
+    if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||

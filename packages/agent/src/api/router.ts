@@ -20,6 +20,7 @@ import { AUDIT_HANDLERS, getAudit, getLocalAuditProof } from './handlers/audit.t
 import { getBackup } from './handlers/backup.ts';
 import { BACKUP_JOB_HANDLERS } from './handlers/backup-jobs.ts';
 import { BACKUP_SETTING_HANDLERS } from './handlers/backup-settings.ts';
+import { CHANNEL_HANDLERS } from './handlers/channels.ts';
 import { COLLECTION_HANDLERS } from './handlers/collections.ts';
 import { DOCTOR_HANDLERS } from './handlers/doctor.ts';
 import { FORECAST_HANDLERS } from './handlers/forecasts.ts';
@@ -84,6 +85,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...BACKUP_JOB_HANDLERS,
   ...BACKUP_SETTING_HANDLERS,
   ...VM_RESTORE_HANDLERS,
+  ...CHANNEL_HANDLERS,
   ...COLLECTION_HANDLERS,
   ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,

@@ -30,6 +30,7 @@ import type { MemberView } from '../base/mark.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
+import { NotifyDriver } from '../drivers/notify/notify-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
@@ -127,6 +128,7 @@ export class Member {
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
   readonly backups: BackupDriver;
+  readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -177,6 +179,7 @@ export class Member {
         backups: this.backups,
         standby: components.standby,
         networks: this.networks,
+        notify: this.#notify,
         mirrors: components.mirrors,
         system,
         journal,
@@ -415,6 +418,7 @@ export class Member {
   async stop(): Promise<void> {
     this.shell.stop();
     this.#losses.stop();
+    this.#notify.close();
     await this.backups.stop();
     await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);

@@ -2,14 +2,15 @@
 import type { ReplacedView, ReplicasView } from '@n3x/core/api/replica-schemas';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { type OwnedVolume, snapshotsOf } from '@n3x/core/machine/snapshot/find';
+import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { lossMs, newestReplica, replicaPlan, replicaRounds } from '@n3x/core/machine/snapshot/replicas';
-import { poolProblem } from '@n3x/core/machine/snapshot/request';
+import { replicaHosts, roundFailure } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
+import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { madeAt, type StoredVolume } from '@n3x/core/model/volume';
+import { copiesField } from './warning-view.ts';
 
 function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
   const row = (id: number, stage: SnapshotView['hosts'][number]['state'], name = `host ${id}`, problem?: string) => {
@@ -58,20 +59,6 @@ export function snapshotsOfVm(state: ClusterState, vm: Vm): Snapshot[] {
   return [...all].sort((a, b) => snapshotIndex(a.id) - snapshotIndex(b.id));
 }
 
-/** The snapshots of a volume that a user or its schedule took, the newest first. */
-export function keptSnapshots(state: ClusterState, volume: OwnedVolume['volume']): Snapshot[] {
-  return snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
-}
-
-/** Why a volume gets no scheduled snapshots although it has a schedule; undefined when it gets them. */
-export function scheduleProblem(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
-  if (volume.protection?.snapshotSeconds === undefined || !volume.created) return undefined;
-  const kept = keptSnapshots(state, volume);
-  if (kept.length >= SNAPSHOTS_MAX) return `it has ${SNAPSHOTS_MAX} snapshots, which is the limit: delete some`;
-  const last = kept.find((one) => one.purpose === 'schedule' && !isPending(one));
-  return poolProblem(state, volume, vm?.power === 'running') ?? last?.failure;
-}
-
 /** The replicas of a VM at the wall-clock time `nowMs`. Undefined when it has none and should have none. */
 export function replicasView(state: ClusterState, vm: Vm, nowMs: number): ReplicasView | undefined {
   if (vm.volumes === undefined) return undefined;
@@ -79,13 +66,7 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
   const all = replicaRounds(state, vm);
   if (plan === undefined && all.length === 0) return undefined;
   const newest = newestReplica(state, vm);
-  const ids = new Set([
-    ...(vm.replication?.hostIds ?? []),
-    ...all.flatMap(({ holders }) => holders.map((one) => one.hostId)),
-  ]);
-  ids.delete(vm.volumes[0]?.place?.hostId ?? 0);
-  const others = [...ids].flatMap((id) => state.host(id) ?? []);
-  const failure = all.find((one) => !isPending(one))?.failure;
+  const failure = roundFailure(all);
   return {
     everySeconds: plan?.everySeconds ?? null,
     wanted: plan?.count ?? 0,
@@ -99,12 +80,7 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
             hosts: newest.hosts.map(({ name }) => name),
             lossMs: lossMs(vm, newest.snapshot, nowMs),
           },
-    hosts: others.map(({ id, name, reachable }) => ({
-      host: name,
-      reachable,
-      atMs: all.find((one) => holds(one, id))?.atMs ?? null,
-      problem: all.flatMap(({ targets }) => targets).find((one) => one.hostId === id && one.problem)?.problem ?? null,
-    })),
+    hosts: replicaHosts(state, vm, all),
   };
 }
 
@@ -119,11 +95,15 @@ export function replacedViews(state: ClusterState, fits: (volume: StoredVolume) 
   return kept.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).flatMap((volume) => replacedView(volume) ?? []);
 }
 
-/** The replicas and the replaced volumes of one VM. It reads all volumes without a VM, so lists do not use it. */
-export function vmData(state: ClusterState, vm: Vm): Pick<VmView, 'replicas' | 'replaced'> {
+/** The copies, replicas and replaced volumes of one VM. It reads all volumes without a VM, so lists do not use it. */
+export function vmData(state: ClusterState, vm: Vm): Pick<VmView, 'copies' | 'replicas' | 'replaced'> {
   const replicas = replicasView(state, vm, Date.now());
   const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);
-  return { ...(replicas === undefined ? {} : { replicas }), ...(replaced.length === 0 ? {} : { replaced }) };
+  return {
+    ...copiesField(state, vm, Date.now()),
+    ...(replicas === undefined ? {} : { replicas }),
+    ...(replaced.length === 0 ? {} : { replaced }),
+  };
 }
 
 /** The replicas and the replaced volumes on one host, of the VMs that `sees` accepts. */

@@ -26,6 +26,7 @@ import { rolloutView } from './rollout-view.ts';
 import { secretView } from './secret-view.ts';
 import { setView } from './set-view.ts';
 import { snapshotView } from './snapshot-view.ts';
+import { channelView } from './warning-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
@@ -223,6 +224,8 @@ export function objectView(state: ClusterState, object: ClusterObject, leaderId:
       return keyView(state, object, nowMs);
     case 'secret':
       return secretView(state, object);
+    case 'channel':
+      return channelView(object);
     case 'lock':
       return lockView(object);
     case 'network':

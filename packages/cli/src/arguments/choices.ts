@@ -47,6 +47,7 @@ export const EVENT_KINDS = [
   'backup',
   'backupschedule',
   'backuptarget',
+  'channel',
   'token',
   'user',
   'key',

@@ -15,6 +15,7 @@ import { addKeys } from './key/tree.ts';
 import { addLocks } from './lock/tree.ts';
 import { addManual } from './manual/tree.ts';
 import { addNetworks } from './network/tree.ts';
+import { addNotify } from './notify/tree.ts';
 import { addPolicies } from './policy/tree.ts';
 import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
@@ -46,6 +47,7 @@ const NOUNS = [
     addLocks,
     addAudit,
     addDiagnosis,
+    addNotify,
     addUsers,
     addKeys,
     addPolicies,

@@ -1,6 +1,7 @@
 /** Backups, their targets, schedules and jobs as text. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
+import { isAhead } from '@n3x/core/model/copies';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { formatBytes, formatMemory } from './memory.ts';
 import { type Column, printable, renderTable } from './table.ts';
@@ -113,27 +114,19 @@ export function jobTable(jobs: readonly JobView[], paint: Paint, nowMs: number, 
   return renderTable(columns, jobs, wide);
 }
 
-/** The age of a VM's last good backup, for a table. */
-export function lastBackupCell({ backups }: VmView, nowMs: number): string {
-  const [last] = backups?.good ?? [];
-  const trouble = backups?.schedules.some(({ overdue }) => overdue) ? 'overdue' : backups?.failure && 'failing';
-  return [last && formatAge(last.atMs, nowMs), trouble].filter(Boolean).join(',') || '-';
-}
-
 /** The lines about backups in `vm show`. */
 export function backupFields(
   { backups }: VmView,
   paint: Paint,
   nowMs: number,
 ): (readonly [string, string | undefined])[] {
-  const { good = [], schedules = [], failure } = backups ?? {};
-  const late = schedules.flatMap(({ schedule, overdue }) => (overdue ? schedule : []));
+  const { good = [], failure } = backups ?? {};
+  const ago = (atMs: number): string => (isAhead(atMs, nowMs) ? 'in the future' : `${formatAge(atMs, nowMs)} ago`);
   return [
     ...good.map(
       ({ id, target, atMs }) =>
-        ['Last backup', `${id.slice(0, 8)} in ${target}, ${formatTime(atMs)} (${formatAge(atMs, nowMs)} ago)`] as const,
+        ['Last backup', `${id.slice(0, 8)} in ${target}, ${formatTime(atMs)} (${ago(atMs)})`] as const,
     ),
-    ['Backup failed', failure && paint('bad', `${formatAge(failure.atMs, nowMs)} ago: ${printable(failure.message)}`)],
-    ['Backup overdue', late.length === 0 ? undefined : paint('bad', `by schedule ${late.join(', ')}`)],
+    ['Backup failed', failure && paint('bad', `${ago(failure.atMs)}: ${printable(failure.message)}`)],
   ];
 }

@@ -10,6 +10,7 @@ import { absenceText } from './host-absence.ts';
 import { hostTable } from './host-text.ts';
 import { printable, renderFields } from './table.ts';
 import type { Paint } from './terminal.ts';
+import { warningText } from './warning-text.ts';
 
 /** Health of the quorum in words, from the counts of voters, of those needed and of those heard from. */
 export function quorumText(quorum: ClusterStatus['quorum'], leader: boolean, paint: Paint): string {
@@ -90,13 +91,15 @@ export function clusterText(
   const phases = Object.entries(status.vmsByPhase).filter(([, count]) => count !== undefined && count > 0);
   const total = phases.reduce((sum, [, count]) => sum + (count ?? 0), 0);
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
-  const { cluster, local } = status;
+  const { cluster, local, warnings = [] } = status;
+  const unwarned = status.hosts.filter(({ name }) => !warnings.some(({ key }) => key === `host/${name}/state`));
   const fields = renderFields([
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
     ['Meanwhile', status.leader === null ? withoutQuorumText(local) : undefined],
-    ...status.hosts.map((host) => ['Host', absenceText(host)] as const),
+    ...unwarned.map((host) => ['Host', absenceText(host)] as const),
+    ...warnings.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
     ['Failover', printable(status.coverage ?? '')],
     [
       'Voters',

@@ -2,11 +2,12 @@
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';
+import { COPY_KINDS } from '@n3x/core/model/copies';
 import { revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
 import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
-import { backupFields, lastBackupCell } from './backup-text.ts';
+import { backupFields } from './backup-text.ts';
 import { filesText, keysText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
@@ -15,6 +16,7 @@ import { shapeText } from './shape-text.ts';
 import { standbyText } from './standby-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
+import { copyCell, copyFields, copyProblem } from './warning-text.ts';
 
 /** How a phase is painted. */
 export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
@@ -84,15 +86,14 @@ function hostText(vm: VmView): string {
 }
 
 /** Why it does not run, or else why its data is not protected; empty when all is well. */
-function troubleText({ phase, status, replication }: VmView): string {
-  const isAtRest = phase === 'running' || phase === 'stopped';
-  if (isAtRest && replication?.problem !== undefined) {
-    return reasonText({ reason: 'TooFewReplicas', message: replication.problem });
-  }
+function troubleText(vm: VmView): string {
+  const { phase, status } = vm;
+  const problem = phase === 'running' || phase === 'stopped' ? copyProblem(vm) : undefined;
+  if (problem !== undefined) return reasonText({ reason: problem.code, message: problem.message });
   return phase === 'running' ? '' : reasonText(status);
 }
 
-function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmView>[] {
+function columns(vms: readonly VmView[], paint: Paint, nowMs: number, reasonWidth: number): Column<VmView>[] {
   return [
     { head: 'NAME', cell: (vm) => vm.name },
     { head: 'PHASE', cell: (vm) => paint(PHASE_TONES[vm.phase], vm.deleting ? `${vm.phase} (deleting)` : vm.phase) },
@@ -110,14 +111,18 @@ function columns(paint: Paint, nowMs: number, reasonWidth: number): Column<VmVie
     { head: 'SOURCE', wide: true, cell: sourceText },
     { head: 'LABELS', wide: true, cell: (vm) => labelsText(vm.spec.labels) || '-' },
     { head: 'SET', wide: true, cell: (vm) => vm.memberOf?.set ?? '-' },
-    { head: 'BACKUP', wide: true, cell: (vm) => lastBackupCell(vm, nowMs) },
+    ...COPY_KINDS.map((kind) => ({
+      head: kind.toUpperCase(),
+      wide: vms.every(({ copies }) => copies?.[kind] === undefined),
+      cell: (vm: VmView) => copyCell(vm, kind, paint, nowMs),
+    })),
     { head: 'REASON', cell: (vm) => shorten(troubleText(vm), reasonWidth) },
   ];
 }
 
 /** The list of VMs as a table. */
 export function vmTable(vms: readonly VmView[], paint: Paint, nowMs: number, wide: boolean): string {
-  return renderTable(columns(paint, nowMs, wide ? REASON_LENGTH_MAX : REASON_WIDTH), vms, wide);
+  return renderTable(columns(vms, paint, nowMs, wide ? REASON_LENGTH_MAX : REASON_WIDTH), vms, wide);
 }
 
 /** Where a volume is, once it was made. */
@@ -247,6 +252,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Failover', failoverText(vm)],
     ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
+    ...copyFields(vm, paint, nowMs),
     ...dataFields(vm, paint, nowMs),
     ...backupFields(vm, paint, nowMs),
     ['Only on', spec.placement.host],

@@ -45,8 +45,28 @@ export const replacedViewSchema = z.object({
 /** A volume that a failover or a restore has replaced. */
 export type ReplacedView = z.infer<typeof replacedViewSchema>;
 
-/** The fields about the data of a VM. Each is absent when there is nothing to tell, and in lists and watches. */
+const copyViewSchema = z.object({
+  /** `late`: older than asked, or of unknown age. `failing`: attempts fail. `unplanned`: nobody has asked for regular ones. */
+  state: z.enum(['ok', 'failing', 'late', 'unplanned']),
+  /** The time of its data, in ms since 1970; null while there is none. */
+  atMs: z.number().nullable(),
+  /** Whether the VM has not run since. */
+  isCurrent: z.boolean(),
+  /** The warning about it; null without one. */
+  problem: z.object({ code: z.string(), message: z.string() }).nullable(),
+});
+
+/** The newest copy of each kind that a VM has or should have. */
+export const copiesViewSchema = z
+  .object({ backup: copyViewSchema, replica: copyViewSchema, snapshot: copyViewSchema })
+  .partial();
+/** The newest copies of a VM. */
+export type CopiesView = z.infer<typeof copiesViewSchema>;
+
+/** The fields about the data of a VM. Each is absent when there is nothing to tell, and in watches. */
 export const vmDataFields = {
+  /** Lists of the present have only this one. */
+  copies: copiesViewSchema.optional(),
   replicas: replicasViewSchema.optional(),
   /** Its former volumes. */
   replaced: z.array(replacedViewSchema).optional(),

@@ -16,6 +16,7 @@ import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
 import { LOCK_ROUTES } from './lock-routes.ts';
 import { MOVE_ROUTES } from './move-routes.ts';
 import { NETWORK_ROUTES } from './network-routes.ts';
+import { NOTIFY_ROUTES } from './notify-routes.ts';
 import { PLACEMENT_ROUTES } from './placement-routes.ts';
 import { POWER_ROUTES } from './power-routes.ts';
 import { PROGRESS_ROUTES } from './progress-routes.ts';
@@ -64,6 +65,7 @@ export const ROUTES = {
   ...ROLLOUT_ROUTES,
   ...LOCK_ROUTES,
   ...AUDIT_ROUTES,
+  ...NOTIFY_ROUTES,
   ...NETWORK_ROUTES,
   ...COLLECTION_ROUTES,
 } as const satisfies Readonly<Record<string, Route>>;

@@ -13,6 +13,7 @@ import { KIND_NAMES } from '../model/object.ts';
 import { poolAbilitiesSchema } from '../model/pool.ts';
 import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { warningSchema } from '../model/warning.ts';
 import { hostDataFields, vmDataFields } from './replica-schemas.ts';
 import { standbyViewSchema } from './standby-view.ts';
 
@@ -213,6 +214,8 @@ export const clusterStatusSchema = z.object({
   }),
   hosts: z.array(hostViewSchema),
   vmsByPhase: z.partialRecord(vmPhaseSchema, z.int()),
+  /** As in `GET /v1/warnings`. An older n3xd leaves it out. */
+  warnings: z.array(warningSchema).optional(),
   index: z.int(),
   stale: z.boolean(),
 });

@@ -5,6 +5,7 @@ import { backupScheduleSchema, scheduleChangesSchema, scheduleSettingsSchema } f
 import { backupTargetSchema, targetSettingsSchema } from '../model/backup-target.ts';
 import { nameSchema } from '../model/names.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { warningSchema } from '../model/warning.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
@@ -209,9 +210,10 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     method: 'GET',
     path: '/v1/backup-jobs',
     summary: 'List backup jobs, oldest first',
+    description: '`warnings` names the VMs whose backups are not as asked, also if they have no job.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject,
-    answer: { type: 'json', schema: listSchema(jobViewSchema) },
+    answer: { type: 'json', schema: listSchema(jobViewSchema).extend({ warnings: z.array(warningSchema).optional() }) },
     errors: READ,
   },
   getBackupJob: {

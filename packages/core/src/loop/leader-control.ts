@@ -5,6 +5,7 @@
 
 import { Arrivals } from '../control/arrivals.ts';
 import { BackupControl } from '../control/backups.ts';
+import { ChannelControl } from '../control/channels.ts';
 import { HoldExpiry } from '../control/hold-expiry.ts';
 import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
@@ -45,6 +46,7 @@ export class LeaderControl {
     new SnapshotControl(),
     new BackupControl(),
     new StandbyControl(),
+    new ChannelControl(),
     this.#arrivals,
   ];
   readonly #reachability = new UnreachableSince();

@@ -1,6 +1,7 @@
 /** The workers of a host. */
 import { assert } from '../base/assert.ts';
 import { BackupWorker } from '../host/backups/worker.ts';
+import { ChannelWorker } from '../host/channels/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
@@ -22,6 +23,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   MirrorWorker,
   SystemWorker,
   NetworkWorker,
+  ChannelWorker,
   VmWorker,
 ];
 

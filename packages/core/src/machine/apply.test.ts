@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { applyConfState, applyEmpty, applyProposal } from './apply.ts';
 import { arbitraryBackupHistory } from './backup/test-histories.ts';
+import { playChannels } from './channel/test-cluster.ts';
 import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './command.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { arbitraryMirrorHistory } from './mirror/test-arbitrary.ts';
@@ -95,6 +96,7 @@ t.test('the random commands have every kind of effect', (t) => {
   for (const play of fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })) {
     for (const type of play().effects) effects.add(type);
   }
+  for (const type of playChannels()) effects.add(type);
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {
     for (const steps of fc.sample(runs, { numRuns: 400, seed })) count(steps);

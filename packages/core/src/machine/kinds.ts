@@ -1,6 +1,7 @@
 /** Every kind that the state machine has rules for. To add one, add a line here and one in `model/object-kinds.ts`. */
 import { BACKUP } from './backup/kind.ts';
 
+import { CHANNEL } from './channel/kind.ts';
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
 import { HOST } from './host/kind.ts';
@@ -27,6 +28,7 @@ export const KINDS = [
   VOLUME,
   SNAPSHOT,
   BACKUP,
+  CHANNEL,
   MIRROR,
   NETWORK,
   LOCK,

@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { backupJobSchema } from './backup-job.ts';
 import { backupScheduleSchema } from './backup-schedule.ts';
 import { backupTargetSchema } from './backup-target.ts';
+import { channelSchema } from './channel.ts';
 import { clusterSchema, tokenSchema } from './cluster.ts';
 import { hostSchema } from './host.ts';
 import { lockSchema } from './lock.ts';
@@ -49,6 +50,7 @@ export const OBJECT_KINDS = {
   backup: ofProjects(backupJobSchema),
   backupschedule: ofProjects(backupScheduleSchema),
   backuptarget: named(backupTargetSchema),
+  channel: named(channelSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
   user: named(userSchema),
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,

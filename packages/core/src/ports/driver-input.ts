@@ -29,6 +29,7 @@ export type DriverInput =
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
+  | { readonly type: 'notifyDone'; readonly token: number; readonly failure: string | undefined }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** Never comes on a host without mirrored pools. */
   | ({ readonly type: 'mirrorsObserved' } & FoundMirrors)

@@ -9,6 +9,7 @@ import type { FencePort } from './fence.ts';
 import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
 import type { NetworkPort } from './networks.ts';
+import type { NotifyPort } from './notify.ts';
 import type { SnapshotPort } from './snapshots.ts';
 import type { StandbyPort } from './standby.ts';
 import type { StoragePort } from './storage.ts';
@@ -32,6 +33,8 @@ export interface Ports {
   readonly standby?: StandbyPort;
   /** Without it, the host's backup jobs wait. */
   readonly backups?: BackupPort;
+  /** Without it, the cluster must have no channels. */
+  readonly notify?: NotifyPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

@@ -23,6 +23,7 @@ import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { SAFE_MEMBERSHIP } from '../checkers/membership.ts';
 import { DRAIN_WAITS, TARGET_STARTS } from '../checkers/moved-vms.ts';
 import { NOT_ENDED } from '../checkers/needless-ends.ts';
+import { NOTIFIED_ONCE } from '../checkers/notifications.ts';
 import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
@@ -135,6 +136,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [QUEUE_BOUNDS]: 'no queue grows without bound',
   [SET_AVAILABLE]: 'an update of a set never takes down more VMs than allowed',
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
+  [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
   [SET_GATE]: 'a revision that failed on one VM of a set reaches no other VM',
   [CONVERGENCE]: 'once faults stop, the cluster settles with every VM in the requested state',

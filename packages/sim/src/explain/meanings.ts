@@ -466,20 +466,14 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.',
     shows: ['entries', 'applies'],
   },
+  'notified-once': {
+    promise: 'Every lasting warning and its end arrive. A notice arrives twice only after a lost answer or sender.',
+    broken: "A notice was lost or repeated. Look at the leader's orders to send, and at the results of the hosts.",
+    shows: ['entries', 'applies'],
+  },
   'no-malformed-entry': {
     promise: 'Every host can read every committed entry.',
     broken: 'A host cannot read an entry. Look at which host proposed it, and with which version.',
     shows: ['entries', 'applies'],
   },
 };
-
-const OTHER: Meaning = {
-  promise: 'This is a rule of the simulator.',
-  broken: 'The rule is violated. Look at the last events before the violation.',
-  shows: ['votes', 'entries', 'snapshots', 'writes', 'applies', 'clients'],
-};
-
-/** The explanation of a rule, or a generic one. */
-export function meaningOf(rule: string): Meaning {
-  return MEANINGS[rule] ?? OTHER;
-}

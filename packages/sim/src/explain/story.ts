@@ -4,8 +4,19 @@ import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
 import { WrittenPromises } from '../trace/written-promises.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
-import { MEANINGS, type Meaning, meaningOf, type StoryKind } from './meanings.ts';
+import { MEANINGS, type Meaning, type StoryKind } from './meanings.ts';
 import { messageChart } from './message-chart.ts';
+
+const OTHER: Meaning = {
+  promise: 'This is a rule of the simulator.',
+  broken: 'The rule is violated. Look at the last events before the violation.',
+  shows: ['votes', 'entries', 'snapshots', 'writes', 'applies', 'clients'],
+};
+
+/** The explanation of a rule, or a generic one. */
+function meaningOf(rule: string): Meaning {
+  return MEANINGS[rule] ?? OTHER;
+}
 
 /** Maximum number of rows in the chart, and of events per host. */
 const CHART_ROWS = 60;

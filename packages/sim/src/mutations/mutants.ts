@@ -18,6 +18,7 @@ import { MEMBERSHIP_MUTATIONS } from './membership.ts';
 import { MOVE_MUTATIONS } from './moves.ts';
 import type { Mutation } from './mutation.ts';
 import { NETWORK_MUTATIONS } from './networks.ts';
+import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
@@ -78,4 +79,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REPLICA_MUTATIONS,
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
+  ...NOTIFICATION_MUTATIONS,
 ];

@@ -22,7 +22,13 @@ import { calmWorld } from './calm-world.ts';
 import { type Pace, pacesFor, pacesOf } from './paces.ts';
 
 /** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
-const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set(['event', 'request', 'rollout', 'rollouthost'] as const);
+const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
+  'event',
+  'request',
+  'rollout',
+  'rollouthost',
+  'channel',
+] as const);
 /** A step of unknown duration takes no time, and the answer says so. */
 const UNKNOWN_MS = [1, 2] as const;
 

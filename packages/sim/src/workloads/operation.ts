@@ -117,6 +117,8 @@ export interface Workload {
   readonly quotas?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
+  /** Adds channels with their receivers, and VMs whose warnings come and go. */
+  readonly notifications?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

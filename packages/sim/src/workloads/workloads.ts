@@ -435,4 +435,9 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', quotas: true, next: vmRead },
     aims: { step: 10, outages: true },
   },
+  notifications: {
+    ...{ name: 'notifications', summary: 'warnings that come and go, for receivers that fail' },
+    ...{ clients: 1, pauseMs: 1_500, membership: false, notifications: true },
+    next: (source) => vmWrite(source, 'running'),
+  },
 };

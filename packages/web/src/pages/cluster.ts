@@ -1,21 +1,20 @@
 /** The first page: whether all is well, and what needs attention. */
-import { absenceText } from '@n3x/cli/output/host-absence';
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
-import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import type { Warning } from '@n3x/core/model/warning';
 import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { seesCluster } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
-import { cluster, rollouts } from '../live/cluster.ts';
+import { cluster } from '../live/cluster.ts';
 import { outage } from '../live/connection.ts';
 import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { ctl } from '../parts/command.ts';
 import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
-import { hostState, isTroubled, objectLink, vmBadge } from '../parts/objects.ts';
+import { hostState, objectLink } from '../parts/objects.ts';
 import { loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { count, figure, sentence, some } from '../parts/words.ts';
@@ -23,61 +22,34 @@ import { LastEvents } from './events/table.ts';
 import { rooms } from './host/rooms.ts';
 import { noVms } from './vm/list.ts';
 
-/** Most VMs that are named for each phase, and most hosts that are drawn. */
-const [VMS_SHOWN, HOSTS_SHOWN] = [4, 20];
+/** Most hosts that are drawn. */
+const HOSTS_SHOWN = 20;
 
-interface Concern {
-  readonly kind: string;
-  readonly name: string;
-  readonly state: View;
-  readonly why: View;
+/** A code in words, without the kind: `VmPending` is `pending`. */
+function stateOf({ code }: Warning): string {
+  const words = code.replace(/^(Vm|Host|Rollout|Channel)/, '').split(/(?=[A-Z])/);
+  return words.join(' ').toLowerCase();
 }
 
-function hostConcerns(host: HostView): Concern[] {
-  const [tone, word] = hostState(host);
-  const about = { kind: 'host', name: host.name, state: badge(tone, word) };
-  if (tone === 'bad') {
-    return [{ ...about, why: absenceText(host) ?? ['the leader lost it ', age(host.reachableSinceMs, ' ago')] }];
-  }
-  if (tone === 'warn') return [{ ...about, why: host.drain?.message }];
-  const fence = host.facts?.fence;
-  const why = fence?.works === false ? `its dead-man's switch fails: ${fence.message}` : host.facts?.firewall;
-  return why === undefined ? [] : [{ ...about, state: badge('warn', 'limited'), why }];
+function objectOf(warning: Warning): View {
+  const { kind, name, code, count: more } = warning;
+  if (more === undefined) return [dim(`${kind} `), objectLink(kind, name)];
+  return code.startsWith('Vm') ? link(`/vms?state=${stateOf(warning)}`, `All ${stateOf(warning)} VMs`) : dim('others');
 }
 
-function attention(hosts: readonly HostView[], all: readonly VmBrief[], changes: readonly RolloutView[]): View {
-  const groups = [...Map.groupBy(all.filter(isTroubled), (vm) => vm.phase)];
-  const rows: Concern[] = [
-    ...hosts.flatMap(hostConcerns),
-    ...groups
-      .flatMap(([, group]) => group.slice(0, VMS_SHOWN))
-      .map((vm) => ({ kind: 'vm', name: vm.name, state: vmBadge(vm), why: box('reason', vm.message) })),
-    ...all
-      .filter((vm) => vm.replicaProblem !== undefined && !isTroubled(vm))
-      .slice(0, VMS_SHOWN)
-      .map(({ name, replicaProblem: why }) => ({ kind: 'vm', name, state: badge('warn', 'too few replicas'), why })),
-    ...changes
-      .filter(({ state }) => state === 'paused')
-      .map(({ name, message }) => ({ kind: 'rollout', name, state: badge('warn', 'paused'), why: message })),
-  ];
-  const more = groups
-    .filter(([, group]) => group.length > VMS_SHOWN)
-    .map(([phase, group]) => link(`/vms?state=${phase}`, `All ${figure(group.length)} ${phase} VMs`));
-  return card(
-    'Needs attention',
-    box('actions', more),
-    table({
-      label: 'Needs attention',
-      rows,
-      id: ({ kind, name }) => `${kind} ${name}`,
-      empty: h('p', null, dim('Nothing needs your attention.')),
-      columns: [
-        { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), objectLink(kind, name)] },
-        { head: 'State', cell: ({ state }) => state },
-        { head: 'Why', look: 'prose', cell: ({ why }) => why },
-      ],
-    }),
-  );
+function attention({ items }: { readonly items: readonly Warning[] }): View {
+  return table({
+    label: 'Needs attention',
+    rows: items,
+    id: ({ key }) => key,
+    empty: h('p', null, dim('Nothing needs your attention.')),
+    columns: [
+      { head: 'Object', cell: objectOf },
+      { head: 'State', cell: (one) => badge(one.severity === 'error' ? 'bad' : 'warn', stateOf(one)) },
+      { head: 'Why', look: 'prose', cell: ({ message }) => box('reason', message) },
+      { head: 'For', cell: ({ sinceMs }) => sinceMs !== undefined && age(sinceMs) },
+    ],
+  });
 }
 
 function verdict(
@@ -124,7 +96,7 @@ function figures(all: readonly VmBrief[], hosts: readonly HostView[] | undefined
 /** The page. A user with roles in projects only sees their VMs and events. */
 export function ClusterPage(): View {
   const reading = useCell(cluster);
-  const changes = useCell(rollouts).data?.items ?? [];
+  const warnings = useRead('listWarnings', { query: LOCAL }, ['host', 'vm', 'rollout', 'channel', 'clock']);
   const isLive = useCell(outage) === undefined;
   const coverage = useRead('getCoverage', seesCluster() ? { query: LOCAL } : null, ['host', 'clock']);
   const content = (all: readonly VmBrief[], status?: ClusterStatus) => [
@@ -132,7 +104,7 @@ export function ClusterPage(): View {
     isLive && status?.leader && status.quorum.reachable >= status.quorum.needed && verdict(status, coverage.data),
     figures(all, status?.hosts),
     all.length === 0 && box('card', noVms()),
-    attention(status?.hosts ?? [], all, changes),
+    card('Needs attention', null, loaded(warnings, attention)),
     status &&
       card(
         'Hosts',

@@ -26,6 +26,7 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
+  channel: { hint: () => '`n3xctl notify list` shows those that do' },
   rollout: { hint: () => '`n3xctl rollout list` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {

@@ -3,9 +3,11 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { warningKey } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup-job';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
@@ -87,14 +89,17 @@ async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'de
 }
 
 /** `GET /v1/backup-jobs` */
-function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult<'listBackupJobs'>> {
-  const { project } = call.query;
-  return call.list(call.query, (state) =>
-    [...state.table('backup').all()]
-      .filter(({ name }) => (project ?? projectOf(name)) === projectOf(name) && call.caller.sees('backup', name))
-      .sort((a, b) => a.index - b.index)
-      .map(jobView),
-  );
+async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult<'listBackupJobs'>> {
+  const { project, consistency } = call.query;
+  const state = await call.stateFor(consistency);
+  const fits = (kind: 'backup' | 'vm', name: string): boolean =>
+    (project ?? projectOf(name)) === projectOf(name) && call.caller.sees(kind, name);
+  const items = [...state.table('backup').all()]
+    .filter(({ name }) => fits('backup', name))
+    .sort((a, b) => a.index - b.index)
+    .map(jobView);
+  const warnings = warningViews(state, (one) => one.key === warningKey(one, 'backup') && fits('vm', one.name));
+  return { items, index: state.index, stale: consistency === 'stale', warnings };
 }
 
 /** `GET /v1/backup-jobs/:name` */

@@ -2,6 +2,7 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { clusterStatus } from '../../views/views.ts';
+import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 
 /** `GET /v1/version` */
@@ -29,7 +30,8 @@ function getLocal(call: Call<'getLocal'>): RouteResult<'getLocal'> {
 async function getCluster(call: Call<'getCluster'>): Promise<RouteResult<'getCluster'>> {
   const { consistency } = call.query;
   const state = await call.stateFor(consistency);
-  return clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale');
+  const warnings = warningViews(state, ({ kind, name }) => call.caller.sees(kind, name));
+  return { ...clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale'), warnings };
 }
 
 /** `GET /v1/history` */

@@ -9,8 +9,10 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import { vmData } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
+import { copiesField } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
+import { isPast } from '../calls/past-state.ts';
 import { knownVm, unknownObject } from '../calls/unknown-object.ts';
 import { checkMaxLoss } from './max-loss.ts';
 import { checkVmRequest, notesOn } from './vm-request.ts';
@@ -25,7 +27,9 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
     return [...vms].filter(({ name }) => call.caller.sees('vm', name));
   };
   if (view === 'brief') return call.list(call.query, (state) => seen(state).map((vm) => vmBrief(state, vm)));
-  return call.list(call.query, (state) => seen(state).map((vm) => vmView(state, vm)));
+  // Today's clock would make every copy of the past look late.
+  const copies = (state: ClusterState, vm: Vm) => (isPast(call.query) ? {} : copiesField(state, vm, Date.now()));
+  return call.list(call.query, (state) => seen(state).map((vm) => Object.assign(vmView(state, vm), copies(state, vm))));
 }
 
 /** `GET /v1/vms/:name` */

@@ -44,7 +44,7 @@ async function finding(subject: Subject, id: keyof typeof CHECKS, ...others: Par
   return `${found?.status}: ${found?.message} $ ${found?.remedy}`;
 }
 
-t.test('a replica is fine, late, or out of reach', async (t) => {
+t.test('copies are fine, late, or out of reach, and a channel lacks its file', async (t) => {
   const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 900 });
   const local = new TestHost(new TestCluster(), 1).local();
   const running = {
@@ -55,12 +55,22 @@ t.test('a replica is fine, late, or out of reach', async (t) => {
     isFrozen: () => false,
   };
   const subject = { ...(await hostOf(t)), running };
-  t.match(await finding(subject, 'replicas'), /^warn: VM db has no replica of the last \d+ s \$ n3xctl vm show db/);
+  t.match(await finding(subject, 'replicas'), /^warn: VM db: it has no replica of the last 900 s \$ n3xctl vm show db/);
   lab.wallMs = Date.now();
   lab.settle();
   t.match(await finding(subject, 'replicas'), /^ok/);
   lab.reach(2, false);
-  t.match(await finding(subject, 'replicas'), /^warn: VM db has a problem with its replicas/);
+  t.match(await finding(subject, 'replicas'), /^warn: VM db: n2 holds its replicas, and is unreachable/);
+  lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { snapshotSeconds: 600 } });
+  t.match(await finding(subject, 'snapshots'), /^ok/);
+  lab.wallMs -= 31 * 3_600_000;
+  lab.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+  lab.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  t.match(await finding(subject, 'vm-backups'), /^warn: VM db: schedule nightly has made no good backup/);
+  const urlFile = join(subject.root, 'url');
+  lab.run({ type: 'channelCreate', name: 'ops', settings: { type: 'webhook', urlFile, afterSeconds: 60 } });
+  t.match(await finding(subject, 'notify'), /^warn: this host cannot send to channel ops: the file \S+ does not exist/);
 });
 
 t.test('a full pool of block devices is found, although its directory has room', async (t) => {

@@ -6,12 +6,12 @@ import { STATUSES } from '@n3x/core/api/doctor-text';
 import { describeError } from '@n3x/core/base/errors';
 import { isDenied } from '../../base/files.ts';
 import { CLUSTER_CHECKS } from './checks/cluster.ts';
+import { COPY_CHECKS } from './checks/copies.ts';
 import { DISK_CHECKS } from './checks/disks.ts';
 import { GUEST_CHECKS } from './checks/guests.ts';
 import { KERNEL_CHECKS } from './checks/kernel.ts';
 import { LINK_CHECKS } from './checks/links.ts';
 import { NIX_CHECKS } from './checks/nix.ts';
-import { REPLICA_CHECKS } from './checks/replicas.ts';
 import { SERVICE_CHECKS } from './checks/service.ts';
 import type { Subject } from './survey/subject.ts';
 import { type Check, Survey } from './survey/survey.ts';
@@ -26,7 +26,7 @@ export const CHECKS = {
   ...NIX_CHECKS,
   ...LINK_CHECKS,
   ...CLUSTER_CHECKS,
-  ...REPLICA_CHECKS,
+  ...COPY_CHECKS,
 };
 
 /** Time limit of an examination in ms. It leaves room within the 10 s of a request. */

@@ -47,7 +47,8 @@ function* piecesOf(hostLabel: string, [name, given]: Family): Generator<string> 
     if (value === undefined || value === null) continue;
     let labels = hostLabel;
     for (let at = 0; at < keys.length; at++) labels += `${openings[at]}${escaped(String(series[at + 1]))}"`;
-    text += head + (typeof value === 'number' ? `${name}{${labels}} ${value}\n` : histogramLines(name, labels, value));
+    const shown = value === Number.POSITIVE_INFINITY ? '+Inf' : value;
+    text += head + (typeof shown === 'object' ? histogramLines(name, labels, shown) : `${name}{${labels}} ${shown}\n`);
     head = '';
     if (text.length < PIECE_LENGTH) continue;
     yield text;

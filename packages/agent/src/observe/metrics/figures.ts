@@ -1,16 +1,15 @@
 /** Reads the figures of a member from its state and its meter. Nothing is kept between scrapes. */
 import { standbyView } from '@n3x/core/forecast/standby';
-import { selects, withoutBackupSinceMs } from '@n3x/core/machine/backup/due';
+import { replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
-import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import { type Copy, copiesOf } from '@n3x/core/machine/warning/copies';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { hostTroubleSchema } from '@n3x/core/model/host-trouble';
 import { moveCauseSchema } from '@n3x/core/model/move';
-import { type Vm, vmPhaseSchema, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmPhaseSchema } from '@n3x/core/model/vm';
 import { localName, projectOf } from '@n3x/core/model/vm-name';
 import type { VmSample } from '../../drivers/usage/counters.ts';
-import { replicasView, scheduleProblem } from '../../views/snapshot-view.ts';
 import type { Families, Series } from './exposition.ts';
 import type { LoopMeter, MeteredLoop } from './loop-meter.ts';
 
@@ -144,31 +143,9 @@ function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter
   return Number(phase === 'running' && !meter.isFenced(name));
 }
 
-/** The age of a VM's newest replica and the planned time between two, in seconds. Undefined unless it is replicated. */
-function replicaOf(state: ClusterState, vm: Vm, wallMs: number): { age: number; interval: number } | undefined {
-  const { everySeconds: interval = null, newest } = replicasView(state, vm, wallMs) ?? {};
-  if (interval === null) return undefined;
-  const withoutMs = vmVolumes(vm).some(({ created }) => created) ? wallMs - vm.createdAtMs : 0;
-  return { age: (newest?.lossMs ?? withoutMs) / 1000, interval };
-}
-
-function failingOf(state: ClusterState, vm: Vm): number | undefined {
-  const scheduled = vmVolumes(vm).filter(({ protection }) => protection?.snapshotSeconds !== undefined);
-  if (scheduled.length === 0) return undefined;
-  return scheduled.filter((volume) => scheduleProblem(state, { volume, vm }) !== undefined).length;
-}
-
-/** Seconds without a good backup by the latest of a VM's schedules, and whether the last try failed. Undefined without one. */
-function backupOf(
-  all: readonly BackupSchedule[],
-  vm: Vm,
-  wallMs: number,
-): { age: number; failing: number } | undefined {
-  const schedules = all.filter((schedule) => selects(schedule, vm));
-  if (schedules.length === 0) return undefined;
-  const sinceMs = Math.min(...schedules.map((schedule) => withoutBackupSinceMs(schedule, vm, wallMs)));
-  const failing = schedules.some(({ settings }) => settings.target === vm.backups?.failure?.target);
-  return { age: Math.max(0, wallMs - sinceMs) / 1000, failing: Number(failing) };
+/** Seconds without a copy. Undefined unless somebody has asked for regular ones. */
+function ageOf(copy: Copy | undefined): number | undefined {
+  return copy?.asked && copy.asked.withoutMs / 1000;
 }
 
 /** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
@@ -178,7 +155,6 @@ export function* vmFigures(
   usage: ReadonlyMap<string, VmSample> | undefined,
   wallMs: number,
 ): Families {
-  const schedules = [...loop.state.table('backupschedule').all()];
   const rows = [...loop.state.vmsOnHost(hostId)]
     .filter(({ name }) => sees(name))
     .map((vm) => {
@@ -187,8 +163,7 @@ export function* vmFigures(
       return {
         vm,
         used,
-        replica: replicaOf(loop.state, vm, wallMs),
-        backup: backupOf(schedules, vm, wallMs),
+        ...copiesOf(loop.state, vm, wallMs),
         project: projectOf(vm.name),
         name: localName(vm.name),
       };
@@ -200,11 +175,11 @@ export function* vmFigures(
   yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
   yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
   yield ['n3x_vm_ready_hosts', each(({ vm }) => standbyView(loop.state, vm)?.ready.length)];
-  yield ['n3x_vm_replica_age_seconds', each(({ replica }) => replica?.age)];
-  yield ['n3x_vm_replica_interval_seconds', each(({ replica }) => replica?.interval)];
-  yield ['n3x_vm_snapshots_failing', each(({ vm }) => failingOf(loop.state, vm))];
-  yield ['n3x_vm_backup_age_seconds', each(({ backup }) => backup?.age)];
-  yield ['n3x_vm_backup_failing', each(({ backup }) => backup?.failing)];
+  yield ['n3x_vm_replica_age_seconds', each(({ replica }) => ageOf(replica))];
+  yield ['n3x_vm_replica_interval_seconds', each(({ vm }) => replicaPlan(loop.state, vm)?.everySeconds)];
+  yield ['n3x_vm_snapshots_failing', each(({ snapshot }) => snapshot?.asked?.failures)];
+  yield ['n3x_vm_backup_age_seconds', each(({ backup }) => ageOf(backup))];
+  yield ['n3x_vm_backup_failing', each(({ backup }) => backup?.asked?.failures)];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
   yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];

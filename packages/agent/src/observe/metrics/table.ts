@@ -69,7 +69,10 @@ export const METRICS = {
   n3x_vm_ready_hosts: gauge('Other hosts that hold its runner. Absent for a VM that cannot fail over.', ...VM),
   n3x_vm_replica_age_seconds: gauge("Writes that a failover would lose now. Without a replica, the VM's age.", ...VM),
   n3x_vm_replica_interval_seconds: gauge('Planned time between two replicas. Absent for a VM without them.', ...VM),
-  n3x_vm_snapshots_failing: gauge('Volumes whose scheduled snapshots fail. Absent without a schedule.', ...VM),
+  n3x_vm_snapshots_failing: gauge(
+    'Volumes whose scheduled snapshots fail or are late. Absent without a schedule.',
+    ...VM,
+  ),
   n3x_vm_backup_age_seconds: gauge('Time without a good scheduled backup. Absent without a schedule.', ...VM),
   n3x_vm_backup_failing: gauge('1 if the last backup to the target of a schedule has failed.', ...VM),
   n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM, 'hypervisor'),

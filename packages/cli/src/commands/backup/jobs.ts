@@ -7,6 +7,7 @@ import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
 import { jobSubject, jobTable, progressText } from '../../output/backup-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';
+import { warningText } from '../../output/warning-text.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { poll } from '../../wait/poll.ts';
 import { startProgress } from '../../wait/progress.ts';
@@ -56,6 +57,7 @@ export async function list(
   const query = projectQuery(context, flags);
   const answer = await context.call('listBackupJobs', { query });
   await showList(context, answer, { name: ({ name }) => name, table: jobTable });
+  context.warn(answer.warnings?.map(warningText) ?? []);
 }
 
 /** `backup cancel JOB`. */

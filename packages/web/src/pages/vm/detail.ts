@@ -19,7 +19,7 @@ import { table } from '../../parts/table.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
-import { replicaProblems, replicaState, Snapshots } from '../snapshots.ts';
+import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
@@ -33,8 +33,7 @@ const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', '
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
 
 /** The reason for the state, and the way to its details. */
-function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, replicas, standby }: VmView): View {
-  const problems = replicaProblems(replicas);
+function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, standby }: VmView): View {
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
   return [
@@ -48,7 +47,9 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replac
     movingTo && notice('busy', `It moves to ${movingTo}`),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
-    problems && notice('warn', 'Its replicas have a problem', problems),
+    Object.entries(copies ?? {}).map(
+      ([kind, copy]) => copy?.problem && notice('warn', `Its ${kind}s have a problem`, copy.problem.message),
+    ),
     phase === 'running' &&
       standby?.warning &&
       notice('warn', 'No host is ready for its failover, so that would build it', standby.warning),

@@ -1,0 +1,42 @@
+/** Warnings, and the channels that send them. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { whyCannotSend } from '../../drivers/notify/readiness.ts';
+import { channelView, warningViews } from '../../views/warning-view.ts';
+import type { Call } from '../calls/call.ts';
+
+/** `GET /v1/warnings` */
+function listWarnings(call: Call<'listWarnings'>): Promise<RouteResult<'listWarnings'>> {
+  return call.list(call.query, (state) => warningViews(state, ({ kind, name }) => call.caller.sees(kind, name)));
+}
+
+/** `GET /v1/channels` */
+function listChannels(call: Call<'listChannels'>): Promise<RouteResult<'listChannels'>> {
+  return call.list(call.query, (state) => [...state.table('channel').all()].map(channelView));
+}
+
+/** `PUT /v1/channels/:name` */
+async function createChannel(call: Call<'createChannel'>): Promise<RouteResult<'createChannel'>> {
+  const [{ name }, { settings }] = [call.params, call.body];
+  // The log decides about a name that exists.
+  const isKnown = (await call.stateFor('linearizable')).table('channel').get(name) !== undefined;
+  const problem = isKnown ? undefined : await whyCannotSend(settings);
+  if (problem !== undefined) throw new N3xError('N3X_REFUSED', `on host ${call.backend.local().name}, ${problem}`);
+  const { changed, index } = await call.command({ type: 'channelCreate', name, settings });
+  return { changed, index };
+}
+
+/** `DELETE /v1/channels/:name` */
+async function deleteChannel(call: Call<'deleteChannel'>): Promise<RouteResult<'deleteChannel'>> {
+  const { changed, index } = await call.command({ type: 'channelDelete', ...call.params });
+  return { changed, index };
+}
+
+/** `POST /v1/channels/:name/test` */
+async function testChannel(call: Call<'testChannel'>): Promise<RouteResult<'testChannel'>> {
+  const { changed, index } = await call.command({ type: 'channelTest', ...call.params });
+  return { changed, index };
+}
+
+/** Handlers for warnings and channels, by operation id. */
+export const CHANNEL_HANDLERS = { listWarnings, listChannels, createChannel, deleteChannel, testChannel };

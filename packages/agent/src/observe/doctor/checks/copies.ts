@@ -1,0 +1,47 @@
+/** Checks the backups, replicas and snapshots of the VMs whose data is on this host, and the channels that tell of them. */
+import { dataHostId } from '@n3x/core/machine/backup/due';
+import { servers } from '@n3x/core/machine/secret/readers';
+import { copiesOf } from '@n3x/core/machine/warning/copies';
+import { channelProblem } from '@n3x/core/machine/warning/warnings';
+import type { CopyKind } from '@n3x/core/model/copies';
+import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
+import type { Check } from '../survey/survey.ts';
+import { ok, warn } from '../survey/verdict.ts';
+
+function copies(kind: CopyKind): Check {
+  return ({ subject: { running } }) => {
+    const state = running?.state;
+    if (state === undefined) return [];
+    return [...state.vms()].flatMap((vm) => {
+      const { name } = vm;
+      const copy = dataHostId(vm) === running?.local.hostId ? copiesOf(state, vm, Date.now())[kind] : undefined;
+      if (copy?.problem !== undefined)
+        return warn(`VM ${name}: ${copy.problem.message}`, `n3xctl vm show ${name}`, name);
+      return copy?.asked === undefined ? [] : ok(`the ${kind}s of this host's VMs are as recent as asked`);
+    });
+  };
+}
+
+const notify: Check = ({ subject: { running } }) => {
+  const state = running?.state;
+  if (state === undefined) return [];
+  const sends = servers(state).some(({ id }) => id === running?.local.hostId);
+  return Promise.all(
+    [...state.table('channel').all()].map(async (channel) => {
+      const { name, settings } = channel;
+      const lack = sends ? await whyCannotSend(settings) : undefined;
+      if (lack !== undefined) return warn(`this host cannot send to channel ${name}: ${lack}`);
+      const problem = channelProblem(channel);
+      if (problem !== undefined) return warn(`channel ${name}: ${problem}`, `n3xctl notify test ${name}`);
+      return ok('no channel has failed to deliver its last message');
+    }),
+  );
+};
+
+/** The checks by id. */
+export const COPY_CHECKS = {
+  'vm-backups': copies('backup'),
+  replicas: copies('replica'),
+  snapshots: copies('snapshot'),
+  notify,
+};

@@ -1,0 +1,35 @@
+/** Copies of data, warnings and channels in the form for clients. */
+import type { ChannelView } from '@n3x/core/api/notify-routes';
+import type { CopiesView } from '@n3x/core/api/replica-schemas';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { copiesOf } from '@n3x/core/machine/warning/copies';
+import { channelProblem, folded, warningsOf } from '@n3x/core/machine/warning/warnings';
+import type { Channel } from '@n3x/core/model/channel';
+import { COPY_KINDS } from '@n3x/core/model/copies';
+import type { Vm } from '@n3x/core/model/vm';
+import type { Warning } from '@n3x/core/model/warning';
+
+/** The field `copies` of a VM. It is absent when the VM has none, and should have none. */
+export function copiesField(state: ClusterState, vm: Vm, nowMs: number): { copies?: CopiesView } {
+  const all = copiesOf(state, vm, nowMs);
+  const copies: CopiesView = {};
+  for (const kind of COPY_KINDS) {
+    const copy = all[kind];
+    if (copy === undefined) continue;
+    const { atMs, isCurrent, asked, problem = null } = copy;
+    const state = problem === null ? (asked === undefined ? 'unplanned' : 'ok') : asked?.isLate ? 'late' : 'failing';
+    copies[kind] = { state, atMs, isCurrent, problem };
+  }
+  return Object.keys(copies).length === 0 ? {} : { copies };
+}
+
+/** The present warnings that `fits` accepts, with only the first few of each code. */
+export function warningViews(state: ClusterState, fits: (warning: Warning) => boolean): Warning[] {
+  return folded(state, warningsOf(state, Date.now()).filter(fits));
+}
+
+/** A channel without its notices. */
+export function channelView(channel: Channel): ChannelView {
+  const { open, queue, sending: _, ...shown } = channel;
+  return { ...shown, open: open.length, waiting: queue.length, problem: channelProblem(channel) ?? null };
+}

@@ -1,0 +1,64 @@
+/** Copies of data, warnings and channels as text for people. */
+import type { ChannelView } from '@n3x/core/api/notify-routes';
+import type { VmView } from '@n3x/core/api/schemas';
+import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/copies';
+import type { Warning } from '@n3x/core/model/warning';
+import { formatAge } from './age.ts';
+import { exactSpan } from './replica-text.ts';
+import { type Column, printable, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+/** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`. */
+export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Paint, nowMs: number): string {
+  // An older n3xd, and a list of the past, tell only the time of the last backup.
+  const { atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined, isCurrent, state } = copies?.[kind] ?? {};
+  if (atMs === undefined) return '-';
+  const age = atMs === null ? 'none' : isCurrent ? 'current' : isAhead(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);
+  return state === 'late' || state === 'failing' ? paint('bad', `${age},${state}`) : age;
+}
+
+/** The first problem with the copies of a VM. */
+export function copyProblem({ copies }: VmView): { readonly code: string; readonly message: string } | undefined {
+  return COPY_KINDS.flatMap((kind) => copies?.[kind]?.problem ?? [])[0];
+}
+
+/** The lines about copies in `vm show`. */
+export function copyFields(vm: VmView, paint: Paint, nowMs: number): (readonly [string, string | undefined])[] {
+  const kinds = COPY_KINDS.filter((kind) => vm.copies?.[kind] !== undefined);
+  const each = kinds.map((kind) => {
+    const state = vm.copies?.[kind]?.state;
+    const remark = state === 'ok' ? ' (as asked)' : state === 'unplanned' ? ' (no schedule)' : '';
+    return `${kind} ${copyCell(vm, kind, paint, nowMs)}${remark}`;
+  });
+  const problems = kinds.flatMap((kind) => vm.copies?.[kind]?.problem ?? []);
+  return [
+    ['Copies', each.join('; ')],
+    ...problems.map(({ code, message }) => ['Warning', paint('bad', `${code}: ${printable(message)}`)] as const),
+  ];
+}
+
+/** A warning in one line. */
+export function warningText({ code, kind, name, message, count }: Warning): string {
+  return printable(`${code}${count === undefined ? ` of ${kind} ${name}` : ''}: ${message}`);
+}
+
+function resultText({ problem, last }: ChannelView, paint: Paint, nowMs: number): string {
+  if (last === undefined) return 'nothing sent yet';
+  const age = `${formatAge(last.atMs, nowMs)} ago`;
+  return problem === null ? `delivered ${age}` : paint('bad', `failed ${age}: ${printable(problem)}`);
+}
+
+/** The table of channels. */
+export function channelTable(channels: readonly ChannelView[], paint: Paint, nowMs: number, wide: boolean): string {
+  const columns: Column<ChannelView>[] = [
+    { head: 'NAME', cell: ({ name }) => name },
+    { head: 'TYPE', cell: ({ settings }) => settings.type },
+    { head: 'TO', cell: ({ settings }) => (settings.type === 'mail' ? settings.to.join(',') : settings.urlFile) },
+    { head: 'AFTER', cell: ({ settings }) => exactSpan(settings.afterSeconds) },
+    { head: 'OPEN', cell: ({ open }) => String(open) },
+    { head: 'WAITING', cell: ({ waiting }) => String(waiting) },
+    { head: 'AGE', wide: true, cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
+    { head: 'LAST MESSAGE', cell: (channel) => resultText(channel, paint, nowMs) },
+  ];
+  return renderTable(columns, channels, wide);
+}

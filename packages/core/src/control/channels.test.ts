@@ -1,0 +1,122 @@
+import t from 'tap';
+import { NotifyCluster } from '../machine/channel/test-cluster.ts';
+import { warningsOf } from '../machine/warning/warnings.ts';
+import { CHANNELS_MAX, NOTICES_MAX } from '../model/channel.ts';
+
+const [BEGAN, ENDED] = ['began host/n3/state', 'ended host/n3/state'];
+
+function reach(lab: NotifyCluster, reachable: boolean, seconds: number): void {
+  lab.apply({ type: 'hostReachable', hostId: 3, reachable });
+  lab.run(seconds);
+}
+
+t.test('a lasting warning and its end are sent once, and a short one is not', async (t) => {
+  const lab = new NotifyCluster();
+  reach(lab, false, 30);
+  reach(lab, true, 300);
+  t.same(lab.told(), []);
+  reach(lab, false, 600);
+  lab.lead(2);
+  lab.run(600);
+  t.same(lab.told(), [BEGAN]);
+  reach(lab, true, 30);
+  lab.lead(1);
+  lab.run(120);
+  t.same(lab.told(), [BEGAN, ENDED]);
+  const { index } = lab.state;
+  lab.run(3600);
+  t.equal(lab.state.index, index, 'the log is at rest');
+});
+
+t.test('a warning that flaps is one warning', async (t) => {
+  const fast = new NotifyCluster();
+  for (let round = 0; round < 100; round++) for (const reachable of [false, true]) reach(fast, reachable, 20);
+  t.same(fast.told(), [BEGAN]);
+  const slow = new NotifyCluster();
+  for (let round = 0; round < 50; round++) for (const reachable of [false, true]) reach(slow, reachable, 200);
+  t.same(slow.told(), [BEGAN, ENDED, BEGAN, ENDED, BEGAN], 'each return makes its end wait longer');
+  slow.run(300);
+  t.equal(slow.told().at(-1), ENDED);
+});
+
+t.test('many VMs that fail at once make one message, and hide no other warning', async (t) => {
+  const lab = new NotifyCluster();
+  const names = Array.from({ length: 510 }, (_, number) => `web-${number}`);
+  for (const name of names) lab.create(name);
+  lab.run(150);
+  t.match(lab.sent, { length: 1, 0: { notices: { length: 11, 10: { warning: { count: 500 } } } } });
+  reach(lab, false, 70);
+  t.same(lab.told().slice(1), [BEGAN]);
+  for (const name of names) lab.apply({ type: 'vmDelete', name });
+  lab.run(300);
+  t.match(lab.told(), { length: 3, 2: /^(ended vm\/web-\d+\/state, ){10}ended more\/VmPending$/ });
+});
+
+t.test('a failed message is repeated more and more rarely, by each server, and also by a new leader', async (t) => {
+  const lab = new NotifyCluster();
+  lab.add('other');
+  lab.answer = ({ channel }) => (channel === 'ops' ? 'no answer' : undefined);
+  lab.create('web');
+  for (let minute = 0; minute < 120; minute += 5) {
+    lab.run(300);
+    lab.lead(1);
+  }
+  const tries = lab.sent.filter(({ channel }) => channel === 'ops');
+  const pauses = tries.slice(1).map(({ second }, at) => second - (tries[at]?.second ?? 0));
+  t.same(
+    pauses.map((seconds) => Math.floor(seconds / 5) * 5),
+    [5, 10, 20, 40, 80, 160, 320, 640, 900, 900, 900, 900, 900, 900],
+  );
+  t.same(
+    tries.slice(0, 4).map(({ hostId }) => hostId),
+    [1, 2, 3, 1],
+  );
+  t.same(lab.told('other'), ['began vm/web/state', 'began channel/ops/state'], 'the other channel tells of it');
+  t.equal([...lab.state.events()].filter(({ reason }) => reason === 'NotDelivered').length, 1);
+  lab.apply({ type: 'vmDelete', name: 'web' });
+  lab.run(70);
+  lab.answer = () => undefined;
+  lab.run(1000);
+  t.equal(lab.told().at(-1), 'began vm/web/state, ended vm/web/state', 'nothing is lost meanwhile');
+  t.same(warningsOf(lab.state, 0), []);
+});
+
+t.test('a new leader waits for the message that is under way, but not for ever', async (t) => {
+  for (const isLost of [false, true]) {
+    const lab = new NotifyCluster();
+    lab.answer = ({ hostId }) => (hostId === 1 ? null : undefined);
+    reach(lab, false, 65);
+    lab.lead(2);
+    lab.run(10);
+    if (!isLost) lab.finish();
+    lab.run(120);
+    t.same(lab.told(), isLost ? [BEGAN, BEGAN] : [BEGAN]);
+    lab.finish();
+    lab.run(2);
+    t.match(lab.ops, { queue: { length: 0 }, last: { host: isLost ? 'n2' : 'n1' } });
+  }
+});
+
+t.test('a test is sent at once, and only once', async (t) => {
+  const lab = new NotifyCluster();
+  lab.answer = () => 'x'.repeat(1000);
+  for (const _ of [1, 2]) {
+    lab.apply({ type: 'channelTest', name: 'ops' });
+    lab.run(3);
+  }
+  t.same(lab.told(), ['test', 'test']);
+  lab.run(600);
+  t.match(lab, { sent: { length: 2 }, ops: { last: { host: 'n1', failures: 0, failure: /^x{297}\.\.\.$/ } } });
+});
+
+t.test('channels and their queues have limits', async (t) => {
+  const lab = new NotifyCluster();
+  t.match(lab.add('ops'), { ok: true, changed: false });
+  t.match(lab.add('ops', 5), { error: { code: 'N3X_CONFLICT' } });
+  for (let count = 1; count < CHANNELS_MAX; count++) lab.add(`more-${count}`);
+  t.match(lab.add('last'), { error: { code: 'N3X_REFUSED' } });
+  for (let count = 0; count < NOTICES_MAX + 3; count++) lab.apply({ type: 'channelTest', name: 'ops' });
+  lab.run(3);
+  t.match(lab.sent, { length: 1, 0: { notices: { length: NOTICES_MAX }, dropped: 3 } });
+  t.equal(lab.ops?.dropped, 0);
+});

@@ -1,0 +1,112 @@
+/** Channels for notifications: their queues, and the attempts to send them. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { CHANNELS_MAX, type Channel, hasTest, NOTICES_MAX, type Notice, noticesOf } from '../../model/channel.ts';
+import { kind } from '../kind.ts';
+import { same } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { CHANNEL_COMMANDS, type ChannelCommand } from './commands.ts';
+
+function unknownChannel(name: string): Verdict {
+  return notFound('channel', name, '`n3xctl notify list` shows those that do');
+}
+
+function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channelCreate'>): Verdict {
+  const channels = tx.state.table('channel');
+  const known = channels.get(name);
+  if (known !== undefined) {
+    if (same(known.settings, settings)) return unchanged();
+    const message = `channel ${name} exists with other settings: run \`n3xctl notify delete ${name}\` first`;
+    return no(ERROR_CODES.conflict, message, { name });
+  }
+  if (channels.size >= CHANNELS_MAX) {
+    return no(ERROR_CODES.refused, `a cluster has at most ${CHANNELS_MAX} channels: delete one first`);
+  }
+  const made = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
+  tx.put<Channel>({ kind: 'channel', name, settings, open: [], queue: [], dropped: 0, ...made });
+  tx.event({ kind: 'channel', name }, 'Created', `sends warnings by ${settings.type}`);
+  return done();
+}
+
+function applyDelete(tx: Transaction, { name }: ChannelCommand<'channelDelete'>): Verdict {
+  const channel = tx.state.table('channel').get(name);
+  if (channel === undefined) return unknownChannel(name);
+  tx.delete(channel);
+  tx.event({ kind: 'channel', name }, 'Deleted', 'deleted');
+  return done();
+}
+
+/** A full queue loses its oldest notices. */
+function enqueue(tx: Transaction, channel: Channel, news: readonly Pick<Notice, 'event' | 'warning'>[]): Verdict {
+  const all = [...channel.queue, ...news.map((one) => ({ ...one, index: tx.index, atMs: tx.atMs }))];
+  const queue = all.slice(-NOTICES_MAX);
+  tx.put({ ...channel, queue, dropped: channel.dropped + all.length - queue.length });
+  return done();
+}
+
+function applyTest(tx: Transaction, { name }: ChannelCommand<'channelTest'>): Verdict {
+  const channel = tx.state.table('channel').get(name);
+  return channel === undefined ? unknownChannel(name) : enqueue(tx, channel, [{ event: 'test' }]);
+}
+
+function applyNote(tx: Transaction, command: ChannelCommand<'channelNote'>): Verdict {
+  const channel = tx.state.table('channel').get(command.name);
+  if (channel === undefined) return unchanged();
+  const open = new Map(channel.open.map((warning) => [warning.key, warning]));
+  const news: Pick<Notice, 'event' | 'warning'>[] = [];
+  for (const warning of command.began) {
+    if (open.has(warning.key) || open.size >= NOTICES_MAX) continue;
+    open.set(warning.key, warning);
+    news.push({ event: 'began', warning });
+  }
+  for (const warning of channel.open.filter(({ key }) => command.ended.includes(key))) {
+    open.delete(warning.key);
+    news.push({ event: 'ended', warning });
+  }
+  return news.length === 0 ? unchanged() : enqueue(tx, { ...channel, open: [...open.values()] }, news);
+}
+
+/** The index of the latest attempt of a channel, ended or not. 0 before the first. */
+export function latestAttempt({ sending, last }: Channel): number {
+  return (sending ?? last)?.index ?? 0;
+}
+
+function applySend(tx: Transaction, { name, hostId, after }: ChannelCommand<'channelSend'>): Verdict {
+  const channel = tx.state.table('channel').get(name);
+  if (channel === undefined || channel.queue.length === 0 || latestAttempt(channel) !== after) return unchanged();
+  if (tx.state.host(hostId) === undefined) return unchanged();
+  tx.put({ ...channel, sending: { index: tx.index, hostId } });
+  return done();
+}
+
+function applySent(tx: Transaction, { name, hostId, index, failure }: ChannelCommand<'channelSent'>): Verdict {
+  const [found, host] = [tx.state.table('channel').get(name), tx.state.host(hostId)?.name];
+  if (found?.sending?.index !== index || found.sending.hostId !== hostId || host === undefined) return unchanged();
+  const { sending: _, ...channel } = found;
+  const [sent, hasFailed] = [noticesOf(found, index), channel.last?.failure !== undefined];
+  const attempt = { index, host, atMs: tx.atMs };
+  if (failure === undefined) {
+    tx.put({ ...channel, queue: channel.queue.slice(sent.length), dropped: 0, last: { ...attempt, failures: 0 } });
+    if (hasFailed) tx.event({ kind: 'channel', name }, 'Delivered', `${host} has delivered a message again`);
+    return done();
+  }
+  // The user has got the result of a test, so it is not repeated.
+  const queue = channel.queue.filter((notice) => notice.event !== 'test' || !sent.includes(notice));
+  const failures = (channel.last?.failures ?? 0) + Number(!hasTest(sent));
+  tx.put({ ...channel, queue, last: { ...attempt, failure, failures } });
+  if (!hasFailed) tx.event({ kind: 'channel', name }, 'NotDelivered', `${host} could not send: ${failure}`, 'warning');
+  return done();
+}
+
+/** Channels for notifications. */
+export const CHANNEL = kind({
+  commands: CHANNEL_COMMANDS,
+  rules: {
+    channelCreate: { since: 6, needs: 'govern', apply: applyCreate },
+    channelDelete: { since: 6, needs: 'govern', apply: applyDelete },
+    channelTest: { since: 6, needs: 'govern', apply: applyTest },
+    channelNote: { since: 6, needs: 'server', apply: applyNote },
+    channelSend: { since: 6, needs: 'server', apply: applySend },
+    channelSent: { since: 6, needs: 'host', apply: applySent },
+  },
+});

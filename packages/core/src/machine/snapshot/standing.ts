@@ -1,0 +1,43 @@
+/** Why the replicas or the scheduled snapshots of a VM do not work. */
+import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { ClusterState } from '../state/state.ts';
+import { type OwnedVolume, snapshotsOf } from './find.ts';
+import { poolProblem } from './request.ts';
+
+/** The snapshots of a volume that a user or its schedule took, the newest first. */
+export function keptSnapshots(state: ClusterState, volume: OwnedVolume['volume']): Snapshot[] {
+  return snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
+}
+
+/** Why a volume gets no scheduled snapshots although it has a schedule; undefined when it gets them. */
+export function scheduleProblem(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
+  if (volume.protection?.snapshotSeconds === undefined || !volume.created) return undefined;
+  const kept = keptSnapshots(state, volume);
+  if (kept.length >= SNAPSHOTS_MAX) return `it has ${SNAPSHOTS_MAX} snapshots, which is the limit: delete some`;
+  const last = kept.find((one) => one.purpose === 'schedule' && !isPending(one));
+  return poolProblem(state, volume, vm?.power === 'running') ?? last?.failure;
+}
+
+/** Why the last of these rounds of replication could not be taken; undefined when it could. */
+export function roundFailure(rounds: readonly Snapshot[]): string | undefined {
+  return rounds.find((one) => !isPending(one))?.failure;
+}
+
+/** Each host that holds a replica of the VM or should hold one, with the time of its newest and why its copies fail. */
+export function replicaHosts(state: ClusterState, vm: Vm, rounds: readonly Snapshot[]) {
+  const ids = new Set([
+    ...(vm.replication?.hostIds ?? []),
+    ...rounds.flatMap(({ holders }) => holders.map((one) => one.hostId)),
+  ]);
+  ids.delete(vm.volumes?.[0]?.place?.hostId ?? 0);
+  const targets = rounds.flatMap((round) => round.targets);
+  return [...ids]
+    .flatMap((id) => state.host(id) ?? [])
+    .map(({ id, name, reachable }) => ({
+      host: name,
+      reachable,
+      atMs: rounds.find((one) => holds(one, id))?.atMs ?? null,
+      problem: targets.find((one) => one.hostId === id && one.problem)?.problem ?? null,
+    }));
+}

@@ -1,0 +1,191 @@
+/**
+ * How old the newest backup, replica and snapshot of a VM are, and whether that is as asked. Lists, warnings, doctor and
+ * the metrics all take their answer from here.
+ */
+import { type CopyKind, isAhead } from '../../model/copies.ts';
+import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
+import type { WarningCode } from '../../model/warning.ts';
+import { OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
+import { backupsOf } from '../backup/record.ts';
+import { holdersOf } from '../snapshot/find.ts';
+import { isUnchangedSince, newestReplica, replicaPlan, replicaRounds } from '../snapshot/replicas.ts';
+import { snapshotProblem } from '../snapshot/request.ts';
+import { keptSnapshots, replicaHosts, roundFailure, scheduleProblem } from '../snapshot/standing.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** The newest copy of one kind. */
+export interface Copy {
+  /** The time of its data, in ms since 1970. Null while there is none. */
+  readonly atMs: number | null;
+  /** Whether the VM has not run since. Then its age does not matter. */
+  readonly isCurrent: boolean;
+  /** Absent when nobody has asked for regular copies. */
+  readonly asked?: {
+    /** The time in ms without such a copy. Infinite when a clock has jumped. */
+    readonly withoutMs: number;
+    /** Whether that is longer than asked. */
+    readonly isLate: boolean;
+    /** For snapshots, the number of volumes whose snapshots fail or are late. Otherwise 1 if attempts fail, or 0. */
+    readonly failures: number;
+  };
+  /** Absent when it is as asked. The message does not change with the time. */
+  readonly problem?: Problem | undefined;
+}
+
+/** The copies of a VM. A kind is absent when the VM has none, and should have none. */
+export type Copies = { readonly [Kind in CopyKind]: Copy | undefined };
+
+interface Problem {
+  readonly code: WarningCode;
+  readonly message: string;
+}
+
+/** A copy is late after three intervals, and a minute to make it. The alert N3xReplicaLate agrees. */
+function limitSeconds(everySeconds: number): number {
+  return 3 * everySeconds + 60;
+}
+
+function ageMs(atMs: number, wallMs: number): number {
+  return isAhead(atMs, wallMs) ? Number.POSITIVE_INFINITY : Math.abs(wallMs - atMs);
+}
+
+function lateness(kind: CopyKind, code: WarningCode, withoutMs: number, message: string): Problem {
+  if (Number.isFinite(withoutMs)) return { code, message };
+  return { code: 'ClockJumped', message: `the age of its ${kind} is unknown, because a time is in the future` };
+}
+
+function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+  const { good, failure } = backupsOf(vm);
+  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false };
+  const table = state.table('backupschedule');
+  const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(one, vm));
+  const [worst] = schedules
+    .map((schedule) => {
+      const last = good.find(({ target }) => target === schedule.settings.target);
+      const sinceMs =
+        last !== undefined && isAhead(last.atMs, wallMs) ? last.atMs : withoutBackupSinceMs(schedule, vm, wallMs);
+      return { name: schedule.name, withoutMs: ageMs(sinceMs, wallMs) };
+    })
+    .sort(oldestFirst);
+  if (worst === undefined) return good.length === 0 ? undefined : newest;
+  const { name, withoutMs } = worst;
+  const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
+  const failed =
+    failure !== undefined && schedules.some(({ settings }) => settings.target === failure.target)
+      ? `its backup to ${failure.target} failed: ${failure.message}`
+      : undefined;
+  const copy = { ...newest, asked: { withoutMs, isLate, failures: Number(failed !== undefined) } };
+  if (!isLate) return failed === undefined ? copy : { ...copy, problem: { code: 'BackupFailed', message: failed } };
+  const overdue = `schedule ${name} has made no good backup for more than ${OVERDUE_HOURS} hours`;
+  return {
+    ...copy,
+    problem: lateness('backup', 'BackupOverdue', withoutMs, failed ? `${overdue}; ${failed}` : overdue),
+  };
+}
+
+function oldestFirst(a: { readonly withoutMs: number }, b: { readonly withoutMs: number }): number {
+  return Number(a.withoutMs < b.withoutMs) - Number(a.withoutMs > b.withoutMs);
+}
+
+function replicaCause(state: ClusterState, vm: Vm): Problem | undefined {
+  const rounds = replicaRounds(state, vm);
+  const failure = roundFailure(rounds);
+  if (failure !== undefined) return { code: 'ReplicaFailed', message: `its last replica failed: ${failure}` };
+  if (vm.replication?.problem !== undefined) return { code: 'TooFewReplicas', message: vm.replication.problem };
+  // A former replica host may keep the last round that it got. It is no longer asked for anything.
+  const chosen = vm.replication?.hostIds.map((id) => state.host(id)?.name) ?? [];
+  const held = replicaHosts(state, vm, rounds).find(
+    ({ host, reachable, problem }) => chosen.includes(host) && (!reachable || problem !== null),
+  );
+  if (held === undefined) return undefined;
+  const what = held.reachable ? `cannot copy its replica: ${held.problem}` : 'holds its replicas, and is unreachable';
+  return { code: 'ReplicaFailed', message: `${held.host} ${what}` };
+}
+
+function replicaCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+  if (vm.volumes === undefined) return undefined;
+  const plan = replicaPlan(state, vm);
+  const snapshot = newestReplica(state, vm)?.snapshot;
+  const newest = { atMs: snapshot?.atMs ?? null, isCurrent: snapshot !== undefined && isUnchangedSince(vm, snapshot) };
+  if (plan === undefined && vm.replication === undefined) return snapshot && newest;
+  const cause = replicaCause(state, vm);
+  if (plan === undefined) return { ...newest, problem: cause };
+  const isAtRisk = !newest.isCurrent && vm.volumes.some(({ created }) => created);
+  const withoutMs = isAtRisk ? ageMs(snapshot?.atMs ?? vm.createdAtMs, wallMs) : 0;
+  const seconds = vm.spec.maxLossSeconds ?? limitSeconds(plan.everySeconds);
+  const isLate = isAtRisk && (snapshot === undefined || withoutMs > seconds * 1000);
+  const late =
+    snapshot === undefined
+      ? ({ code: 'ReplicaLate', message: 'it has no replica yet' } as const)
+      : lateness('replica', 'ReplicaLate', withoutMs, `it has no replica of the last ${seconds} s`);
+  const asked = { withoutMs, isLate, failures: Number(cause !== undefined) };
+  return { ...newest, asked, problem: cause ?? (isLate ? late : undefined) };
+}
+
+function newestKept(state: ClusterState, volume: VmVolume): Snapshot | undefined {
+  return keptSnapshots(state, volume).find((one) => holdersOf(state, one).length > 0);
+}
+
+function newestOf(vm: Vm, snapshot: Snapshot | undefined): Copy {
+  const isOfToday = snapshot?.parts.every((part) => vmVolumes(vm).some(({ uid }) => uid === part.uid));
+  return {
+    atMs: snapshot?.atMs ?? null,
+    isCurrent: snapshot !== undefined && isOfToday === true && isUnchangedSince(vm, snapshot),
+  };
+}
+
+function scheduledCopy(state: ClusterState, vm: Vm, volume: VmVolume, everySeconds: number, wallMs: number) {
+  const newest = newestOf(vm, newestKept(state, volume));
+  const first = keptSnapshots(state, volume).at(-1);
+  // The cluster does not record when a schedule began. Its first request tells, or else why there was none.
+  const blocked = first === undefined && volume.created ? snapshotProblem(state, { vm, volumes: [volume] }) : undefined;
+  const lost = newest.atMs === null && first?.moment !== undefined;
+  const failure = scheduleProblem(state, { volume, vm }) ?? blocked ?? (lost ? 'no host has its snapshots' : undefined);
+  const withoutMs = newest.isCurrent ? 0 : ageMs(newest.atMs ?? first?.atMs ?? wallMs, wallMs);
+  const seconds = limitSeconds(everySeconds);
+  const isLate = withoutMs > seconds * 1000;
+  const late = `volume ${volume.name} has no snapshot of the last ${seconds} s`;
+  const problem: Problem | undefined =
+    failure !== undefined
+      ? { code: 'SnapshotFailed', message: `volume ${volume.name} gets no snapshots: ${failure}` }
+      : isLate
+        ? lateness('snapshot', 'SnapshotLate', withoutMs, late)
+        : undefined;
+  return { newest, withoutMs, isLate, problem };
+}
+
+/** With schedules, the volume that has gone longest without a snapshot counts. */
+function snapshotCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+  const scheduled = vmVolumes(vm)
+    .flatMap((volume) => {
+      const everySeconds = volume.protection?.snapshotSeconds;
+      return everySeconds === undefined ? [] : scheduledCopy(state, vm, volume, everySeconds, wallMs);
+    })
+    .sort(oldestFirst);
+  const [worst] = scheduled;
+  if (worst === undefined) {
+    const [newest] = vmVolumes(vm)
+      .flatMap((volume) => newestKept(state, volume) ?? [])
+      .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
+    return newest && newestOf(vm, newest);
+  }
+  const problems = scheduled.flatMap(({ problem }) => problem ?? []);
+  const isLate = scheduled.some((one) => one.isLate);
+  return {
+    ...worst.newest,
+    asked: { withoutMs: worst.withoutMs, isLate, failures: problems.length },
+    problem: problems[0],
+  };
+}
+
+/** The copies of a VM at the wall-clock time `wallMs`. A VM that is being deleted needs none. */
+export function copiesOf(state: ClusterState, vm: Vm, wallMs: number): Copies {
+  if (vm.deleting) return { backup: undefined, replica: undefined, snapshot: undefined };
+  return {
+    backup: backupCopy(state, vm, wallMs),
+    replica: replicaCopy(state, vm, wallMs),
+    snapshot: snapshotCopy(state, vm, wallMs),
+  };
+}

@@ -1,0 +1,105 @@
+/** The one list of conditions that need a person. `cluster status`, the web page and all notifications show it. */
+import type { Channel } from '../../model/channel.ts';
+import { COPY_KINDS } from '../../model/copies.ts';
+import type { Host } from '../../model/host.ts';
+import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
+import type { Vm, VmPhase } from '../../model/vm.ts';
+import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
+import type { ClusterState } from '../state/state.ts';
+import { effectiveStatus } from '../vm/effective.ts';
+import { copiesOf } from './copies.ts';
+
+const PHASE_CODES: { readonly [Phase in VmPhase]?: WarningCode } = {
+  pending: 'VmPending',
+  failed: 'VmFailed',
+  unhealthy: 'VmUnhealthy',
+  lost: 'VmLost',
+};
+
+type About = Pick<Warning, 'kind' | 'name'>;
+
+/** The key of the warning about one topic of an object. */
+export function warningKey({ kind, name }: About, topic: string): string {
+  return `${kind}/${name}/${topic}`;
+}
+
+function warning({ kind, name }: About, topic: string, code: WarningCode, message: string): Warning {
+  return { key: warningKey({ kind, name }, topic), code, severity: WARNING_CODES[code], kind, name, message };
+}
+
+/** A host that joins, leaves or restarts n3xd is expected to be away. Each of these has its own time limit. */
+function absenceOf(host: Host): [WarningCode, string] | undefined {
+  const { name, membership, reachable, trouble, restarting, shutdownIndex } = host;
+  if (membership === 'lost') return ['HostLost', `${name} was lost in a recovery: join it again, or remove it`];
+  if (reachable || (membership !== 'voter' && membership !== 'learner')) return undefined;
+  if (trouble !== undefined) return ['HostBehind', `${name} ${TROUBLE_TEXT[trouble]}`];
+  if (shutdownIndex !== undefined) return ['HostOff', `${name} was shut down in order, and is not back yet`];
+  if (restarting !== undefined && restarting.cause === undefined) return undefined;
+  return ['HostUnreachable', `the leader does not hear ${name}`];
+}
+
+function* hostWarnings(host: Host): Generator<Warning> {
+  const { drain, facts, reachableSinceMs: sinceMs } = host;
+  const absence = absenceOf(host);
+  if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs };
+  if (drain?.outcome === 'stuck' || drain?.outcome === 'expired') {
+    const code = drain.outcome === 'stuck' ? 'DrainStuck' : 'DrainExpired';
+    yield warning(host, 'drain', code, drain.message ?? 'VMs are left on it');
+  }
+  if (facts?.fence?.works === false) {
+    yield warning(host, 'fence', 'FenceFailing', `its dead-man's switch fails: ${facts.fence.message}`);
+  }
+  if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
+}
+
+/** Why the last message of a channel did not arrive; undefined if it did. */
+export function channelProblem({ last }: Channel): string | undefined {
+  return last?.failure === undefined ? undefined : `${last.host} could not send: ${last.failure}`;
+}
+
+/** The warnings about everything except VMs. */
+export function* clusterWarnings(state: ClusterState): Generator<Warning> {
+  for (const host of state.hosts()) yield* hostWarnings(host);
+  for (const rollout of state.table('rollout').all()) {
+    if (rollout.state === 'paused') yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
+  }
+  for (const channel of state.table('channel').all()) {
+    const problem = channelProblem(channel);
+    if (problem !== undefined) yield warning(channel, 'state', 'ChannelFailing', problem);
+  }
+}
+
+/** The warnings about a VM at the wall-clock time `wallMs`. */
+export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning[] {
+  const { phase, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId ?? 0));
+  const code = PHASE_CODES[phase];
+  const found: Warning[] = [];
+  if (code !== undefined) found.push({ ...warning(vm, 'state', code, message || `it is ${phase}`), sinceMs });
+  const copies = copiesOf(state, vm, wallMs);
+  for (const kind of COPY_KINDS) {
+    const problem = copies[kind]?.problem;
+    if (problem !== undefined) found.push(warning(vm, kind, problem.code, problem.message));
+  }
+  return found;
+}
+
+/** All warnings at the wall-clock time `wallMs`. */
+export function warningsOf(state: ClusterState, wallMs: number): Warning[] {
+  const found = [...clusterWarnings(state)];
+  for (const vm of state.vms()) found.push(...vmWarnings(state, vm, wallMs));
+  return found;
+}
+
+/** The first warnings of each code, and one that stands for the rest. `named` are others that take up room. */
+export function folded(state: ClusterState, all: readonly Warning[], named: readonly Warning[] = []): Warning[] {
+  const name = state.cluster?.name ?? '';
+  return [...Map.groupBy(all, ({ code }) => code)].flatMap(([code, group]): Warning[] => {
+    const room = Math.max(0, NAMED_MAX - named.filter((one) => one.code === code && one.count === undefined).length);
+    const first = group[room];
+    if (first === undefined) return group;
+    const { severity } = first;
+    const count = group.length - room;
+    const message = `${count} more, such as ${first.kind} ${first.name}`;
+    return [...group.slice(0, room), { key: `more/${code}`, code, severity, kind: 'cluster', name, message, count }];
+  });
+}

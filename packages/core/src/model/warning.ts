@@ -1,0 +1,51 @@
+/** Warnings: conditions that need a person. They are derived from the state, and end when their cause does. */
+import { z } from 'zod';
+
+/** The severity of each code. Codes are part of the interface. */
+export const WARNING_CODES = {
+  HostUnreachable: 'error',
+  HostBehind: 'error',
+  HostLost: 'error',
+  HostOff: 'warning',
+  DrainStuck: 'warning',
+  DrainExpired: 'warning',
+  FenceFailing: 'warning',
+  FirewallBlocks: 'warning',
+  RolloutPaused: 'warning',
+  ChannelFailing: 'warning',
+  VmPending: 'warning',
+  VmFailed: 'error',
+  VmUnhealthy: 'error',
+  VmLost: 'error',
+  BackupFailed: 'warning',
+  BackupOverdue: 'error',
+  TooFewReplicas: 'warning',
+  ReplicaFailed: 'warning',
+  ReplicaLate: 'error',
+  SnapshotFailed: 'warning',
+  SnapshotLate: 'warning',
+  ClockJumped: 'error',
+} as const;
+/** What is wrong. */
+export type WarningCode = keyof typeof WARNING_CODES;
+
+/** Most warnings with one code that are named. One more warning stands for the rest. */
+export const NAMED_MAX = 10;
+
+/** A warning. Its code and message may change while it lasts. */
+export const warningSchema = z.strictObject({
+  /** `KIND/NAME/TOPIC`, or `more/CODE`. It stays the same while the warning lasts. */
+  key: z.string().max(192),
+  /** A later version may have more codes. */
+  code: z.string().max(32),
+  severity: z.enum(['warning', 'error']),
+  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel']),
+  name: z.string().max(128),
+  message: z.string(),
+  /** When it began, in ms since 1970, if the cluster records that. */
+  sinceMs: z.number().optional(),
+  /** Set if it stands for this many warnings that are not named. */
+  count: z.int().min(1).optional(),
+});
+/** A warning. */
+export type Warning = z.infer<typeof warningSchema>;

@@ -1,0 +1,112 @@
+/**
+ * Every lasting warning and its end reach each receiver that works. A notice arrives twice only if the answer of the
+ * receiver was lost, or if its sender was lost before the log had the result.
+ */
+import { TAKE_OVER_MS } from '@n3x/core/control/channels';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { warningsOf } from '@n3x/core/machine/warning/warnings';
+import type { Channel, Notice } from '@n3x/core/model/channel';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { NotifyAction } from '@n3x/core/ports/notify';
+import { Violation } from '../world/observer.ts';
+import { type ReceiverWatch, type Sender, SILENT_CHANNEL } from '../world/simulated-receivers.ts';
+
+/** Name of the rule. */
+export const NOTIFIED_ONCE = 'notified-once';
+
+function idOf({ index, event, warning }: Notice): string {
+  return `${index}/${warning?.key ?? event}`;
+}
+
+/** The rules about notifications. */
+export class NotificationRules implements ReceiverWatch {
+  readonly counts = { warningsSent: 0, endsSent: 0, warningsFolded: 0, noticesRepeated: 0, sendsTakenOver: 0 };
+  readonly #nowMs: () => number;
+  /** The deliveries of each notice, with the index of their attempt. */
+  readonly #deliveries = new Map<string, { readonly sender: Sender; readonly index: number }[]>();
+  /** Attempts whose driver has reported a failure, or that the leader has given up. */
+  readonly #doubtful = new Set<number>();
+  /** By channel: the warnings that its receiver takes for open, and the time of its last order to send. */
+  readonly #shown = new Map<string, Set<string>>();
+  readonly #orderedMs = new Map<string, number>();
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  failed({ index }: NotifyAction): void {
+    this.#doubtful.add(index);
+  }
+
+  received(sender: Sender, { channel, index, notices }: NotifyAction): void {
+    for (const notice of notices) {
+      const id = idOf(notice);
+      const earlier = this.#deliveries.get(id) ?? [];
+      const needless = earlier.some((one) =>
+        one.index === index
+          ? one.sender === sender || one.sender.host !== sender.host
+          : !this.#doubtful.has(Math.min(one.index, index)),
+      );
+      if (needless) throw new Violation(NOTIFIED_ONCE, `${sender.host.name} repeats ${id} to ${channel} without need`);
+      this.#deliveries.set(id, [...earlier, { sender, index }]);
+      if (earlier.length === 0) this.#show(channel, notice);
+      else this.counts.noticesRepeated += 1;
+    }
+  }
+
+  #show(channel: string, { event, warning }: Notice): void {
+    if (warning === undefined) return;
+    const shown = this.#shown.get(channel) ?? new Set<string>();
+    this.#shown.set(channel, shown);
+    if (shown.delete(warning.key) === (event === 'began')) {
+      throw new Violation(NOTIFIED_ONCE, `${channel} hears out of turn that ${warning.key} ${event}`);
+    }
+    if (event === 'began') shown.add(warning.key);
+    this.counts[event === 'began' ? 'warningsSent' : 'endsSent'] += 1;
+    if (warning.count !== undefined) this.counts.warningsFolded += 1;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object, before } of changes) {
+      if (object?.kind === 'channel' && before?.kind === 'channel') this.#changed(before, object);
+    }
+  }
+
+  #changed(before: Channel, { name, queue, dropped, sending }: Channel): void {
+    const kept = new Set(queue.map(idOf));
+    const lost = before.queue.find(
+      (one) => one.event !== 'test' && !kept.has(idOf(one)) && !this.#deliveries.has(idOf(one)),
+    );
+    if (lost !== undefined && dropped <= before.dropped) {
+      throw new Violation(NOTIFIED_ONCE, `${idOf(lost)} has left the queue of ${name}, but never arrived`);
+    }
+    if (sending === undefined || sending.index === before.sending?.index) return;
+    const waitedMs = this.#nowMs() - (this.#orderedMs.get(name) ?? 0);
+    this.#orderedMs.set(name, this.#nowMs());
+    if (before.sending === undefined) return;
+    // The clock of the leader may be fast.
+    if (waitedMs < TAKE_OVER_MS / 2) {
+      throw new Violation(NOTIFIED_ONCE, `an attempt of ${name} is given up after ${Math.round(waitedMs)} ms`);
+    }
+    this.#doubtful.add(before.sending.index);
+    this.counts.sendsTakenOver += 1;
+  }
+
+  /** The first thing that a working receiver has not heard yet. Undefined when all know exactly the present warnings. */
+  whyNotSettled(state: ClusterState): string | undefined {
+    for (const { name, queue } of state.table('channel').all()) {
+      if (name === SILENT_CHANNEL) continue;
+      if (queue.length > 0) return `${queue.length} notices wait for channel ${name}`;
+      const shown = this.#shown.get(name) ?? new Set<string>();
+      // No VM of this workload has copies, so the time does not matter.
+      const present = warningsOf(state, 0).filter((one) => one.kind !== 'channel' || one.name !== name);
+      const wanted = new Set(present.map(({ key, code }) => (shown.has(key) ? key : `more/${code}`)));
+      const unheard = [...wanted].find((key) => !shown.has(key));
+      if (unheard !== undefined) return `channel ${name} has not heard of all warnings: it lacks some like ${unheard}`;
+      const over = [...shown].find((key) => !wanted.has(key));
+      if (over !== undefined) return `channel ${name} has not heard that ${over} has ended`;
+    }
+    return undefined;
+  }
+}

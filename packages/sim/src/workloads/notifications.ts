@@ -1,0 +1,72 @@
+/** The parts of a run with notifications: receivers, their rules, and users whose VMs fit nowhere. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { NAMED_MAX } from '@n3x/core/model/warning';
+import { NotificationRules } from '../checkers/notifications.ts';
+import type { Trace } from '../trace/trace.ts';
+import { SILENT_CHANNEL, SimulatedReceivers } from '../world/simulated-receivers.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+const CHANNELS = ['pager', 'phone', SILENT_CHANNEL];
+const HUGE = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: 200 });
+/** More VMs than a channel names. */
+const NAMES = Array.from({ length: NAMED_MAX + 4 }, (_, number) => `huge-${number}`);
+
+type Asked = Extract<Command, { type: 'channelCreate' | 'channelTest' | 'vmCreate' | 'vmDelete' }>;
+
+/** Mostly lets one of a few warnings come or go, and sometimes all at once. */
+function choose(state: ClusterState, random: Random): Asked[] {
+  const missing = CHANNELS.filter((name) => state.table('channel').get(name) === undefined);
+  const settings = { type: 'webhook', urlFile: '/url', afterSeconds: 1 } as const;
+  if (missing.length > 0) return missing.map((name) => ({ type: 'channelCreate', name, settings }));
+  const kind = random.below(12);
+  if (kind === 0) return [{ type: 'channelTest', name: CHANNELS[random.below(CHANNELS.length)] ?? '' }];
+  return (kind === 1 ? NAMES : [`huge-${random.below(4)}`]).map((name) =>
+    state.vm(name) === undefined
+      ? { type: 'vmCreate', name, uid: `n${random.below(2 ** 30)}`, spec: HUGE, power: 'running' }
+      : { type: 'vmDelete', name },
+  );
+}
+
+/** The parts. */
+export class NotificationParts implements Parts {
+  readonly rules: NotificationRules;
+  readonly #receivers: SimulatedReceivers;
+  readonly #world: () => World;
+  readonly #random: Random;
+  #users: Asker<Asked> | undefined;
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random.fork('users');
+    this.rules = new NotificationRules(() => world().timeline.nowMs);
+    this.#receivers = new SimulatedReceivers(world, random.fork('receivers'), this.rules);
+  }
+
+  around(planted: Tampering): Tampering {
+    return this.#receivers.around(planted);
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.rules.whyNotSettled(state);
+  }
+
+  start(trace: Trace): void {
+    this.#users = new Asker(this.#world(), this.#random, trace, {
+      ...{ name: 'notify', pauseMs: 600 },
+      choose: (state) => choose(state, this.#random),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#receivers.isFlaky = false;
+  }
+}
