@@ -82,7 +82,10 @@ t.test('a running VM is backed up, and the second backup reads only the changes'
 t.test('export and import pass through other hosts', async (t) => {
   const file = join(directory, 'db.tar');
   t.comment(await ok(first, `vm export db ${file}`));
-  t.match(await ctl(first, `vm import ${file} --as moved --to n3`), { code: 7, stderr: /pool fast on n3/ });
+  t.match(await ctl(first, `vm import ${file} --as moved --to n3 --strict`), {
+    code: 7,
+    stderr: /n3 has no pool fast/,
+  });
   await ok(third, `vm import ${file} --as moved --no-start`);
   await must('cmp', [await imageOf('db.raw'), await imageOf('moved.raw')]);
   await ok(first, 'vm delete moved --wait');

@@ -40,8 +40,27 @@ t.test('members reach only the backups that this cluster has made of their proje
   t.same([listed.at('items.length'), listed.at('items.0.id')], [1, own.id]);
   t.equal((await blog.ask('POST', '/v1/backups/restore', { backup: own.id, as: 'blog.db' }, slow)).status, 404);
   t.equal((await blog.ask('POST', '/v1/backups/restore', { backup: 'shop.db', as: 'blog.db' })).status, 403);
+  t.equal((await shop.ask('GET', `/v1/backups/manifest?backup=${own.id}`, undefined, slow)).at('name'), 'shop.db');
+  t.equal((await blog.ask('GET', `/v1/backups/manifest?backup=${own.id}`, undefined, slow)).status, 404);
   const foreign = { manifest: sampleManifest(1) };
   foreign.manifest.spec.priority = 5;
   t.match((await blog.ask('POST', '/v1/vms/blog.db/import', foreign)).text, /vm.privileged/, 'a file gives no rights');
   t.notMatch((await blog.ask('GET', '/v1/backup-targets')).text, directory);
+});
+
+t.test('leaving a setting out gives no right, and a missing right is never left out', async (t) => {
+  const lab = await guarded(t);
+  const member = lab.user('shop', { role: 'member', project: 'shop' });
+  const imported = (name: string, source: object, more: object = {}) => {
+    const spec = { source: { kind: 'inline', ...source }, ...more };
+    return member.ask('POST', `/v1/vms/${name}/import`, { manifest: { ...sampleManifest(1), spec, volumes: [] } });
+  };
+  const lost = { placement: { host: 'gone' } };
+  t.match((await imported('shop.a', {}, { ...lost, priority: 5 })).text, /vm.privileged/);
+  t.match((await imported('shop.a', { interfaces: [{ type: 'tap' }] }, lost)).text, /vm.privileged/);
+  t.equal((await imported('blog.a', {}, lost)).status, 403);
+  const answer = await imported('shop.a', { interfaces: [{ type: 'tap', network: 'lan' }] }, lost);
+  t.match(answer.at('job.creates'), { start: false, leftOut: [{ rule: 'network' }, { rule: 'host' }] });
+  t.match(answer.at('notes.1'), /n3xctl vm update shop.a --host gone/);
+  t.notMatch(JSON.stringify(lab.cluster.state?.vm('shop.a')?.spec), /tap|user/);
 });

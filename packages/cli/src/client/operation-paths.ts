@@ -153,6 +153,7 @@ export const OPERATIONS = {
   removeBackupSchedule: { method: 'DELETE', path: '/v1/backup-schedules/:name' },
   listBackups: { method: 'GET', path: '/v1/backups' },
   createBackup: { method: 'POST', path: '/v1/vms/:name/backups' },
+  getBackupManifest: { method: 'GET', path: '/v1/backups/manifest' },
   restoreBackup: { method: 'POST', path: '/v1/backups/restore' },
   testBackup: { method: 'POST', path: '/v1/backups/test' },
   verifyBackup: { method: 'POST', path: '/v1/backups/verify' },

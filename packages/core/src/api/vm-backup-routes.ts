@@ -18,6 +18,8 @@ export const backupViewSchema = z.object({
   vm: z.string(),
   /** The name of the cluster that made it. */
   cluster: z.string(),
+  /** The id of that cluster. Earlier releases do not send it. */
+  clusterId: z.string().optional(),
   /** The moment of its data. */
   atMs: z.number(),
   /** Null for a backup that a user asked for. No retention deletes those. */
@@ -51,8 +53,11 @@ const inProject = readQuerySchema.extend({ project: projectNameSchema.optional()
 const quiesce = z.boolean().default(false);
 /** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
 const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: projectNameSchema.optional(), target });
-/** The host and the pool of the new VM, and whether it starts. */
-const placed = { host: nameSchema.optional(), pool: nameSchema.optional(), start: z.boolean().default(true) };
+/** The host and the pool of the new VM, and whether it starts. `strict` refuses it instead of leaving a setting out. */
+const placed = {
+  ...{ host: nameSchema.optional(), pool: nameSchema.optional() },
+  ...{ start: z.boolean().default(true), strict: z.boolean().optional() },
+};
 const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
 const scheduled = {
   type: 'json',
@@ -169,11 +174,21 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     answer: started,
     errors: EDIT,
   },
+  getBackupManifest: {
+    method: 'GET',
+    path: '/v1/backups/manifest',
+    summary: 'Show the spec and the volumes of the VM in a backup',
+    access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
+    query: chosen,
+    answer: { type: 'json', schema: manifestSchema },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY],
+  },
   restoreBackup: {
     method: 'POST',
     path: '/v1/backups/restore',
     summary: 'Start to create a VM from a backup',
-    description: 'It also needs everything that creating this VM needs.',
+    description:
+      'It also needs everything that creating this VM needs. `creates.leftOut` of the job names the settings that the cluster cannot keep.',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     body: chosen.extend({ as: vmNameSchema.optional(), ...placed }),
     answer: started,

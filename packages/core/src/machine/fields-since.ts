@@ -73,6 +73,9 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'backupEnd', path: ['isPoolFull'], since: 6, before: 'omit' },
   { command: 'backupSweep', path: ['lost'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
+  { command: 'backupRestore', path: ['specSizes'], since: 6, before: 'omit' },
+  { command: 'backupRestore', path: ['leftOut'], since: 6, before: 'omit' },
+  { command: 'backupRestore', path: ['dataOnly'], since: 6, before: 'refuse' },
   { command: 'rolloutControl', path: ['step', 'type'], since: 6, before: 'refuse', isNew: isNewStep },
   // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.
   { command: 'vmCreate', path: ['spec', ...SSH_KEYS], since: 3, before: 'omit' },

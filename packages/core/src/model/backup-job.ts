@@ -41,6 +41,19 @@ export const manifestSchema = z.object({
 /** `vm.json`. */
 export type Manifest = z.infer<typeof manifestSchema>;
 
+/** The kinds of settings that a restore can leave out. Most are named after their flag. */
+const LEFT_OUT_RULES = [
+  ...['host', 'require', 'feature', 'near', 'apart', 'at-most', 'label', 'max-loss', 'failover', 'vcpu', 'forward'],
+  ...['pool', 'mirror', 'address', 'network', 'secret', 'start'],
+] as const;
+
+/** What a restore has left out, why, and how to put it back. `start`: a host has its data, but cannot run it. */
+export const leftOutSchema = z
+  .array(z.strictObject({ rule: z.enum(LEFT_OUT_RULES), message: z.string().max(1024) }))
+  .max(LEFT_OUT_RULES.length);
+/** One thing that a restore has left out. */
+export type LeftOut = z.infer<typeof leftOutSchema>[number];
+
 /** A backup job. It is named like a VM of its project: `j` and the Raft index that created it. */
 export const backupJobSchema = z.strictObject({
   kind: z.literal('backup'),
@@ -66,7 +79,9 @@ export const backupJobSchema = z.strictObject({
   /** Read and store everything, whatever earlier backups have. A prune frees unused data even if no backup expires. */
   full: z.literal(true).optional(),
   /** The VM that it creates, and whether that starts once it has its data. */
-  creates: z.strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean() }).optional(),
+  creates: z
+    .strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean(), leftOut: leftOutSchema.optional() })
+    .optional(),
   /** How often its host has begun it. A restart of n3xd begins it again. */
   starts: z.int().min(0),
   /** Bytes of volumes that it has read or written. */

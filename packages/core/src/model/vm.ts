@@ -15,7 +15,7 @@ import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } fr
 import { vmSecretsSchema } from './secret.ts';
 import { standbyHostsSchema } from './standby.ts';
 import { allocatedAddressSchema } from './vm-address.ts';
-import { vmBackupsSchema } from './vm-backups.ts';
+import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX } from './vm-source.ts';
 import { vmVolumeSchema } from './volume.ts';
@@ -234,6 +234,8 @@ export const vmSchema = z.strictObject({
   standbyHosts: standbyHostsSchema.optional(),
   /** Absent until a backup was tried. */
   backups: vmBackupsSchema.optional(),
+  /** The backup that it was created from. */
+  restoredFrom: backupIdSchema.optional(),
   /** The host that may have data of it that n3x does not manage. Only for VMs with the user's own flake. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */

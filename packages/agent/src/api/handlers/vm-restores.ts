@@ -2,19 +2,28 @@
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ARCHIVE_MEDIA_TYPE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { hostFor, missingFor, type RestoreChoices, restoredSpec, testSpec } from '@n3x/core/machine/backup/draft';
+import {
+  planRestore,
+  type RestoreChoices,
+  type RestorePlan,
+  restoredSpec,
+  testSpec,
+} from '@n3x/core/machine/backup/draft';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
+import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { SET_LABEL } from '@n3x/core/model/vm-set';
 import { parseManifest } from '../../backups/archive.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
@@ -27,50 +36,82 @@ import { openTunnel } from './vm-streams.ts';
 
 type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>;
 
+/** In ms: the longest wait for a host that is just starting, and the time between two looks. */
+const [SETTLE_MS, LOOK_MS] = [20_000, 250];
+
+/** Plans a restore. Throws `N3X_REFUSED`. */
+async function planFor(call: RestoreCall, wanted: VmSpec, choices: RestoreChoices): Promise<RestorePlan> {
+  const endMs = performance.now() + Math.min(SETTLE_MS, call.timeoutMs / 3);
+  for (;;) {
+    const state = call.stateNow();
+    if (state.vm(choices.name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(choices.name));
+    const plan = planRestore(state, wanted, choices, Date.now());
+    if (plan.ok) return plan;
+    if (plan.isBrief !== true || performance.now() > endMs) throw new N3xError('N3X_REFUSED', plan.message);
+    await sleep(LOOK_MS);
+  }
+}
+
+function setNotes({ labels }: VmSpec): string[] {
+  const set = labels[SET_LABEL];
+  if (set === undefined) return [];
+  return [`the VM was a member of the set ${set}, and comes back as a single VM: no update of a set reaches it`];
+}
+
 /** Checks all that the new VM needs, and only then creates it with its job. */
 async function create(
   call: RestoreCall,
-  { volumes, stateVersion }: Manifest,
-  spec: VmSpec,
+  manifest: Manifest,
+  wanted: VmSpec,
   choices: RestoreChoices,
-  rest: Pick<BackupCommand<'backupRestore'>, 'after' | 'of'>,
+  { of, after }: Pick<BackupCommand<'backupRestore'>, 'after' | 'of'>,
 ): Promise<RouteResult<'restoreBackup'>> {
   const { name } = choices;
   const state = await call.stateFor('linearizable');
-  const needs = [{ action: 'vm.create', name, project: projectOf(name) }, ...specNeeds(state, name, spec)];
-  for (const need of needs) call.caller.require(need);
+  call.caller.require({ action: 'vm.create', name, project: projectOf(name) });
   // A retry gets the job of its first attempt.
   const earlier = state.request(call.options().requestId)?.result;
   const job = earlier?.ok === true ? state.table('backup').get(String(earlier.values?.['job'])) : undefined;
-  if (job?.creates !== undefined) return { job: findJob(state, job.name), notes: [] };
-  if (state.vm(name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(name));
-  checkVmRequest({ spec });
-  const missing = missingFor(state, spec, choices);
-  if (missing.length > 0) {
-    const message = `VM ${name} needs what this cluster lacks, so nothing was copied: ${missing.join(', ')}`;
-    throw new N3xError('N3X_REFUSED', message, { details: { missing } });
+  if (job?.creates !== undefined) {
+    return { job: findJob(state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
-  const host = hostFor(state, state.cluster, spec, choices);
-  if (typeof host === 'string') throw new N3xError('N3X_REFUSED', host);
-  const labels = volumes.map(({ name: own, madeAs }) => madeAs ?? own);
-  const command = { type: 'backupRestore', name, uid: randomUUID(), spec, on: host.id, labels, ...rest } as const;
-  const kept = stateVersion === undefined ? {} : { stateVersion };
-  return await startJob(call, { ...command, ...kept }, notesOn(state, spec).notes);
+  // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
+  checkVmRequest({ spec: wanted }, of && wanted);
+  const { spec, host, dataOnly, mayStart, leftOut } = await planFor(call, wanted, choices);
+  // The rights are those for creating the VM as it will be.
+  for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
+  const { volumes, stateVersion } = manifest;
+  const command: BackupCommand<'backupRestore'> = {
+    ...{ type: 'backupRestore', name, uid: randomUUID(), spec, on: host.id, after: mayStart ? after : 'stay' },
+    labels: volumes.map(({ name: own, madeAs }) => madeAs ?? own),
+    specSizes: volumeSpecs(manifest.spec).map(({ sizeMib }) => sizeMib),
+    ...(of && { of }),
+    ...(stateVersion === undefined ? {} : { stateVersion }),
+    ...(dataOnly && { dataOnly }),
+    ...(leftOut.length > 0 && { leftOut }),
+  };
+  const notes = [...leftOut.map(({ message }) => message), ...setNotes(wanted), ...(notesOn(state, spec).notes ?? [])];
+  return await startJob(call, command, notes);
 }
 
-async function manifestOf(call: RestoreCall, { target, id }: Stored): Promise<Manifest> {
+async function manifestOf(call: RestoreCall | Call<'getBackupManifest'>, { target, id }: Stored): Promise<Manifest> {
   const text = await withRepository(call, oneTarget(call.stateNow(), target), (restic) =>
     restic.file(id, MANIFEST_FILE),
   );
   return parseManifest(text, `backup ${shortId(id)}`);
 }
 
+/** `GET /v1/backups/manifest` */
+async function getBackupManifest(call: Call<'getBackupManifest'>): Promise<RouteResult<'getBackupManifest'>> {
+  return await manifestOf(call, await findBackup(call, 'backup.restore', call.query));
+}
+
 /** `POST /v1/backups/restore` */
 async function restoreBackup(call: Call<'restoreBackup'>): Promise<RouteResult<'restoreBackup'>> {
-  const { as, host, pool, start } = call.body;
+  const { as, host, pool, start, strict } = call.body;
   const backup = await findBackup(call, 'backup.restore', call.body);
   const manifest = await manifestOf(call, backup);
-  const choices = { name: as ?? backup.vm, host, pool };
+  const choices = { name: as ?? backup.vm, host, pool, strict };
   const rest = { of: storedAs(backup), after: start ? 'start' : 'stay' } as const;
   return await create(call, manifest, restoredSpec(manifest, choices), choices, rest);
 }
@@ -86,13 +127,13 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
     const message = `VM ${backup.vm} is made from a flake of yours, so n3x cannot take its network away: restore it with --as`;
     throw new N3xError('N3X_REFUSED', message);
   }
-  return await create(call, manifest, spec, choices, { of: storedAs(backup), after: 'test' });
+  return await create(call, manifest, spec, { ...choices, mustStart: true }, { of: storedAs(backup), after: 'test' });
 }
 
 /** `POST /v1/vms/:name/import` */
 function importVm(call: Call<'importVm'>): Promise<RouteResult<'importVm'>> {
-  const { manifest, host, pool, start } = call.body;
-  const choices = { ...call.params, host, pool };
+  const { manifest, host, pool, start, strict } = call.body;
+  const choices = { ...call.params, host, pool, strict };
   return create(call, manifest, restoredSpec(manifest, choices), choices, { after: start ? 'start' : 'stay' });
 }
 
@@ -143,4 +184,4 @@ export async function getVmExport(call: Call<'getVmExport'>): Promise<void> {
 }
 
 /** Handlers for restores, imports and exports, by operation id. */
-export const VM_RESTORE_HANDLERS = { restoreBackup, testBackup, importVm, exportVm };
+export const VM_RESTORE_HANDLERS = { getBackupManifest, restoreBackup, testBackup, importVm, exportVm };

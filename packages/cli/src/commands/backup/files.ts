@@ -21,8 +21,8 @@ import { Interrupted } from '../../output/error-report.ts';
 import { formatBytes } from '../../output/memory.ts';
 import { startProgress } from '../../wait/progress.ts';
 import { openBeside } from '../cluster/backup.ts';
+import { type Flags, newVmOf } from './flags.ts';
 import { waitForJob } from './jobs.ts';
-import type { Flags } from './verbs.ts';
 
 /** Time limits in ms: until a stream opens, and for cancelling a job. */
 const [OPEN_MS, CANCEL_MS] = [12_000, 3_000];
@@ -173,7 +173,7 @@ export async function importVm(context: Context, [file = '']: readonly string[],
   const { head, manifest } = await readHead(chunks, file);
   const { client, terminal } = context;
   const params = { name: vmNameIn(context.project, flags.as ?? nameInProject(manifest.name)) };
-  const body = { manifest, host: flags.to, pool: flags.pool, start: flags.start };
+  const body = { manifest, ...newVmOf(flags) };
   const { job: started, notes } = await context.call('importVm', { params, body });
   context.warn(notes);
   const signal = terminal.interrupted;

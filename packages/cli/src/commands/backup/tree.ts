@@ -13,7 +13,10 @@ const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4
 const JOB = { until: 'the job has ended', waits: true } as const;
 const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs room for a full copy of the data.';
 const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
-ports. An existing VM is never changed.`;
+ports. If no host can keep one of its settings, it comes back without that, and a note says how to put it back. An
+existing VM is never changed.`;
+const ALL_VMS = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
+you can repeat it. --project limits it to one project.`;
 
 function placed(command: Command): Command {
   return command
@@ -22,7 +25,9 @@ function placed(command: Command): Command {
 }
 
 function created(command: Command): Command {
-  return placed(command.option('--as <name>', 'another name for the VM')).option('--no-start', 'leave the VM stopped');
+  return placed(command.option('--as <name>', 'another name for the VM'))
+    .option('--no-start', 'leave the VM stopped')
+    .option('--strict', 'fail instead of leaving a setting out');
 }
 
 function addTargets(add: AddVerb): void {
@@ -111,11 +116,24 @@ function addReading(add: AddVerb): void {
       description: 'create a VM from a backup, also from one of another cluster',
       destructive: true,
       work: JOB,
-      examples: ['n3xctl backup restore web', 'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start'],
-      notes: NEW_VM,
+      examples: [
+        'n3xctl backup restore web',
+        'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start',
+        'n3xctl backup restore --all',
+      ],
+      notes: `${NEW_VM}\n\n${ALL_VMS}`,
       load: async () => (await import('./verbs.ts')).restore,
-    }).argument(...BACKUP),
-  ).option(...TARGET);
+    }).argument('[backup]', BACKUP[1]),
+  )
+    .option(...TARGET)
+    .option('--all', 'restore all VMs of a cluster')
+    .addOption(repeated('--cluster <name>', 'with --all: name or id of the cluster, if there are several'))
+    .option(
+      '--max-age <duration>',
+      'with --all: skip VMs whose backup is this much older than the newest, or any (default: 7d)',
+    )
+    .option('--dry-run', 'with --all: only show which backups it would restore')
+    .option('--force', 'with --all: go on although the list of backups is not complete');
   add({
     name: 'verify',
     description: 'check a repository, and read a backup or all of it',

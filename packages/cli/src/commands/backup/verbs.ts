@@ -8,18 +8,9 @@ import type { Context } from '../../context.ts';
 import { backupTable, jobLine } from '../../output/backup-text.ts';
 import { agree } from '../../output/consent.ts';
 import { showList } from '../listing.ts';
+import { type Flags, newVmOf } from './flags.ts';
 import { patiently, projectQuery, waitForJob } from './jobs.ts';
-
-/** Flags of these verbs. Each verb has some of them. */
-export interface Flags extends Partial<Record<'target' | 'as' | 'to' | 'pool', string>> {
-  readonly wait?: boolean;
-  readonly start?: boolean;
-  readonly quiesce?: true;
-  readonly full?: true;
-  readonly force?: true;
-  readonly yes?: true;
-  readonly allProjects?: true;
-}
+import { restoreAll } from './restore-all.ts';
 
 /** Starts a job, waits for it unless told not to, and shows it. */
 async function run(context: Context, flags: Flags, start: () => Promise<RouteResult<'createBackup'>>): Promise<void> {
@@ -55,10 +46,18 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
     context.tell(`${vm} has no backup: "n3xctl backup list" shows all`);
 }
 
-/** `backup restore BACKUP`. */
+/** `backup restore BACKUP`, or `--all`. */
 export function restore(context: Context, args: readonly string[], flags: Flags): Promise<void> {
+  if (flags.all && (args.length > 0 || flags.as !== undefined)) {
+    throw new UsageError('--all restores every VM under its own name, so it takes no backup and no --as');
+  }
+  if (flags.all) return restoreAll(context, flags);
+  if (args.length === 0) throw new UsageError('name a VM or a backup, or restore every VM with --all');
+  if ((flags.cluster ?? flags.maxAge ?? flags.dryRun ?? flags.force) !== undefined) {
+    throw new UsageError('--cluster, --max-age, --dry-run and --force go only with --all');
+  }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
-  const body = { ...chosen(context, args, flags), as, host: flags.to, pool: flags.pool, start: flags.start };
+  const body = { ...chosen(context, args, flags), as, ...newVmOf(flags) };
   return run(context, flags, () => context.call('restoreBackup', { ...patiently(context), body }));
 }
 

@@ -16,7 +16,7 @@ export interface Outcome {
 export type Request = (name: string) => Promise<() => Promise<Outcome>>;
 
 /** Errors that concern one VM only. After any other, the next VM would fail in the same way. */
-function isOfOne(error: unknown): error is N3xError {
+export function isOfOne(error: unknown): error is N3xError {
   return error instanceof N3xError && !(error instanceof Interrupted) && error.code !== ERROR_CODES.noQuorum;
 }
 

@@ -2,7 +2,6 @@ import t from 'tap';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { vmSpecSchema } from '../../model/vm.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
-import { hostFor, missingFor, restoredSpec, testSpec } from './draft.ts';
 import { activeJobs } from './queue.ts';
 
 const HOUR_MS = 3_600_000;
@@ -207,42 +206,6 @@ t.test('a restore that is under way leaves no volume without data behind', async
   lab.run({ type: 'vmDelete', name: 'copy', keepVolumes: true });
   lab.run({ type: 'vmRemoved', name: 'copy', uid: 'u', hostId: 2, epoch: assignment?.epoch ?? 0 });
   t.same([...lab.state.table('volume').all()], []);
-});
-
-t.test('a plan names all that is missing, and a copy or a test takes nothing from the original', async (t) => {
-  const { state } = new BackedUp();
-  const volumes = [{ name: 'data', sizeMib: 100, fsType: 'ext4' as const, pool: 'fast' }];
-  const interfaces = [{ type: 'tap', network: 'lan', ipv4: '10.0.0.5' }];
-  const spec = vmSpecSchema.parse({
-    source: { kind: 'inline', volumes, interfaces, forwards: [{ hostPort: 8080, guestPort: 80 }] },
-    ...{ secrets: ['token'], placement: { host: 'gone' }, readiness: { type: 'tcp', port: 80 }, labels: { a: 'b' } },
-  });
-  const manifest = {
-    format: 1 as const,
-    name: 'shop.web',
-    uid: '',
-    spec,
-    pins: [],
-    cluster: '',
-    atMs: 0,
-    consistency: 'stopped' as const,
-    volumes,
-  };
-  t.same(restoredSpec(manifest, manifest), spec);
-  t.same(
-    missingFor(state, spec, manifest).map((text) => text.split(' (')[0]),
-    ['project shop', 'host gone', 'network lan', 'pool fast', 'secret shop.token'],
-  );
-  t.notMatch(
-    JSON.stringify(restoredSpec(manifest, { name: 'copy', host: 'n2', pool: 'default' })),
-    /10\.0\.0\.5|8080|gone|fast/,
-  );
-  const tested = vmSpecSchema.parse(testSpec(spec));
-  t.notMatch(JSON.stringify(tested), /lan|guestPort|tcp|"a"/);
-  t.match(
-    state.cluster && hostFor(state, state.cluster, { ...tested, secrets: [] }, { name: 'copy' }),
-    /no host can take VM copy: n1 .*fast/,
-  );
 });
 
 t.test('a restored VM has the state version of its data, and so has its next backup', async (t) => {

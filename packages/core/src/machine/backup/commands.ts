@@ -1,5 +1,6 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 import { z } from 'zod';
+import { leftOutSchema } from '../../model/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
 import { stateVersionSchema } from '../../model/built.ts';
@@ -7,6 +8,7 @@ import { nameSchema } from '../../model/names.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
 import { backupIdSchema } from '../../model/vm-backups.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
+import { volumeSizeSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 const yes = z.literal(true).optional();
@@ -41,6 +43,11 @@ export const BACKUP_COMMANDS = [
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
     stateVersion: stateVersionSchema.optional(),
+    /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
+    specSizes: z.array(volumeSizeSchema).max(VOLUMES_MAX).optional(),
+    /** The host gets only the volumes, because it cannot run the VM. */
+    dataOnly: yes,
+    leftOut: leftOutSchema.optional(),
   }),
   z.strictObject({ type: z.literal('backupCancel'), job }),
   /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */

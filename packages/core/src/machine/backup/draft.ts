@@ -1,32 +1,89 @@
-/** Plans a restore: the spec of the new VM, its host, and everything that the cluster lacks for it. */
-import type { Manifest } from '../../model/backup-job.ts';
+/**
+ * Plans a restore: the spec of the new VM, and its host. If no host fits, the plan leaves out as little as it can. If that
+ * is not enough, a host gets only the data. Rights and quotas are no part of this: they apply as for any new VM.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { LeftOut, Manifest } from '../../model/backup-job.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { DEFAULT_READINESS } from '../../model/health.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
-import { poolNames } from '../../model/pool.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { DEFAULT_HOLD_SECONDS } from '../../model/network.ts';
+import { blocksReplicas, poolNames } from '../../model/pool.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
 import type { VmSpec } from '../../model/vm.ts';
-import { wantedAddresses } from '../../model/vm-address.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { projectOf, qualifiedName } from '../../model/vm-name.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
-import { misfits } from '../placement/fit.ts';
-import { describeMisfit } from '../placement/fit-text.ts';
+import { draftAddresses } from '../network/address-allocation.ts';
+import { type Misfit, misfits } from '../placement/fit.ts';
+import { describeMisfit, remedy } from '../placement/fit-text.ts';
 import { findProject } from '../project/find.ts';
-import { secretsOf } from '../secret/uses.ts';
 import type { ClusterState } from '../state/state.ts';
 import { draftVm } from '../vm/vm.ts';
+import { freeMib } from '../volume/room.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
+import {
+  type Drop,
+  dropAddress,
+  dropHost,
+  dropNetwork,
+  dropPool,
+  dropped,
+  dropSecret,
+  dropsFor,
+  dropsText,
+  reportsOf,
+  unpinned,
+} from './left-out.ts';
+import { barsData } from './restored-vm.ts';
 
 /** What a user may change about a restored VM. */
 export interface RestoreChoices {
   readonly name: string;
   readonly host?: string | undefined;
   readonly pool?: string | undefined;
+  /** Refuse instead of leaving anything out. */
+  readonly strict?: boolean | undefined;
+  /** Refuse instead of leaving the VM stopped. */
+  readonly mustStart?: boolean;
+}
+
+/** A restore that can be made. */
+export interface RestorePlan {
+  readonly ok: true;
+  readonly spec: VmSpec;
+  readonly host: Host;
+  /** Whether the host gets only the volumes. */
+  readonly dataOnly: boolean;
+  readonly mayStart: boolean;
+  readonly leftOut: LeftOut[];
+}
+
+/** Why a restore cannot be made. */
+export interface RestoreRefusal {
+  readonly ok: false;
+  readonly message: string;
+  /** Set when the reason should pass within seconds. */
+  readonly isBrief?: boolean;
 }
 
 /** Most hosts whose reasons an error names. */
 const HOSTS_SHOWN = 3;
+/** For this many minutes a host that is away is expected back, so no rule is dropped because of it. */
+const AWAY_MINUTES = 5;
+/** What hosts are compared by: the sum for all that the VM loses there. Every other setting counts 1. */
+const COSTS: { readonly [R in LeftOut['rule']]?: number } = {
+  start: 1000,
+  pool: 8,
+  'max-loss': 4,
+  failover: 4,
+  mirror: 0,
+};
 
-/** The spec of a restored VM. Under another name it gives up fixed addresses and host ports, which the original has. */
+/**
+ * The spec that a restored VM should have, with the real sizes of its volumes. Under another name it gives up fixed
+ * addresses and host ports, which the original has.
+ */
 export function restoredSpec(manifest: Manifest, { name, host, pool }: RestoreChoices): VmSpec {
   const { spec } = manifest;
   const { source } = spec;
@@ -39,7 +96,7 @@ export function restoredSpec(manifest: Manifest, { name, host, pool }: RestoreCh
   }
   const volumes = source.volumes.map(({ from: _, ...volume }, position) => ({
     ...volume,
-    sizeMib: manifest.volumes[position]?.sizeMib ?? volume.sizeMib,
+    sizeMib: Math.max(volume.sizeMib, manifest.volumes[position]?.sizeMib ?? 0),
     ...(pool === undefined ? {} : { pool }),
   }));
   const interfaces = source.interfaces.map((one) => {
@@ -65,53 +122,223 @@ export function testSpec(spec: VmSpec): VmSpec | undefined {
   };
 }
 
-/** Everything that a VM needs and the cluster does not have, each with the way to get it. */
-export function missingFor(state: ClusterState, spec: VmSpec, { name, host }: RestoreChoices): string[] {
-  const project = projectOf(name);
-  const networks = new Set(wantedAddresses(spec).map(({ network }) => network));
-  const wanted = host ?? spec.placement.host;
-  const named = wanted === undefined ? undefined : state.hostByName(wanted);
-  const has = new Set((named === undefined ? [...state.hosts()] : [named]).flatMap(poolNames));
-  const pools = new Set(volumeSpecs(spec).map(({ pool = DEFAULT_POOL }) => pool));
-  return [
-    ...(findProject(state, project) === undefined ? [`project ${project} (n3xctl project create)`] : []),
-    ...(wanted !== undefined && named === undefined ? [`host ${wanted} (choose one with --to)`] : []),
-    ...[...networks]
-      .filter((one) => !state.table('network').get(one))
-      .map((one) => `network ${one} (n3xctl network create)`),
-    ...[...pools]
-      .filter((one) => !has.has(one))
-      .map((one) => `pool ${one}${named ? ` on ${named.name}` : ''} (choose one with --pool)`),
-    ...secretsOf(name, spec)
-      .filter((one) => !state.table('secret').get(one))
-      .map((one) => `secret ${one} (n3xctl secret set)`),
-  ];
+type State = ClusterState & { readonly cluster: Cluster };
+
+function refused(message: string): RestoreRefusal {
+  return { ok: false, message };
 }
 
-/** The fitting host with the most free memory, or why no host fits. */
-export function hostFor(
-  state: ClusterState,
-  cluster: Cluster,
+/** Whether an address is held after its release, and will soon be free. */
+function isSoonFree(state: ClusterState, address: string, nowMs: number): boolean {
+  const released = state.addresses.released(address);
+  const network = state.table('network').get(released?.network ?? '');
+  if (released === undefined || network === undefined || released.sequence <= network.freed) return false;
+  const heldMs = Math.max(0, nowMs - released.releasedAtMs);
+  return network.spec.holdSeconds * 1000 - heldMs <= DEFAULT_HOLD_SECONDS * 1000;
+}
+
+/** What the VM cannot have on any host: secrets, networks and addresses. */
+function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: number): Drop[] {
+  const drops = (wanted.secrets ?? [])
+    .filter((secret) => state.table('secret').get(qualifiedName(projectOf(name), secret)) === undefined)
+    .map((secret) => dropSecret(name, secret));
+  // Each round takes an address or a network from the spec.
+  for (;;) {
+    const spec = dropped(wanted, drops);
+    const result = draftAddresses(state, name, spec);
+    if (result.ok || result.refusal.ok) return drops;
+    const { code, details } = result.refusal.error;
+    const [network, address] = [details?.['name'], details?.['address']];
+    if (typeof network !== 'string') return drops;
+    if (typeof address !== 'string') {
+      const why = `network ${network} ${code === ERROR_CODES.notFound ? 'does not exist' : 'has no free address'}`;
+      drops.push(...dropNetwork(spec, network, why));
+      continue;
+    }
+    if (isSoonFree(state, address, nowMs)) return drops;
+    const why =
+      code === ERROR_CODES.conflict ? 'it is in use or held back' : `network ${network} does not give it to VMs`;
+    drops.push(dropAddress(spec, address, why));
+  }
+}
+
+/** Finds other pools for the volumes that do not fit into their own. A volume that fits nowhere stays, and is a misfit. */
+function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
+  const free = new Map(poolNames(host).map((pool) => [pool, freeMib(state, host, pool) ?? 0]));
+  const room = (pool: string): number => free.get(pool) ?? 0;
+  const takes = (pool: string, sizeMib: number): boolean => {
+    if (room(pool) < sizeMib) return false;
+    free.set(pool, room(pool) - sizeMib);
+    return true;
+  };
+  const rank = (pool: string): number =>
+    (poolEngine(host, pool) === undefined ? 0 : 4) +
+    (spec.maxLossSeconds !== undefined && blocksReplicas(host, pool) ? 2 : 0) +
+    (pool === DEFAULT_POOL ? 0 : 1);
+  const homeless = volumeSpecs(spec)
+    .toSorted((a, b) => b.sizeMib - a.sizeMib)
+    .filter(({ pool = DEFAULT_POOL, sizeMib }) => !takes(pool, sizeMib));
+  return homeless.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
+    const pools = [...free.keys()].sort((a, b) => rank(a) - rank(b) || room(b) - room(a));
+    const pool = pools.find((one) => takes(one, sizeMib));
+    const lacks = free.has(own) ? `no room for ${formatSizeMib(sizeMib)} in its pool` : 'no pool';
+    return pool === undefined ? [] : dropPool(name, own, pool, `${host.name} has ${lacks} ${own}`);
+  });
+}
+
+/** Only a new volume gets a mirror. */
+function mirrorDrops(spec: VmSpec, host: Host): Drop[] {
+  const wayBack = 'For a mirror, add a volume with `n3xctl volume create`, and copy the data in the guest';
+  return volumeSpecs(spec)
+    .filter(({ pool = DEFAULT_POOL }) => poolEngine(host, pool) !== undefined)
+    .map(({ name }) => ({
+      ...{ rule: 'mirror', what: `a mirror of ${name}`, why: 'a restore writes plain images' },
+      ...{ wayBack, apply: (same) => same },
+    }));
+}
+
+/** The VM keeps its spec, and has only its data on a host that cannot run it. */
+function dropStart(name: string, against: readonly Misfit[], { name: host }: Host): Drop {
+  const ways = against.map((one) =>
+    one.rule === 'system' ? `let it be built for ${one.has} with --system any` : remedy(one, host),
+  );
+  return {
+    ...{ rule: 'start', what: 'a host to run on', why: `${host} ${against.map(describeMisfit).join(' and ')}` },
+    wayBack: `Any volumes are on ${host}. To start it there, ${ways.join('; ')}. \`n3xctl vm update ${name}\` changes its settings`,
+    ...{ stops: true, apply: (same) => same },
+  };
+}
+
+/** Whether a misfit is only about this moment. A clock that has jumped makes no host count as expected back. */
+function isPassing({ rule }: Misfit, host: Host, nowMs: number): boolean {
+  const isRecent = (sinceMs = 0): boolean => Math.abs(nowMs - sinceMs) < AWAY_MINUTES * 60_000;
+  if (rule === 'restarting') return true;
+  if (rule === 'cordoned') return isRecent(host.cordonedSinceMs);
+  const mayPass =
+    rule === 'fence' ? host.facts?.fence === undefined : ['unreachable', 'joining', 'unreported'].includes(rule);
+  return mayPass && host.membership !== 'lost' && isRecent(host.reachableSinceMs);
+}
+
+/** How a VM would come back on one host. */
+interface Option {
+  readonly host: Host;
+  readonly drops: readonly Drop[];
+  /** Why the host cannot even take the data. */
+  readonly barred: readonly Misfit[];
+  /** Why it cannot take the VM at this moment. */
+  readonly passing: readonly Misfit[];
+}
+
+/** The fewest changes with which `spec` fits; undefined when none are enough. */
+function fewestDrops(
   spec: VmSpec,
-  { name, host }: RestoreChoices,
-): Host | string {
-  const draft = draftVm(
+  host: Host,
+  judge: (spec: VmSpec) => readonly Misfit[] | undefined,
+): Drop[] | undefined {
+  const fits = (drops: readonly Drop[]): boolean => judge(dropped(spec, drops))?.length === 0;
+  let drops: Drop[] = [];
+  // Without its own label, a VM may lose the exemption from its affinity. That takes a second round.
+  for (let round = 0; round < 2; round++) {
+    const now = dropped(spec, drops);
+    drops.push(...(judge(now) ?? []).flatMap((misfit) => dropsFor(misfit, now, host)));
+  }
+  if (!fits(drops)) return undefined;
+  for (const drop of [...drops]) {
+    const others = drops.filter((one) => one !== drop);
+    if (fits(others)) drops = others;
+  }
+  return drops;
+}
+
+function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoices, nowMs: number): Option {
+  const { name } = choices;
+  const all = (spec: VmSpec): readonly Misfit[] | undefined => {
+    const draft = draftOf(state, name, spec);
+    return draft.type === 'refused' ? undefined : misfits(draft.vm, host, state.indexes);
+  };
+  const lasting = (spec: VmSpec) => all(spec)?.filter((one) => !isPassing(one, host, nowMs));
+  const { host: pinned = host.name } = base.placement;
+  const why = `host ${pinned} ${state.hostByName(pinned) === undefined ? 'does not exist' : 'cannot take it'}`;
+  const forData = [
+    ...(pinned === host.name ? [] : [dropHost(pinned, why)]),
+    ...(choices.pool === undefined ? poolDrops(state, base, host) : []),
+  ];
+  const spec = dropped(base, forData);
+  const against = lasting(spec) ?? [];
+  const barred = against.filter(barsData);
+  const toRun = barred.length > 0 ? [] : (fewestDrops(spec, host, lasting) ?? [dropStart(name, against, host)]);
+  const passing = all(dropped(spec, toRun))?.filter((one) => isPassing(one, host, nowMs)) ?? [];
+  return { host, drops: [...forData, ...toRun, ...mirrorDrops(spec, host)], barred, passing };
+}
+
+function draftOf(state: State, name: string, spec: VmSpec): ReturnType<typeof draftVm> {
+  return draftVm(
     state,
-    cluster,
+    state.cluster,
     { name, uid: name, spec, power: 'stopped' },
     { index: state.index + 1, atMs: 0 },
   );
-  if (draft.type === 'refused') return draft.verdict.ok ? '' : draft.verdict.error.message;
-  const wanted = host ?? spec.placement.host;
-  const judged = [...state.hosts()]
-    .filter((one) => (wanted ?? one.name) === one.name)
-    .map((one) => ({ one, against: misfits(draft.vm, one, state.indexes) }));
-  const free = (one: Host): number => hostCapacity(one).memoryMib - state.load(one.id).memoryMib;
-  const [best] = judged
-    .flatMap(({ one, against }) => (against.length === 0 ? one : []))
-    .sort((a, b) => free(b) - free(a));
-  const reasons = judged
-    .slice(0, HOSTS_SHOWN)
-    .map(({ one, against }) => `${one.name} ${against.map(describeMisfit).join(' and ')}`);
-  return best ?? `no host can take VM ${name}: ${reasons.join('; ')}`;
+}
+
+/** The option that loses least. Among equals, a host that is ready and has the most free memory wins. */
+function bestOf(state: State, options: readonly Option[]): Option | undefined {
+  const cost = ({ drops }: Option): number => drops.reduce((sum, { rule }) => sum + (COSTS[rule] ?? 1), 0);
+  const free = ({ host }: Option): number => hostCapacity(host).memoryMib - state.load(host.id).memoryMib;
+  return options
+    .filter(({ barred }) => barred.length === 0)
+    .sort((a, b) => cost(a) - cost(b) || a.passing.length - b.passing.length || free(b) - free(a))[0];
+}
+
+function hostText(host: Host, against: readonly Misfit[]): string {
+  return `${host.name} ${against.map(describeMisfit).join(' and ')}`;
+}
+
+/** Plans the restore of a VM that should have the spec `wanted`. Its name must be free. `nowMs` is the wall clock. */
+export function planRestore(
+  state: State,
+  wanted: VmSpec,
+  choices: RestoreChoices,
+  nowMs: number,
+): RestorePlan | RestoreRefusal {
+  const { name } = choices;
+  const project = projectOf(name);
+  if (findProject(state, project) === undefined) {
+    return refused(
+      `project ${project} does not exist: run \`n3xctl project create ${project}\`, or name another with --as`,
+    );
+  }
+  const hosts = [...state.hosts()].filter((one) => (choices.host ?? one.name) === one.name);
+  if (hosts.length === 0)
+    return refused(`host ${choices.host} does not exist: \`n3xctl host list\` shows the hosts for --to`);
+  const everywhere = clusterDrops(state, name, wanted, nowMs);
+  const base = dropped(wanted, everywhere);
+  const draft = draftOf(state, name, unpinned(base));
+  if (draft.type === 'refused' && !draft.verdict.ok) return refused(draft.verdict.error.message);
+  const options = hosts.map((host) => optionOn(state, host, base, choices, nowMs));
+  const best = bestOf(state, options);
+  if (best === undefined) {
+    const reasons = options.slice(0, HOSTS_SHOWN).map(({ host, barred }) => hostText(host, barred));
+    return refused(`no host can take the data of VM ${name}: ${reasons.join('; ')}`);
+  }
+  const { host, passing } = best;
+  if (passing.length > 0) {
+    const other = `, and no other host suits VM ${name} as well: wait up to ${AWAY_MINUTES} minutes, or choose one with --to`;
+    const wayOut = hosts.length > 1 ? other : `: restore VM ${name} when it is ready`;
+    return {
+      ...refused(`${hostText(host, passing)}${wayOut}`),
+      isBrief: passing.every(({ rule }) => rule !== 'unreachable' && rule !== 'cordoned'),
+    };
+  }
+  const drops = [...everywhere, ...best.drops];
+  if (choices.strict === true && drops.length > 0) {
+    return refused(`nothing was copied, because VM ${name} would come back without ${dropsText(drops)}`);
+  }
+  const stopping = drops.filter(({ stops }) => stops);
+  if (choices.mustStart === true && stopping.length > 0)
+    return refused(`the VM cannot boot without ${dropsText(stopping)}`);
+  return {
+    ...{ ok: true, host, spec: dropped(wanted, drops), leftOut: reportsOf(name, wanted, drops) },
+    dataOnly: drops.some(({ rule }) => rule === 'start'),
+    mayStart: stopping.length === 0,
+  };
 }

@@ -9,6 +9,7 @@ import { applyVmCreate, unknownVm } from '../vm/vm.ts';
 import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
+import { placeVolumes, putRestored } from './restored-vm.ts';
 import { unknownTarget } from './unknown.ts';
 
 /** The text for a restore whose name is taken. */
@@ -32,7 +33,7 @@ function waiting(vm: Vm, labels: readonly string[]): Vm {
 
 /** `backupRestore`. */
 export function applyBackupRestore(tx: Transaction, command: BackupCommand<'backupRestore'>, entry: Entry): Verdict {
-  const { name, uid, spec, of, after, stateVersion } = command;
+  const { name, uid, spec, of, after, leftOut } = command;
   const { state } = tx;
   if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name), { name });
   if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
@@ -46,11 +47,13 @@ export function applyBackupRestore(tx: Transaction, command: BackupCommand<'back
     const created = applyVmCreate(tx, { type: 'vmCreate', name, uid, spec, power: 'stopped' }, entry);
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
-    const assigned = assign(tx, state.cluster ?? entry.cluster, vm, host, ' for its restore', { maker: 'user' });
+    const assigned = command.dataOnly
+      ? placeVolumes(tx, vm, host)
+      : assign(tx, state.cluster ?? entry.cluster, vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    tx.put({ ...waiting(placed, command.labels), ...(stateVersion === undefined ? {} : { stateVersion }) });
-    const creates = { name, uid, start: after === 'start' };
+    putRestored(tx, waiting(placed, command.labels), command);
+    const creates = { name, uid, start: after === 'start', ...(leftOut && { leftOut }) };
     const type = after === 'test' ? 'test' : 'restore';
     const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, creates } : { type, ...of, creates });
     return done({ job: job.name });

@@ -1,0 +1,168 @@
+import type { VmView } from '@n3x/core/api/schemas';
+import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
+import { manifestSchema } from '@n3x/core/model/backup-job';
+import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import t, { type Test } from 'tap';
+import { ApiDouble, apiError } from '../../testing/api-double.ts';
+import { makeVm } from '../../testing/objects.ts';
+import { runCli } from '../../testing/run-cli.ts';
+
+const DAY_MS = 86_400_000;
+const INDEX = { index: 1, stale: false };
+let made = 0;
+
+function backup(vm: string, daysAgo: number, clusterId = 'a'.repeat(32), cluster = 'home'): BackupView {
+  const [id, atMs] = [(++made).toString(16).padStart(8, '0').repeat(8), Date.now() - daysAgo * DAY_MS];
+  return { id, target: 'vault', vm, cluster, clusterId, atMs, schedule: null, consistency: 'running', sizeMib: 1 };
+}
+
+/** A cluster whose repository has these backups. Restores of the VMs in `refused` and `broken` fail. */
+async function spare(t: Test, backups: BackupView[], specs: Record<string, Partial<VmSpecInput>> = {}) {
+  const api = await ApiDouble.start(t);
+  const [vms, jobs, asked, problems]: [VmView[], JobView[], BackupView[], string[]] = [[], [], [], []];
+  const [refused, broken] = [new Set<string>(), new Set<string>()];
+  const named = (input: unknown): BackupView => {
+    const found = backups.find(({ id }) => JSON.stringify(input).includes(id));
+    if (found === undefined) throw apiError('N3X_NOT_FOUND', 'no such backup');
+    return found;
+  };
+  api
+    .on('listBackups', () => ({ ...INDEX, items: backups.toSorted((a, b) => b.atMs - a.atMs), problems }))
+    .on('listVms', () => ({ ...INDEX, items: vms }))
+    .on('listProjects', () => ({ ...INDEX, items: [] }))
+    .on('listBackupJobs', () => ({ ...INDEX, items: jobs }))
+    .on('createProject', () => {
+      throw apiError('N3X_FORBIDDEN', 'you may not create projects');
+    })
+    .on('getBackupManifest', ({ query }) => {
+      const { vm: name, atMs } = named(query);
+      const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, ...specs[name] });
+      return manifestSchema.parse({
+        ...{ format: 1, name, uid: name, spec, pins: [] },
+        ...{ cluster: '', atMs, consistency: 'running', volumes: [] },
+      });
+    })
+    .on('restoreBackup', ({ body }) => {
+      const one = named(body);
+      if (refused.has(one.vm)) throw apiError('N3X_REFUSED', 'no room');
+      asked.push(one);
+      if (!broken.has(one.vm)) vms.push(makeVm({ name: one.vm, uid: one.vm, restoredFrom: one.id }));
+      const job: JobView = {
+        ...{
+          kind: 'backup',
+          name: `j${jobs.length}`,
+          type: 'restore',
+          index: 1,
+          hostId: 1,
+          host: 'n1',
+          state: 'waiting',
+        },
+        ...{
+          starts: 0,
+          bytes: 0,
+          createdAtMs: 0,
+          modifiedIndex: 1,
+          creates: { name: one.vm, uid: one.vm, start: true },
+        },
+      };
+      jobs.push(job);
+      return { job, notes: [] };
+    })
+    .on('getBackupJob', ({ params }) => {
+      const job = jobs.find(({ name }) => name === params['name']);
+      if (job === undefined) throw apiError('N3X_NOT_FOUND', 'no such job');
+      const state = broken.has(job.creates?.name ?? '') ? 'failed' : 'done';
+      return Object.assign(job, { state, endedAtMs: 1, message: 'so it went' });
+    });
+  const run = (...flags: string[]) => runCli(['--socket', api.socket, 'backup', 'restore', '--all', ...flags]);
+  return { run, vms, asked, problems, refused, broken };
+}
+
+t.test('one failure does not stop the others, and a second run does what is left', async (t) => {
+  const newest = backup('a', 1);
+  const lab = await spare(t, [backup('a', 2), newest, backup('b', 1), backup('c', 1), backup('d', 1)]);
+  lab.refused.add('b');
+  lab.broken.add('c');
+  t.match(await lab.run('--dry-run'), { code: 0, stdout: /\n4 VMs: 4 to restore\n$/ });
+  t.same(lab.asked, []);
+  t.match(await lab.run(), {
+    code: 7,
+    stdout: /\n4 VMs: 2 restored, 2 failed\n$/,
+    stderr: /^n3xctl: b: no room\nn3xctl: c: the restore of c failed: so it went\n$/,
+  });
+  t.equal(lab.asked[0], newest);
+  lab.refused.clear();
+  lab.broken.clear();
+  t.match(await lab.run('--no-wait'), { code: 0, stdout: /\n4 VMs: 2 being restored, 2 already there\n$/ });
+  t.match(await lab.run(), { code: 0, stdout: /\n4 VMs: 2 restored, 2 already there\n$/ }, 'it waits for running jobs');
+  t.equal(lab.asked.length, 5);
+});
+
+t.test('a VM with the name but not the data is a failure, and so is a project that cannot be created', async (t) => {
+  const lab = await spare(t, [backup('a', 1), backup('b', 1), backup('shop.c', 1)]);
+  lab.vms.push(makeVm({ name: 'a' }));
+  t.match(await lab.run('--project', 'default', '-q'), {
+    code: 4,
+    stdout: /^b\n$/,
+    stderr: /a exists, but is not from/,
+  });
+  const { code, stdout } = await lab.run('-o', 'json');
+  t.equal(code, 10);
+  t.match(JSON.parse(stdout).items, [{ error: { code: 'N3X_CONFLICT' } }, { result: 'exists' }, { result: 'failed' }]);
+});
+
+t.test(
+  'VMs whose backups ended long before the loss are listed and skipped, whatever a wrong clock says',
+  async (t) => {
+    const lab = await spare(t, [backup('a', 100), backup('gone', 120), backup('ahead', -400)]);
+    t.match(await lab.run(), {
+      code: 0,
+      stdout: /\ngone .* skipped as old/,
+      stderr: /skipped 1 of the VMs.*--max-age any/,
+    });
+    t.same(
+      lab.asked.map(({ vm }) => vm),
+      ['a', 'ahead'],
+    );
+    t.match(await lab.run('--max-age', 'any'), { stdout: /3 VMs: 1 restored, 2 already there/ });
+  },
+);
+
+t.test('it never guesses the cluster, nor the newest backup', async (t) => {
+  const [b, c] = ['b'.repeat(32), 'c'.repeat(32)];
+  const lab = await spare(t, [backup('a', 1), backup('b', 1, b), backup('c', 1, c, 'work')]);
+  t.match(await lab.run(), { code: 2, stderr: /--cluster from .*bbbbbbbb \(home, last backup / });
+  t.match(await lab.run('--cluster', 'home'), { code: 2, stderr: /home names several/ });
+  t.match(await lab.run('--cluster', 'hom'), { code: 3 });
+  lab.problems.push('target two does not answer');
+  t.match(await lab.run('--cluster', 'work'), { code: 1, stderr: /not complete: target two/ });
+  t.same(lab.asked, []);
+  t.match(await lab.run('--cluster', 'work', '--cluster', 'bbbbbbbb', '--force', '-q'), {
+    code: 0,
+    stdout: /^b\nc\n$/,
+  });
+});
+
+t.test('fixed addresses come first, and each VM after its neighbour', async (t) => {
+  const specs: Record<string, Partial<VmSpecInput>> = {
+    a: { placement: { near: ['is=b'] } },
+    b: { labels: { is: 'b' }, placement: { near: ['is=d'] } },
+    c: { vcpu: 64 },
+    d: { labels: { is: 'd' } },
+    e: { source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'lan', ipv4: '10.0.0.2' }] } },
+  };
+  const lab = await spare(
+    t,
+    Object.keys(specs).map((vm) => backup(vm, 1)),
+    specs,
+  );
+  await lab.run();
+  t.equal(lab.asked.map(({ vm }) => vm).join(''), 'edbac');
+});
+
+t.test('wrong usage', async (t) => {
+  for (const line of ['', 'web --all', '--all --as x', 'web --dry-run', '--all --max-age soon']) {
+    const words = line.split(' ').filter(Boolean);
+    t.match(await runCli(['backup', 'restore', ...words]), { code: 2, stderr: /^n3xctl: .*--(all|max-age)/ }, line);
+  }
+});

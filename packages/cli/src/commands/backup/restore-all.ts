@@ -1,0 +1,171 @@
+/** `backup restore --all`: one restore for each VM of a cluster. It keeps no state, so a second run does what is left. */
+import type { VmView } from '@n3x/core/api/schemas';
+import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { DEFAULT_PROJECT, projectOf } from '@n3x/core/model/vm-name';
+import { parseDuration } from '../../arguments/duration.ts';
+import type { Context } from '../../context.ts';
+import { Interrupted, reportOf } from '../../output/error-report.ts';
+import { ExitWith } from '../../output/exit-codes.ts';
+import { type Restored, restoreSummary } from '../../output/restore-text.ts';
+import { isOfOne } from '../vm/several.ts';
+import { type Flags, newVmOf } from './flags.ts';
+import { patiently, waitForJob } from './jobs.ts';
+import { type Coming, inRestoreOrder, lastOfEach, ofClusters } from './restore-choice.ts';
+
+/** Most jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
+const JOBS_MAX = 64;
+
+/** One run. */
+class Run {
+  readonly results = new Map<string, Restored>();
+  readonly #context: Context;
+  readonly #flags: Flags;
+  readonly #waiting: (() => Promise<void>)[] = [];
+
+  constructor(context: Context, flags: Flags) {
+    this.#context = context;
+    this.#flags = flags;
+  }
+
+  note(backup: BackupView, result: Restored['result'], more: Partial<Restored> = {}): void {
+    this.results.set(backup.vm, { ...this.results.get(backup.vm), vm: backup.vm, backup, result, ...more });
+  }
+
+  /** Runs a step for one VM. Its failure is the result of that VM. */
+  async attempt(backup: BackupView, step: () => Promise<void>): Promise<void> {
+    if (this.#context.terminal.interrupted.aborted) {
+      throw new Interrupted('stopped before all VMs were back', 'the same command restores the others');
+    }
+    try {
+      await step();
+    } catch (error) {
+      if (!isOfOne(error)) throw error;
+      const { code, message, exitCode } = reportOf(error);
+      this.note(backup, 'failed', { error: { code, message, exitCode } });
+    }
+  }
+
+  /** Takes a job that has begun. */
+  follow(backup: BackupView, job: JobView): void {
+    this.note(backup, 'restoring', { job });
+    if (this.#flags.wait === false) return;
+    const wait = async () => this.note(backup, 'restored', { job: await waitForJob(this.#context, job) });
+    this.#waiting.push(() => this.attempt(backup, wait));
+  }
+
+  /** Waits until at most this many jobs are left. */
+  async waitUntil(left: number): Promise<void> {
+    while (this.#waiting.length > left) await this.#waiting.shift()?.();
+  }
+
+  /** Restores VMs that do not exist. */
+  async restore(backups: readonly BackupView[]): Promise<void> {
+    const context = this.#context;
+    const coming: Coming[] = [];
+    const projects = new Set([DEFAULT_PROJECT, ...(await context.call('listProjects')).items.map(({ name }) => name)]);
+    for (const backup of backups) {
+      await this.attempt(backup, async () => {
+        const query = { backup: backup.id, target: backup.target };
+        const { spec } = await context.call('getBackupManifest', { ...patiently(context), query });
+        const name = projectOf(backup.vm);
+        if (!projects.has(name)) {
+          await context.call('createProject', { body: { name } });
+          projects.add(name);
+          context.warn([`project ${name} was created, without its quotas, approvals and members`]);
+        }
+        coming.push({ backup, spec });
+      });
+    }
+    for (const { backup } of inRestoreOrder(coming)) {
+      await this.waitUntil(JOBS_MAX - 1);
+      await this.attempt(backup, async () => {
+        const body = { backup: backup.id, target: backup.target, ...newVmOf(this.#flags) };
+        const { job, notes } = await context.call('restoreBackup', { ...patiently(context), body });
+        context.warn(notes.map((text) => `${backup.vm}: ${text}`));
+        this.note(backup, 'restoring', { notes });
+        this.follow(backup, job);
+      });
+    }
+  }
+}
+
+/** Whether a VM has the data of these backups: it was restored from one, or they were made of it. */
+function hasDataOf({ restoredFrom, backups }: VmView, all: readonly BackupView[]): boolean {
+  return all.some(({ id }) => id === restoredFrom || backups?.good.some((one) => one.id === id) === true);
+}
+
+function takenError({ name, deleting }: VmView): N3xError {
+  const message = deleting
+    ? `VM ${name} is being deleted: repeat this when it is gone`
+    : `VM ${name} exists, but is not from these backups: delete it, or restore the backup with --as`;
+  return new N3xError(ERROR_CODES.conflict, message);
+}
+
+/** The backups of the chosen cluster. Throws when there are none, or when a newer one may be missing. */
+async function backupsOf(context: Context, { target, cluster, force }: Flags): Promise<BackupView[]> {
+  const { items, problems } = await context.call('listBackups', { ...patiently(context), query: { target } });
+  if (problems.length > 0 && !force) {
+    const wayOut = 'Choose a target with --target, or restore the listed backups with --force';
+    throw new N3xError(ERROR_CODES.driver, `the list of backups is not complete: ${problems.join('; ')}. ${wayOut}`);
+  }
+  context.warn(problems.map((text) => `a VM or a newer backup may be missing: ${text}`));
+  if (items.length > 0) return ofClusters(items, cluster);
+  throw new N3xError(
+    ERROR_CODES.notFound,
+    'there are no backups that you may see: backups of other clusters are for admins',
+  );
+}
+
+/** `backup restore --all`. Ends with the highest exit code of the failures. */
+export async function restoreAll(context: Context, flags: Flags): Promise<void> {
+  context.refuseStale();
+  const { maxAge = '7d' } = flags;
+  const maxAgeMs = maxAge === 'any' ? Number.POSITIVE_INFINITY : parseDuration('--max-age', maxAge);
+  const all = await backupsOf(context, flags);
+  // A default project must not make "all" mean less.
+  const { project } = context.options;
+  const chosen = lastOfEach(all, maxAgeMs, Date.now()).filter(
+    ({ backup }) => project === undefined || project === projectOf(backup.vm),
+  );
+  if (chosen.length === 0)
+    throw new N3xError(ERROR_CODES.notFound, `project ${project} has no backups in that cluster`);
+  // The jobs come first: a restore that ends in between is then still waited for.
+  const jobs = (await context.call('listBackupJobs')).items.filter(({ endedAtMs }) => endedAtMs === undefined);
+  const vms = new Map((await context.call('listVms')).items.map((vm) => [vm.name, vm]));
+  const run = new Run(context, flags);
+  const missing: BackupView[] = [];
+  for (const { backup, isOld } of chosen) {
+    const vm = vms.get(backup.vm);
+    const job = vm && jobs.find(({ creates }) => creates?.uid === vm.uid);
+    const isBack =
+      vm?.deleting === false &&
+      hasDataOf(
+        vm,
+        all.filter((one) => one.vm === vm.name),
+      );
+    if (isBack && job !== undefined && !flags.dryRun) run.follow(backup, job);
+    else if (isBack) run.note(backup, 'exists');
+    else if (isOld) run.note(backup, 'old');
+    else if (vm !== undefined) await run.attempt(backup, () => Promise.reject(takenError(vm)));
+    else {
+      run.note(backup, 'planned');
+      missing.push(backup);
+    }
+  }
+  if (!flags.dryRun && missing.length > 0) await run.restore(missing);
+  await run.waitUntil(0);
+  const items = [...run.results.values()];
+  const names = items.filter(({ result }) => !['failed', 'old', 'exists'].includes(result)).map(({ vm }) => vm);
+  await context.show({ items }, { names, text: () => restoreSummary(items, context.paint, Date.now()) });
+  if (!context.structured) {
+    for (const { vm, error } of items) if (error !== undefined) context.note(`n3xctl: ${vm}: ${error.message}`);
+  }
+  const old = items.filter(({ result }) => result === 'old').length;
+  if (old > 0) {
+    const why = `their backups ended over ${maxAge} before the others, as after a deletion`;
+    context.warn([`skipped ${old} of the VMs, because ${why}: --max-age any restores them too`]);
+  }
+  const exitCode = items.reduce((highest, { error }) => Math.max(highest, error?.exitCode ?? 0), 0);
+  if (exitCode !== 0) throw new ExitWith(exitCode);
+}

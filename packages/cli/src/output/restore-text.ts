@@ -1,0 +1,48 @@
+/** The summary of a restore of many VMs. */
+import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
+import { formatAge } from './age.ts';
+import { type Column, renderTable } from './table.ts';
+import type { Paint } from './terminal.ts';
+
+/** The results, with their words in the summary. */
+const WORDS = {
+  restored: 'restored',
+  restoring: 'being restored',
+  planned: 'to restore',
+  exists: 'already there',
+  old: 'skipped as old',
+  failed: 'failed',
+} as const;
+
+/** What became of one VM. */
+export interface Restored {
+  readonly vm: string;
+  readonly backup: BackupView;
+  readonly result: keyof typeof WORDS;
+  readonly job?: JobView;
+  readonly notes?: readonly string[];
+  readonly error?: { readonly code: string; readonly message: string; readonly exitCode: number };
+}
+
+/** A table of all VMs, and a line with the counts. */
+export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: number): string {
+  const jobOf = ({ result, job }: Restored) => (result === 'failed' ? undefined : job);
+  const leftOut = (one: Restored) => jobOf(one)?.creates?.leftOut?.map(({ rule }) => rule) ?? [];
+  const stays = (one: Restored) => jobOf(one)?.creates?.start === false;
+  const resultOf = (one: Restored) =>
+    one.result === 'failed' ? paint('bad', WORDS.failed) : `${WORDS[one.result]}${stays(one) ? ', stopped' : ''}`;
+  const columns: Column<Restored>[] = [
+    { head: 'VM', cell: ({ vm }) => vm },
+    { head: 'BACKUP', cell: ({ backup }) => backup.id.slice(0, 8) },
+    { head: 'AGE', cell: ({ backup }) => formatAge(backup.atMs, nowMs) },
+    { head: 'HOST', cell: (one) => jobOf(one)?.host ?? '-' },
+    { head: 'RESULT', cell: resultOf },
+    { head: 'LEFT OUT', cell: (one) => leftOut(one).join(',') || '-' },
+  ];
+  const counted = (words: string, is: (one: Restored) => boolean): string[] =>
+    items.some(is) ? [`${items.filter(is).length} ${words}`] : [];
+  const results = Object.entries(WORDS).flatMap(([result, words]) => counted(words, (one) => one.result === result));
+  const facts = [...counted('with something left out', (one) => leftOut(one).length > 0), ...counted('stopped', stays)];
+  const line = `${items.length} VM${items.length === 1 ? '' : 's'}: ${results.join(', ')}`;
+  return `${renderTable(columns, items, false)}${line}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}\n`;
+}

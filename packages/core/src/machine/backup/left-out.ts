@@ -1,0 +1,256 @@
+/** The settings that a restore may leave out of a spec, and how a user puts each back. */
+import type { LeftOut } from '../../model/backup-job.ts';
+import { DEFAULT_READINESS } from '../../model/health.ts';
+import type { Host } from '../../model/host.ts';
+import { labelPairs, type Placement } from '../../model/placement.ts';
+import { type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm.ts';
+import { projectOf, qualifiedName } from '../../model/vm-name.ts';
+import type { Misfit } from '../placement/fit.ts';
+import { describeMisfit } from '../placement/fit-text.ts';
+import { clip } from '../state/transaction.ts';
+
+type Rule = LeftOut['rule'];
+
+/** One change of a spec. */
+export interface Drop {
+  readonly rule: Rule;
+  /** The setting, as text after "without". */
+  readonly what: string;
+  readonly why: string;
+  readonly apply: (spec: VmSpec) => VmSpec;
+  /** Set when the guest must not start without it. */
+  readonly stops?: true;
+  /** A sentence that says how to put it back, unless a flag of `vm update` does that. */
+  readonly wayBack?: string;
+}
+
+/** The spec after these changes. */
+export function dropped(spec: VmSpec, drops: readonly Drop[]): VmSpec {
+  return drops.reduce((rest, { apply }) => apply(rest), spec);
+}
+
+/** A copy without a field. */
+function omit<T extends object>(object: T, field: keyof T): T {
+  const copy = { ...object };
+  Reflect.deleteProperty(copy, field);
+  return copy;
+}
+
+function withoutPair(labels: VmSpec['labels'], pair: string): VmSpec['labels'] {
+  return omit(labels, pair.slice(0, pair.indexOf('=')));
+}
+
+/** Removes items from a list of rules. The schema allows no empty list. */
+function withoutRules<Field extends 'features' | 'near' | 'apart' | 'limits'>(
+  field: Field,
+  goes: (one: NonNullable<Placement[Field]>[number]) => boolean,
+): Drop['apply'] {
+  return (spec) => {
+    const all: readonly NonNullable<Placement[Field]>[number][] = spec.placement[field] ?? [];
+    const rest = all.filter((one) => !goes(one));
+    return { ...spec, placement: rest.length > 0 ? { ...spec.placement, [field]: rest } : omit(spec.placement, field) };
+  };
+}
+
+/** The spec for any host. That must not make the VM fail over, which a pinned one does not by default. */
+export function unpinned(spec: VmSpec): VmSpec {
+  const free = { ...spec, placement: omit(spec.placement, 'host') };
+  return vmFailover(free) === vmFailover(spec) ? free : { ...free, failover: vmFailover(spec) };
+}
+
+/** Lets a VM run on any host. */
+export function dropHost(host: string, why: string): Drop {
+  return { rule: 'host', what: `--host ${host}`, why, apply: unpinned };
+}
+
+/** Puts one volume into another pool. */
+export function dropPool(volume: string, from: string, pool: string, why: string): Drop {
+  const apply = (spec: VmSpec): VmSpec => {
+    if (spec.source.kind !== 'inline') return spec;
+    const volumes = spec.source.volumes.map((one) => (one.name === volume ? { ...one, pool } : one));
+    return { ...spec, source: { ...spec.source, volumes } };
+  };
+  const wayBack = 'For another pool, delete the VM and restore it with --pool';
+  return { rule: 'pool', what: `pool ${from} for ${volume} (now in ${pool})`, why, apply, wayBack };
+}
+
+/** Takes a secret from a VM. A guest that misses one might make itself new keys, so it does not start. */
+export function dropSecret(vm: string, secret: string): Drop {
+  const apply = (spec: VmSpec): VmSpec => {
+    const secrets = spec.secrets?.filter((one) => one !== secret) ?? [];
+    return secrets.length > 0 ? { ...spec, secrets } : omit(spec, 'secrets');
+  };
+  const why = `secret ${qualifiedName(projectOf(vm), secret)} does not exist`;
+  return { rule: 'secret', what: `--secret ${secret}`, why, apply, stops: true };
+}
+
+/** Lets the cluster choose an address. A user's own flake would still use the old one, so that guest does not start. */
+export function dropAddress({ source: { kind } }: VmSpec, address: string, why: string): Drop {
+  const free = <T extends object>(one: T): T => {
+    const copy = { ...one };
+    for (const [field, value] of Object.entries(one)) if (value === address) Reflect.deleteProperty(copy, field);
+    return copy;
+  };
+  const apply = ({ source, ...rest }: VmSpec): VmSpec => ({
+    ...rest,
+    source:
+      source.kind === 'inline'
+        ? { ...source, interfaces: source.interfaces.map(free) }
+        : { ...source, networks: source.networks?.map(free) ?? [] },
+  });
+  const wayBack = 'For that address, delete the VM and restore it again when it can have it';
+  return { rule: 'address', what: `address ${address}`, why, apply, wayBack, ...(kind === 'flake' && { stops: true }) };
+}
+
+function withoutNetwork({ source, ...rest }: VmSpec, network: string): VmSpec {
+  if (source.kind === 'flake') {
+    const networks = source.networks?.filter((one) => one.network !== network) ?? [];
+    return { ...rest, source: networks.length > 0 ? { ...source, networks } : omit(source, 'networks') };
+  }
+  const interfaces = source.interfaces.filter((one) => one.type === 'user' || one.network !== network);
+  return { ...rest, source: { ...source, interfaces } };
+}
+
+/**
+ * Takes a VM off a network, with the ports and probes that need it. It gets no other interface, which might need other
+ * rights. It does not start, so it has no new data when a second restore brings the network back.
+ */
+export function dropNetwork(spec: VmSpec, network: string, why: string): Drop[] {
+  const wayBack = 'To put it back, provide the network, delete the VM and restore it again';
+  const drop = (what: string, apply: Drop['apply']): Drop => ({
+    rule: 'network',
+    what,
+    why,
+    apply,
+    wayBack,
+    stops: true,
+  });
+  const drops = [drop(`network ${network}`, (now) => withoutNetwork(now, network))];
+  const dependent: readonly (readonly [field: string, what: string, apply: Drop['apply']])[] = [
+    [
+      'source',
+      'its forwarded ports',
+      ({ source, ...rest }) => ({ ...rest, source: source.kind === 'inline' ? { ...source, forwards: [] } : source }),
+    ],
+    ['readiness', 'its --ready probe', (now) => ({ ...now, readiness: DEFAULT_READINESS })],
+    ['health', 'its --health probe', (now) => (now.health ? { ...now, health: omit(now.health, 'probe') } : now)],
+  ];
+  for (const [field, what, apply] of dependent) {
+    const issues = vmSpecSchema.safeParse(dropped(spec, drops)).error?.issues ?? [];
+    if (issues.some(({ path }) => path[0] === field)) drops.push(drop(what, apply));
+  }
+  return drops;
+}
+
+function limitText({ max, label, per }: NonNullable<Placement['limits']>[number]): string {
+  return `${max}:${label}:${per}`;
+}
+
+/** Changes that may remove a misfit, the most valuable setting first. Not all of them need to be made. */
+export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
+  const why = `${host.name} ${describeMisfit(misfit)}`;
+  const drop = (rule: Rule, value: string | number, apply: Drop['apply']): Drop => ({
+    ...{ rule, what: `--${rule} ${value}` },
+    ...{ why, apply },
+  });
+  const maxLoss = (): Drop[] =>
+    spec.maxLossSeconds === undefined
+      ? []
+      : [drop('max-loss', `${spec.maxLossSeconds}s`, (now) => omit(now, 'maxLossSeconds'))];
+  // The rules of other VMs stay, so this VM gives up the label that they count.
+  const label = (pair: string): Drop[] =>
+    labelPairs(spec.labels).includes(pair)
+      ? [drop('label', pair, (now) => ({ ...now, labels: withoutPair(now.labels, pair) }))]
+      : [];
+  const listed = (rule: Rule, field: 'features' | 'near' | 'apart', value: string): Drop => {
+    const apply = withoutRules(field, (one) => one === value);
+    return drop(rule, value, apply);
+  };
+  switch (misfit.rule) {
+    case 'snapshots':
+      return maxLoss();
+    case 'fence':
+      return [...maxLoss(), drop('failover', 'restart', (now) => ({ ...now, failover: 'stay' }))];
+    case 'labels':
+      return misfit.missing.map((pair) =>
+        drop('require', pair, ({ placement, ...rest }) => ({
+          ...rest,
+          placement: { ...placement, requireLabels: withoutPair(placement.requireLabels, pair) },
+        })),
+      );
+    case 'features':
+      return misfit.missing.map((feature) => listed('feature', 'features', feature));
+    case 'near':
+      return [listed('near', 'near', misfit.label)];
+    case 'apart':
+      return misfit.asked ? [listed('apart', 'apart', misfit.label)] : label(misfit.label);
+    case 'limit': {
+      const own = spec.placement.limits?.filter((one) => one.label === misfit.label && one.per === misfit.per) ?? [];
+      const limits = own.map(limitText).map((text) => {
+        const apply = withoutRules('limits', (one) => limitText(one) === text);
+        return drop('at-most', text, apply);
+      });
+      return [...label(misfit.label), ...limits];
+    }
+    case 'hostPort': {
+      const apply = ({ source, ...rest }: VmSpec): VmSpec => {
+        if (source.kind !== 'inline') return { ...rest, source };
+        const forwards = source.forwards.map((one) =>
+          `${one.protocol}/${one.hostPort}` === misfit.port ? omit(one, 'hostPort') : one,
+        );
+        return { ...rest, source: { ...source, forwards } };
+      };
+      return [{ rule: 'forward', what: `host port ${misfit.port} (it gets another)`, why, apply }];
+    }
+    case 'vcpu': {
+      // A user's own flake decides about its vCPUs. More of them than the machine has only slow a guest down.
+      const vcpu = Math.min(misfit.free, host.facts?.vcpu ?? 0);
+      if (vcpu < 1 || spec.source.kind === 'flake') return [];
+      return [drop('vcpu', `${spec.vcpu} (it gets ${vcpu})`, (now) => ({ ...now, vcpu }))];
+    }
+    default:
+      return [];
+  }
+}
+
+/** The values of each flag of `vm update` in a spec. A repeatable flag replaces its whole list. */
+const VALUES: { readonly [R in Rule]?: (spec: VmSpec) => readonly (string | number | undefined)[] | undefined } = {
+  host: ({ placement }) => [placement.host],
+  require: ({ placement }) => labelPairs(placement.requireLabels),
+  feature: ({ placement }) => placement.features,
+  near: ({ placement }) => placement.near,
+  apart: ({ placement }) => placement.apart,
+  'at-most': ({ placement }) => placement.limits?.map(limitText),
+  label: ({ labels }) => labelPairs(labels),
+  'max-loss': ({ maxLossSeconds }) => [`${maxLossSeconds}s`],
+  failover: (spec) => [vmFailover(spec)],
+  vcpu: ({ vcpu }) => [vcpu],
+  secret: ({ secrets }) => secrets,
+  forward: ({ source }) =>
+    (source.kind === 'inline' ? source.forwards : []).map(
+      ({ hostPort, guestPort, protocol }) => `${hostPort === undefined ? '' : `${hostPort}:`}${guestPort}/${protocol}`,
+    ),
+};
+
+/** What a user should know beside the way back. */
+const EFFECTS: { readonly [R in Rule]?: string } = {
+  label: 'Schedules and network rules with that label do not select it',
+  failover: 'It must be stopped for that change',
+};
+
+/** The settings and their reasons, as one text. */
+export function dropsText(drops: readonly Drop[]): string {
+  const all = (part: 'what' | 'why', between: string) => [...new Set(drops.map((one) => one[part]))].join(between);
+  return `${all('what', ', ')}: ${all('why', '; ')}`;
+}
+
+/** One report for each rule. `wanted` is the spec before the changes. */
+export function reportsOf(name: string, wanted: VmSpec, drops: readonly Drop[]): LeftOut[] {
+  return [...Map.groupBy(drops, ({ rule }) => rule)].map(([rule, some]) => {
+    const flags = VALUES[rule]?.(wanted)?.map((value) => `--${rule} ${value}`) ?? [];
+    const wayBack = some[0]?.wayBack ?? `To put it back: \`n3xctl vm update ${name} ${flags.join(' ')}\``;
+    const stays = some.some(({ stops }) => stops) ? ' stays stopped, and' : '';
+    const sentences = [`the VM${stays} comes back without ${clip(dropsText(some), 512)}`, wayBack, EFFECTS[rule]];
+    return { rule, message: clip(sentences.filter(Boolean).join('. '), 1024) };
+  });
+}

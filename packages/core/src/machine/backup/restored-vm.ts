@@ -1,0 +1,58 @@
+/** How a restored VM differs from a new one: it may have its data on a host that cannot run it, and grown volumes. */
+import type { Host } from '../../model/host.ts';
+import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
+import { inForce } from '../in-force.ts';
+import { unfit } from '../placement/assign.ts';
+import { type Misfit, misfits } from '../placement/fit.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, type Verdict } from '../verdict.ts';
+import { withVolumes } from '../volume/volumes.ts';
+import type { BackupCommand } from './commands.ts';
+
+const ABOUT_DATA: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
+  'pinned',
+  'joining',
+  'leaving',
+  'unreachable',
+  'restarting',
+  'cordoned',
+  'unreported',
+  'pool',
+  'disk',
+]);
+
+/** Whether a rule keeps even the volumes of a VM off a host. */
+export function barsData({ rule }: Misfit): boolean {
+  return ABOUT_DATA.has(rule);
+}
+
+/** Places the volumes of a new VM on a host, and leaves the VM without one. Like a preempted VM, it can only start there. */
+export function placeVolumes(tx: Transaction, vm: Vm, host: Host): Verdict {
+  const refusal = unfit(vm, host, misfits(vm, host, tx.state.indexes).filter(barsData), 'Try again');
+  if (refusal !== undefined) return refusal;
+  const place = { hostId: host.id, host: host.name, since: tx.index };
+  const volumes = vmVolumes(vm).map((volume) => ({ ...volume, place, created: true }));
+  tx.put(withVolumes(vm, volumes));
+  return done();
+}
+
+/** Stores a new VM with what its backup says about it, and reports what it has lost. */
+export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'backupRestore'>): void {
+  const { stateVersion, specSizes, of, leftOut = [] } = command;
+  let { source } = vm.spec;
+  if (specSizes !== undefined && source.kind === 'inline') {
+    // The quota and the room were checked with the real sizes, so the spec may only say less.
+    const volumes = source.volumes.map((one, at) => ({
+      ...one,
+      sizeMib: Math.min(one.sizeMib, specSizes[at] ?? one.sizeMib),
+    }));
+    source = { ...source, volumes };
+  }
+  tx.put({
+    ...{ ...vm, spec: { ...vm.spec, source } },
+    ...(stateVersion === undefined ? {} : { stateVersion }),
+    ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
+  });
+  for (const { message } of leftOut) tx.event(aboutVm(vm.name), 'RestoredWithout', message, 'warning');
+}
