@@ -16,6 +16,7 @@ import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { withoutOldDiskCount } from '../volume/volumes.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
@@ -69,7 +70,8 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   if (vm === undefined || vm.uid !== report.uid || vm.assignment === null) return false;
   if (vm.assignment.hostId !== hostId || vm.assignment.epoch !== report.epoch) return false;
   if (NOT_REPORTED.has(report.status.phase)) return false;
-  const { sinceMs, evaluated, ...rest } = report.status;
+  const isOld = report.status.observedGeneration < vm.generation;
+  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, report.status) : report.status;
   const moved = report.status.phase !== vm.status.phase;
   // A report without evaluated resources does not erase the known ones.
   const known = evaluated ?? vm.status.evaluated;

@@ -21,7 +21,16 @@ import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
-import { freshVolume, letGo, ownVolume, placeText, takeRefusal, volumeSpecs, withVolumes } from './volumes.ts';
+import {
+  freshVolume,
+  letGo,
+  ownVolume,
+  placeText,
+  takeRefusal,
+  volumeSpecs,
+  withoutOldDiskCount,
+  withVolumes,
+} from './volumes.ts';
 
 /** The VM after this entry, or the reason why it cannot change. */
 type Draft = { readonly vm: Vm } | { readonly refusal: Verdict };
@@ -65,7 +74,8 @@ function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volumes: Vm
   const { source } = vm.spec;
   if (source.kind !== 'inline') return vm;
   const spec: VmSpec = { ...vm.spec, source: { ...source, volumes: [...asked] } };
-  const next = withVolumes(withSpec(tx, vm, { spec }), volumes);
+  const listed = withVolumes(withSpec(tx, vm, { spec }), volumes);
+  const next = { ...listed, status: withoutOldDiskCount(tx.state, listed, listed.status) };
   if (vm.power === 'running') return next;
   // This is no request to start or stop the VM, so the host's last report about that stays valid.
   const { poweredGeneration: _, ...rest } = next;

@@ -8,8 +8,9 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { canTakeOver } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { mayLoseData, type Vm, type VmSpec, type Volume, vmVolumes } from '../../model/vm.ts';
+import { mayLoseData, type Vm, type VmSpec, type VmStatus, type Volume, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_POOL, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -113,6 +114,16 @@ export function withVolumes(vm: Vm, volumes: VmVolume[]): Vm {
   if (vm.volumes === undefined) return vm;
   const { volumes: _, ...rest } = vm;
   return rest;
+}
+
+/**
+ * The status for a VM whose volumes are newer than its evaluation. If that counted no disks, the next move would leave
+ * the data of the new volumes behind.
+ */
+export function withoutOldDiskCount(state: ClusterState, vm: Vm, status: VmStatus): VmStatus {
+  if (status.evaluated?.disks !== 0 || vmVolumes(vm).length === 0 || !inForce(state, 6)) return status;
+  const { disks: _, ...evaluated } = status.evaluated;
+  return { ...status, evaluated };
 }
 
 /** Stores a volume as one without a VM. */
