@@ -5,7 +5,7 @@ import type { Permit } from '@n3x/core/model/actor';
 import type { ObjectChange } from '@n3x/core/model/object';
 
 /** Something for the audit log that is not a command: a refusal, a console, a backup, a revealed secret. */
-export interface AccessNote extends Omit<Permit, 'checkedAt' | 'volumesOf'> {
+export interface AccessNote extends Omit<Permit, 'checkedAt' | 'volumesOf' | 'reach'> {
   /** `unknown` when the caller has proven no identity. */
   readonly principal: string;
   readonly decision: 'allowed' | 'refused';

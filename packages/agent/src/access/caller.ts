@@ -1,8 +1,17 @@
 /** The caller of one request. Every way into the API leads here, and all decisions are made here. */
 import { createHash } from 'node:crypto';
+import { ACTIONS } from '@n3x/core/access/actions';
+import { type Reference, referredNeed } from '@n3x/core/access/data-needs';
 import { decide, findPrincipal, forbidden, type Identity, type Need, type Principal } from '@n3x/core/access/decide';
 import { hideNames } from '@n3x/core/access/hidden-names';
-import { commandNeeds, permitFor, projectOfObject, routeNeed } from '@n3x/core/access/needs';
+import {
+  commandNeeds,
+  permitFor,
+  projectOfObject,
+  type RouteInput,
+  routeNeed,
+  routeReference,
+} from '@n3x/core/access/needs';
 import type { Access } from '@n3x/core/api/route';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
@@ -48,12 +57,23 @@ export interface Arrival extends Origin {
   readonly isCurrent?: boolean;
 }
 
+/** The route of a request. */
+interface Admitted {
+  readonly access: Access;
+  /** Its need in the caller's words. */
+  readonly asked: Need;
+  /** Its need on the stored object, as of the last check. */
+  need: Need;
+  readonly reference: Reference | undefined;
+  readonly isOfJob: boolean;
+}
+
 /** The caller of one request. Methods that refuse throw {@link N3xError} and write to the audit log. */
 export class Caller {
   readonly arrival: Arrival;
   readonly #host: AccessHost;
   readonly #policies: Policies;
-  #route: { readonly access: Access; readonly need: Need } | undefined;
+  #route: Admitted | undefined;
   /** The further needs that the handler has named. */
   readonly #needs: Need[] = [];
   #allowedBy: readonly string[] = [];
@@ -98,24 +118,56 @@ export class Caller {
     return { state, principal };
   }
 
-  /** Checks the permission for a route. Call it first, with the validated input. */
-  admit(access: Access, input: Parameters<typeof routeNeed>[1]): void {
-    this.#route = { access, need: routeNeed(access, input) };
+  /** Checks the permission for a route. Call it first, with the validated input. `path` is the route's pattern. */
+  admit(access: Access, input: RouteInput, path = ''): void {
+    const asked = routeNeed(access, input);
+    const isOfJob = path.startsWith('/v1/backup-jobs/:name');
+    this.#route = { access, asked, need: asked, reference: routeReference(path, input), isOfJob };
     this.recheck();
   }
 
   /** Checks everything again, by the current state. */
   recheck(): void {
     assert(this.#route !== undefined, 'the request was admitted');
-    const { access, need } = this.#route;
+    const { access, asked } = this.#route;
     if (this.isSocket || access.action === 'open') return;
     this.#seen = undefined;
-    if (access.action === 'self') this.#refusing(need, () => this.#now());
+    if (access.action === 'self') this.#refusing(asked, () => this.#now());
     else {
+      const need = this.#refusing(asked, () => this.#resolved());
+      this.#route.need = need;
       const isOpen = access.anywhere === true && need.project === undefined;
       this.#allowedBy = this.#check(isOpen ? this.#refusing(need, () => this.#somewhere(need)) : need);
     }
     for (const further of this.#needs) this.#check(further);
+  }
+
+  /** The need of the route, on the stored object that its path names. */
+  #resolved(): Need {
+    assert(this.#route !== undefined, 'the request was admitted');
+    const { asked, reference, isOfJob } = this.#route;
+    const jobs = this.#host.state()?.table('backup');
+    if (isOfJob && this.sees('backup', asked.name ?? '')) return { ...asked, vm: jobs?.get(asked.name ?? '')?.vm };
+    const referred = reference && this.referredNeed(asked.action, reference);
+    if (reference === undefined || referred === undefined) return asked;
+    // A policy may name the object as the caller has spelled it.
+    return { ...referred, aliases: [...new Set([...(referred.aliases ?? []), reference.ref])] };
+  }
+
+  /** The need on the volume or snapshot that a reference means to this caller; undefined when it means none, or several. */
+  referredNeed(action: string, reference: Reference): Need | undefined {
+    const state = this.#host.state();
+    const need = state && referredNeed(state, action, reference, (kind, project) => this.seesIn(kind, project));
+    return need ? this.#asSeen(need) : undefined;
+  }
+
+  /** A refusal may name an object and its project to a caller who sees them. */
+  #asSeen(need: Need): Need {
+    const { isLookedUp, ...open } = need;
+    const kind = ACTIONS.get(need.action)?.resource;
+    const isSeen =
+      isLookedUp === true && kind !== undefined && need.vm !== undefined && this.seesIn(kind, need.project);
+    return isSeen ? open : need;
   }
 
   /** The need in a project where the caller is allowed, or else where a policy forbids it. */
@@ -130,7 +182,7 @@ export class Caller {
     for (const project of projects) {
       const { allowed, policies } = this.decisionFor(principal, { ...need, project });
       if (allowed) return { ...need, project };
-      if (policies.length > 0 && granted.includes(project)) refused = { ...need, project };
+      if (policies.length > 0 && granted.includes(project)) refused = { ...refused, project };
     }
     return refused;
   }
@@ -146,7 +198,7 @@ export class Caller {
     return this.#refusing(need, () => {
       const { principal } = this.#now();
       const decision = this.decisionFor(principal, need);
-      if (!decision.allowed) throw forbidden(principal, need, decision);
+      if (!decision.allowed) throw forbidden(principal, this.#asSeen(need), decision);
       return decision.policies;
     });
   }
@@ -220,10 +272,19 @@ export class Caller {
     this.recheck();
     const { state, principal } = this.#now();
     if (command !== undefined) for (const one of commandNeeds(state, need.action, command)) this.#check(one);
-    return { ...this.#facts(need, this.#allowedBy), ...permitFor(state, principal, command) };
+    return { ...this.#facts(this.#subject(), this.#allowedBy), ...permitFor(state, principal, command) };
   }
 
-  #facts({ action, name, project }: Need, policies: readonly string[]): Permit {
+  /** The need for the audit log. Some routes learn their object and its project only in their handler. */
+  #subject(): Need {
+    assert(this.#route !== undefined, 'the request was admitted');
+    const { need } = this.#route;
+    return need.project === undefined ? (this.#needs.findLast(({ action }) => action === need.action) ?? need) : need;
+  }
+
+  #facts({ action, name, project: tried, isAnywhere }: Need, policies: readonly string[]): Permit {
+    // The request has named no project, so the line must not guess one.
+    const project = isAnywhere === true ? undefined : tried;
     const { via, ip } = this.arrival;
     const { user, key } = this.#last ?? {};
     const listed = policies.length === 0 ? undefined : policies.slice(0, 8);
@@ -235,7 +296,7 @@ export class Caller {
   async record(): Promise<void> {
     assert(this.#route !== undefined, 'the request was admitted');
     if (this.arrival.isForwarded === true) return;
-    const facts = this.#facts(this.#route.need, this.#allowedBy);
+    const facts = this.#facts(this.#subject(), this.#allowedBy);
     await this.#host.note({ ...facts, principal: this.name, decision: 'allowed' });
   }
 

@@ -1,8 +1,8 @@
 /** Evaluates roles and policies together, with Cedar. Every failure refuses the request. */
 import type { StatefulAuthorizationCall } from '@cedar-policy/cedar-wasm/nodejs';
 import { ACTIONS } from '@n3x/core/access/actions';
-import { cedarSchema, entityType, rolePolicies } from '@n3x/core/access/cedar-text';
-import { byRoles, type Decision, type Evaluate } from '@n3x/core/access/decide';
+import { cedarSchema, entityType, KINDS_WITH_VM, rolePolicies } from '@n3x/core/access/cedar-text';
+import { byRoles, type Evaluate, type Need } from '@n3x/core/access/decide';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Table } from '@n3x/core/machine/state/tables';
@@ -29,6 +29,7 @@ function question(origin: Origin, ...[holder, roles, need]: Parameters<Evaluate>
   if (kind === undefined) return undefined;
   const principal = { type: holder.type, id: holder.name };
   const resource = { type: entityType(kind), id: (kind === 'project' ? need.project : need.name) ?? '*' };
+  const vm = KINDS_WITH_VM.includes(kind) ? { vm: need.vm ?? resource.id } : {};
   const projects = need.project === undefined || kind === 'project' ? [] : [{ type: 'Project', id: need.project }];
   return {
     principal,
@@ -37,9 +38,36 @@ function question(origin: Origin, ...[holder, roles, need]: Parameters<Evaluate>
     context: { via: origin.via, ip: { __extn: { fn: 'ip', arg: origin.ip ?? '127.0.0.1' } } },
     entities: [
       { uid: principal, attrs: {}, parents: roles.map((id) => ({ type: 'Role', id })) },
-      { uid: resource, attrs: { name: resource.id }, parents: projects },
+      { uid: resource, attrs: { name: resource.id, ...vm }, parents: projects },
     ],
   };
+}
+
+/** Cedar's answer to one question. */
+interface Answer {
+  readonly allowed: boolean;
+  /** The ids of the statements that permit it, or else that forbid it. */
+  readonly statements: readonly string[];
+}
+
+const REFUSED: Answer = { allowed: false, statements: [] };
+
+/**
+ * The answer for an object with aliases. A statement counts for an alias only if it singles that text out: one that also
+ * applies to a blank name, as with `unless`, would always apply to one of the aliases.
+ */
+function withAliases({ name, aliases = [] }: Need, ask: (name: string | undefined) => Answer): Answer {
+  let answer = ask(name);
+  if (aliases.length === 0 || (!answer.allowed && answer.statements.length > 0)) return answer;
+  for (const [at, alias] of aliases.entries()) {
+    const { allowed, statements: all } = ask(alias);
+    if (all.length === 0 || (allowed && (answer.allowed || at > 0))) continue;
+    const statements = all.filter((id) => !ask('').statements.includes(id));
+    if (statements.length === 0) continue;
+    answer = { allowed, statements };
+    if (!allowed) break;
+  }
+  return answer;
 }
 
 /** The policies of one host's state. */
@@ -48,8 +76,8 @@ export class Policies {
   #cedar: Cedar | undefined;
   #parsed: { readonly table: Table<'policy'>; readonly version: number } | undefined;
   #failure: { readonly error: N3xError; readonly atMs: number } | undefined;
-  /** Decisions under the parsed policies, by their whole question. */
-  readonly #known = new Map<string, Decision>();
+  /** Answers under the parsed policies, by their whole question. */
+  readonly #known = new Map<string, Answer>();
 
   constructor(load = loadCedar) {
     this.#load = load;
@@ -59,13 +87,16 @@ export class Policies {
   evaluator(state: ClusterState, origin: Origin): Evaluate {
     const table = state.table('policy');
     if (table.size === 0) return byRoles;
-    return (...asked) => {
-      const one = question(origin, ...asked);
-      return one === undefined ? { allowed: false, policies: [] } : this.#guarded(table, one);
+    return (holder, roles, need) => {
+      const { allowed, statements } = withAliases(need, (name) => {
+        const one = question(origin, holder, roles, { ...need, name });
+        return one === undefined ? REFUSED : this.#guarded(table, one);
+      });
+      return { allowed, policies: [...new Set(statements.map((id) => id.replace(/\/\d+$/, '')))].sort() };
     };
   }
 
-  #guarded(table: Table<'policy'>, asked: Question): Decision {
+  #guarded(table: Table<'policy'>, asked: Question): Answer {
     const isSame = this.#parsed?.table === table && this.#parsed.version === table.version;
     const failure = this.#failure;
     if (isSame && failure !== undefined && performance.now() - failure.atMs < RETRY_MS) throw failure.error;
@@ -99,19 +130,16 @@ export class Policies {
     return cedar;
   }
 
-  #decide(cedar: Cedar, asked: Question): Decision {
+  #decide(cedar: Cedar, asked: Question): Answer {
     const key = JSON.stringify(asked);
     const known = this.#known.get(key);
     if (known !== undefined) return known;
     const answer = cedar.statefulIsAuthorized({ ...asked, preparsedSchemaName: PARSED, preparsedPolicySetId: PARSED });
-    if (answer.type === 'failure') return { allowed: false, policies: [] };
+    if (answer.type === 'failure') return REFUSED;
     const { reason, errors } = answer.response.diagnostics;
     // Cedar skips a statement that fails, even a `forbid`.
-    const ids = errors.length > 0 ? errors.map(({ policyId }) => policyId) : reason;
-    const decision = {
-      allowed: answer.response.decision === 'allow' && errors.length === 0,
-      policies: [...new Set(ids.map((id) => id.replace(/\/\d+$/, '')))].sort(),
-    };
+    const statements = errors.length > 0 ? errors.map(({ policyId }) => policyId) : reason;
+    const decision = { allowed: answer.response.decision === 'allow' && errors.length === 0, statements };
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(key, decision);
     return decision;

@@ -1,6 +1,13 @@
 /** For tests: VMs with volumes, and the reports that their hosts and the leader would send about them. */
+import { allVolumes } from '@n3x/core/access/data-needs';
 import { assert } from '@n3x/core/base/assert';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { planSets } from '@n3x/core/control/vm-sets';
+import type { Command } from '@n3x/core/machine/command';
+import { isNeeded } from '@n3x/core/machine/snapshot/keeping';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isPending } from '@n3x/core/model/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import type { TestCluster } from '../api/test-cluster.ts';
 import type { guarded } from './test-access.ts';
 
 function exists<T>(value: T | undefined, what: string): T {
@@ -9,14 +16,14 @@ function exists<T>(value: T | undefined, what: string): T {
 }
 
 /** Gives every host of `lab` a pool with instant snapshots. */
-export function withData(lab: Awaited<ReturnType<typeof guarded>>) {
+export function withData(lab: Awaited<ReturnType<typeof guarded>>, sizeMib = 1024) {
   const state = exists(lab.cluster.state ?? undefined, 'the cluster exists');
   const can = { backend: 'xfs', snapshots: 'instant', changes: true } as const;
   for (const { id: hostId, addresses, settings, facts } of [...state.hosts()]) {
     lab.must({
       ...{ type: 'hostReport', hostId, addresses },
       settings: { ...settings, pools: [{ name: 'default', path: '/pool', reserveMib: 0 }] },
-      facts: { ...exists(facts, 'the host has facts'), pools: [{ name: 'default', sizeMib: 1024, can }] },
+      facts: { ...exists(facts, 'the host has facts'), pools: [{ name: 'default', sizeMib, can }] },
     });
   }
   const vmOf = (name: string) => exists(state.vm(name), `${name} exists`);
@@ -63,4 +70,49 @@ export function withData(lab: Awaited<ReturnType<typeof guarded>>) {
       return id;
     },
   };
+}
+
+/** What the scheduler and n1 would do next about a VM. */
+function nextOfVm(vm: Vm): Command[] {
+  const { name, uid, assignment, status, generation, power } = vm;
+  if (assignment === null) return [{ type: 'vmAssign', name, uid, hostId: 1, baseIndex: vm.modifiedIndex }];
+  if (vm.deleting) return [{ type: 'vmRemoved', name, uid, ...assignment }];
+  const volumes = vmVolumes(vm).flatMap((one) => (one.created ? [] : one.uid));
+  if (volumes.length > 0) return [{ type: 'volumesCreated', name, uid, ...assignment, volumes }];
+  if (status.observedGeneration === generation && status.phase === power) return [];
+  const report = {
+    name,
+    uid,
+    epoch: assignment.epoch,
+    status: { ...status, phase: power, observedGeneration: generation },
+  };
+  return [{ type: 'vmReport', hostId: assignment.hostId, reports: [report] }];
+}
+
+function nextOfData(state: ClusterState): Command[] {
+  const ofVolumes = [...allVolumes(state)].flatMap(({ volume }): Command[] => {
+    const { uid, sizeMib, origin, growing } = volume;
+    if ('deleting' in volume) return [{ type: 'volumeRemoved', hostId: 1, uid }];
+    if (origin !== undefined) return [{ type: 'volumeRestored', hostId: 1, uid }];
+    return growing === true ? [{ type: 'volumeGrown', hostId: 1, uid, sizeMib }] : [];
+  });
+  const moment = { atMs: Date.now(), consistency: 'running' } as const;
+  const ofSnapshots = [...state.table('snapshot').all()].flatMap((snapshot): Command[] => {
+    if (isPending(snapshot)) return [{ type: 'snapshotTaken', hostId: 1, id: snapshot.id, moment }];
+    return isNeeded(state, snapshot) ? [] : [{ type: 'snapshotExpire', id: snapshot.id }];
+  });
+  return [...ofVolumes, ...ofSnapshots];
+}
+
+/** Lets sets, the leader and n1 work until nothing changes. All VMs go to n1. */
+export function settle(cluster: TestCluster): void {
+  const state = exists(cluster.state ?? undefined, 'the cluster exists');
+  for (let round = 0; round < 50; round++) {
+    const steps = planSets(state).flatMap((decision) => (decision.type === 'command' ? [decision.command] : []));
+    const results = [...steps, ...[...state.vms()].flatMap(nextOfVm), ...nextOfData(state)].map((one) =>
+      cluster.apply(one),
+    );
+    if (!results.some((result) => result.ok && result.changed)) return;
+  }
+  throw new Error('the cluster does not come to rest');
 }

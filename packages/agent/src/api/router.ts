@@ -241,11 +241,8 @@ function readCall<Id extends OperationId>(
   }
   const body = route.body === undefined ? noBody(request) : readInput(route.body, request.body ?? {});
   const caller = callerOf(request.raw);
-  caller.admit(id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access, {
-    params,
-    query,
-    body,
-  });
+  const access = id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access;
+  caller.admit(access, { params, query, body }, route.path);
   return new Call<Id>(backend, request, reply, {
     // The route's own schemas have just produced these values. The table guarantees that, but the compiler cannot see
     // it.

@@ -9,6 +9,7 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import type { Caller } from '../access/caller.ts';
 import { objectView, vmBrief } from '../views/views.ts';
 import type { ApiBackend } from './calls/backend.ts';
+import { ProjectBirths } from './calls/project-births.ts';
 
 /** Limits of a watch. */
 export interface WatchLimits {
@@ -71,8 +72,7 @@ class Watch {
   readonly #isBrief: boolean;
   readonly #from: number;
   readonly #caller: Caller;
-  /** Volumes that the caller sees. The removal of a volume does not tell its project. */
-  readonly #volumes = new Set<string>();
+  readonly #births = new ProjectBirths();
   /** Changes from before the start. They are sent at the reader's speed and not copied. */
   #backlog: Iterator<ObjectChange> | null;
   /** Later lines that have not been passed to the socket yet. */
@@ -89,13 +89,11 @@ class Watch {
     query: WatchQuery,
     limits: WatchLimits,
     from: number,
-    backlog: Iterable<ObjectChange>,
+    backlog: readonly ObjectChange[],
     caller: Caller,
   ) {
     this.#caller = caller;
-    for (const { uid } of caller.isSocket ? [] : (backend.state()?.table('volume').all() ?? [])) {
-      if (caller.sees('volume', uid)) this.#volumes.add(uid);
-    }
+    if (!caller.isSocket) for (const change of backlog) this.#births.note(change);
     this.#backend = backend;
     this.#response = response;
     this.#limits = limits;
@@ -144,6 +142,7 @@ class Watch {
 
   #changed(changes: readonly ObjectChange[]): void {
     for (const change of changes) {
+      this.#births.note(change);
       if (change.index > this.#from && this.#wanted(change)) this.#enqueue(this.#lineOf(change));
       if (this.#ended) return;
     }
@@ -210,14 +209,9 @@ class Watch {
   }
 
   #sees(change: ObjectChange): boolean {
-    const { kind, name, object } = change;
-    const caller = this.#caller;
-    if (kind === 'snapshot') return caller.seesIn(kind, this.#projectOf(change));
-    if (kind === 'event') return object?.kind === 'event' && caller.sees(object.about.kind, object.about.name);
-    if (object?.kind !== 'volume') return (kind === 'volume' && this.#volumes.delete(name)) || caller.sees(kind, name);
-    const sees = caller.seesIn(kind, projectOf(object.formerVm));
-    if (sees) this.#volumes.add(name);
-    return sees;
+    const { kind, object, index } = change;
+    const about = object?.kind === 'event' ? object.about.kind : kind;
+    return about !== 'event' && this.#births.shows(this.#caller, about, this.#projectOf(change), index);
   }
 
   #lineOf(change: ObjectChange): string {

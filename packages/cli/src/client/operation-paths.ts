@@ -83,6 +83,8 @@ export const OPERATIONS = {
   startVm: { method: 'POST', path: '/v1/vms/:name/start' },
   stopVm: { method: 'POST', path: '/v1/vms/:name/stop' },
   restartVm: { method: 'POST', path: '/v1/vms/:name/restart' },
+  protectVm: { method: 'POST', path: '/v1/vms/:name/protect' },
+  unprotectVm: { method: 'POST', path: '/v1/vms/:name/unprotect' },
   getVmAnnotations: { method: 'GET', path: '/v1/vms/:name/annotations' },
   annotateVm: { method: 'POST', path: '/v1/vms/:name/annotations' },
   getVmLogs: { method: 'GET', path: '/v1/vms/:name/logs' },

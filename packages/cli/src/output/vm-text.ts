@@ -237,6 +237,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
     ['Reason', reasonText(status)],
     ['Power', `${vm.power}${vm.deleting ? ', being deleted' : ''}`],
+    ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
     ['Last move', vm.moveFailure === undefined ? undefined : `failed: ${printable(vm.moveFailure.message)}`],
     ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],

@@ -9,15 +9,20 @@ export function entityType(kind: SubjectKind): string {
   return kind === 'vmset' ? 'VmSet' : kind.charAt(0).toUpperCase() + kind.slice(1);
 }
 
+/** The kinds of resources that have the attribute `vm`: VMs and their data. */
+export const KINDS_WITH_VM: readonly SubjectKind[] = ['backup', 'snapshot', 'vm', 'volume'];
+
 /** The schema that policies must fit. */
 export function cedarSchema(): string {
   const types = new Set([...ACTIONS.values()].map(({ resource }) => entityType(resource)));
-  types.delete('Project');
+  const withVm = KINDS_WITH_VM.map(entityType);
+  for (const type of ['Project', ...withVm]) types.delete(type);
   return [
     `entity Role enum [${ROLE_NAMES.map((name) => `"${name}"`).join(', ')}];`,
     'entity User, Key in [Role];',
     'entity Project { name: String };',
     `entity ${[...types].sort().join(', ')} in [Project] { name: String };`,
+    `entity ${withVm.join(', ')} in [Project] { name: String, vm: String };`,
     'type Request = { via: String, ip: ipaddr };',
     `action ${ACTION_GROUPS.join(', ')};`,
     ...[...ACTIONS].map(

@@ -30,9 +30,13 @@ export interface Need {
   readonly action: string;
   readonly project?: string | undefined;
   readonly name?: string | undefined;
+  /** The VM of a volume, a snapshot or a backup job. Default: `name`. */
+  readonly vm?: string | undefined;
+  /** Further texts by which a policy may single the object out. Only the first one, its id, can earn a permission. */
+  readonly aliases?: readonly string[];
   /** Why the request needs it, if that is not obvious. */
   readonly because?: string;
-  /** Set if the project comes from a stored object. A refusal must not name it. */
+  /** Set if name and project come from a stored object. A refusal names only its id. */
   readonly isLookedUp?: true;
   /** Set if the permission in any one project would be enough. */
   readonly isAnywhere?: true;
@@ -81,16 +85,23 @@ export function decide({ holders }: Principal, need: Need, evaluate: Evaluate): 
 }
 
 /** A need as text, such as `vm.create on shop.web`. */
-export function needText({ action, name, project, isLookedUp }: Need): string {
-  if (name !== undefined) return `${action} on ${name}`;
-  return project === undefined || isLookedUp === true ? action : `${action} in project ${project}`;
+export function needText(need: Need): string {
+  const { name, project } = told(need);
+  if (name !== undefined) return `${need.action} on ${name}`;
+  return project === undefined ? need.action : `${need.action} in project ${project}`;
+}
+
+/** The name and the project that a refusal may tell. */
+function told({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
+  if (isLookedUp === true) return { name: aliases?.[0] ?? name };
+  return isAnywhere === true ? { name } : { name, project };
 }
 
 /** The error for a refused need. It says nothing about the object that the caller has not said. */
 export function forbidden(principal: Principal, need: Need, decision: ReturnType<typeof decide>): N3xError {
-  const { action, name, because, isLookedUp } = need;
+  const { action, because, isLookedUp } = need;
   const { policies, refused } = decision;
-  const project = isLookedUp === true ? undefined : need.project;
+  const { name, project } = told(need);
   const fits = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
   const role = ROLE_NAMES.find((one) => fits(one) && roleAllows(one, action)) ?? 'admin';
   const placed = isLookedUp === true ? `${role} in its project` : grantText({ role, project });

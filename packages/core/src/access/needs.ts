@@ -1,17 +1,22 @@
-/** What a request needs: one action for its route, and more for the content of its command. */
+/** What a request needs: one action for its route, and more for everything that its command does. */
 import type { Access } from '../api/route.ts';
 import { type OperationId, ROUTES } from '../api/routes.ts';
 import { type Item, type Step, stepsOf } from '../machine/collection/commands.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
-import type { Command } from '../machine/command.ts';
-import { projectOfVolume, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
+import { type Command, REACH_SINCE } from '../machine/command.ts';
+import { type Deletion, deletionsOf, rollbackSpecs, rollbackTemplates } from '../machine/deletion/deletions.ts';
+import { inForce } from '../machine/in-force.ts';
+import { projectOfVolume, reachOf, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { volumeOf } from '../machine/volume/volume-of.ts';
 import type { Permit } from '../model/actor.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
 import { PRIVILEGED, USER_NETWORKING } from '../model/role.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
+import { memberName } from '../model/vm-set.ts';
 import { actionName } from './actions.ts';
+import { type Reference, snapshotNeed, vmVolumeNeed, volumeNeed } from './data-needs.ts';
 import type { Need, Principal } from './decide.ts';
 import { whyPrivileged } from './privileged.ts';
 
@@ -48,8 +53,11 @@ function textAt(part: unknown, field: string): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
 
-/** The need of a route, from its validated input. */
-export function routeNeed(access: Access, { params, query, body }: Record<'params' | 'query' | 'body', unknown>): Need {
+/** The validated input of a request. */
+export type RouteInput = Record<'params' | 'query' | 'body', unknown>;
+
+/** The need of a route. For a volume or a snapshot, it has the caller's spelling; see {@link routeReference}. */
+export function routeNeed(access: Access, { params, query, body }: RouteInput): Need {
   const { resource } = access;
   const action = actionName(access);
   const name = textAt(params, 'name') ?? textAt(params, 'ref') ?? textAt(params, 'id') ?? textAt(body, 'name');
@@ -60,14 +68,13 @@ export function routeNeed(access: Access, { params, query, body }: Record<'param
   return { action, name, project: name === undefined ? undefined : projectOfObject(null, kind, name) };
 }
 
-/** An action on a stored volume. */
-export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
-  return { action, name: uid, project: projectOfVolume(state, uid), isLookedUp: true };
-}
-
-/** An action on a snapshot. */
-export function snapshotNeed(state: ClusterState, action: string, id: string): Need {
-  return { action, name: id, project: projectOfObject(state, 'snapshot', id), isLookedUp: true };
+/** The volume or snapshot that the path of a request names. */
+export function routeReference(path: string, { params, query }: RouteInput): Reference | undefined {
+  const ref = textAt(params, 'ref');
+  if (ref === undefined) return undefined;
+  if (path.startsWith('/v1/volumes/')) return { kind: 'volume', ref };
+  const [vm, project, volume] = ['vm', 'project', 'volume'].map((field) => textAt(query, field));
+  return { kind: 'snapshot', ref, vm, project, volume };
 }
 
 /** What a VM or set with this spec needs. */
@@ -99,8 +106,13 @@ export function itemNeeds(state: ClusterState, collection: string, item: Item): 
   return routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project }));
 }
 
-/** What a command needs in addition to `action`, the action of its route. */
-export function commandNeeds(state: ClusterState, action: string, command: Command): Need[] {
+/** The action on an object of a VM, or on the VM itself. */
+function onVm(action: string, name: string, because?: string): Need {
+  return { action, name, project: projectOf(name), ...(because === undefined ? {} : { because }) };
+}
+
+/** What the specs, volumes and snapshots in a command need. `action` is the action of its route. */
+export function contentNeeds(state: ClusterState, action: string, command: Command): Need[] {
   switch (command.type) {
     case 'vmCreate':
     case 'vmUpdate':
@@ -109,27 +121,23 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
     case 'vmSetCreate':
     case 'vmSetUpdate':
       return specNeeds(state, command.name, command.template);
-    // Without `to`, `apply` chooses the revision. So each of them must be allowed.
     case 'vmRollback':
-      return (state.vm(command.name)?.revisions ?? [])
-        .filter(({ generation }) => (command.to ?? generation) === generation)
-        .flatMap(({ spec }) => specNeeds(state, command.name, spec));
+      return rollbackSpecs(state, command.name, command.to).flatMap((spec) => specNeeds(state, command.name, spec));
     case 'vmSetRollback':
-      return (state.table('vmset').get(command.name)?.revisions ?? [])
-        .filter(({ number }) => (command.to ?? number) === number)
-        .flatMap(({ template }) => specNeeds(state, command.name, template));
+      return rollbackTemplates(state.table('vmset').get(command.name), command.to).flatMap((template) =>
+        specNeeds(state, command.name, template),
+      );
     case 'collectionApply':
       return [
         ...command.items.flatMap((item) => itemNeeds(state, command.name, item)),
-        ...stepsOf(command).flatMap((step) => commandNeeds(state, action, step)),
+        ...stepsOf(command).flatMap((step) => contentNeeds(state, action, step)),
       ];
     case 'vmMoveTogether':
-      return command.moves.map(({ name }) => ({ action, name, project: projectOf(name) }));
-    case 'volumeAttach':
-      return [
-        volumeNeed(state, action, command.uid),
-        { action: 'vm.update', name: command.name, project: projectOf(command.name) },
-      ];
+      return command.moves.map(({ name }) => onVm(action, name));
+    case 'volumeCreate':
+      return [vmVolumeNeed(action, command.name, command.volume.name)];
+    case 'vmSnapshot':
+      return allVolumesNeeds(state, action, command.name);
     case 'snapshotDelete':
       return [snapshotNeed(state, action, command.id)];
     case 'volumeRestore':
@@ -138,15 +146,78 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
       const build = state.table('snapshot').get(command.snapshot)?.of?.build;
       const { name, withBuild } = command;
       const rollback = { type: 'vmRollback', name, ...(build === undefined ? {} : { to: build }) } as const;
-      const ofBuild = [
-        { action: 'vm.rollback', name, project: projectOf(name) },
-        ...commandNeeds(state, action, rollback),
-      ];
-      return [snapshotNeed(state, action, command.snapshot), ...(withBuild === true ? ofBuild : [])];
+      const ofBuild = withBuild === true ? [onVm('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
+      return [snapshotNeed(state, action, command.snapshot), ...allVolumesNeeds(state, action, name), ...ofBuild];
     }
     default:
       return volumesNamed(command).map((uid) => volumeNeed(state, action, uid));
   }
+}
+
+function allVolumesNeeds(state: ClusterState, action: string, vm: string): Need[] {
+  return (state.vm(vm)?.volumes ?? []).map(({ name }) => vmVolumeNeed(action, vm, name));
+}
+
+/** An action on the places `from` to `to` of a set, without `to`. */
+function onMembers(action: string, set: string, from: number, to: number): Need[] {
+  const names = Array.from({ length: Math.max(0, to - from) }, (_, at) => memberName(set, from + at));
+  return names.map((name) => onVm(action, name, `The set ${set} would do that for you`));
+}
+
+/** A new member starts with the last good template, and then gets the current one. */
+function growthNeeds(state: ClusterState, name: string, replicas: number): Need[] {
+  const set = state.table('vmset').get(name);
+  if (set === undefined || replicas <= set.replicas) return [];
+  const revisions = set.revisions.filter(({ number }) => number === set.good || number === set.current);
+  const ofTemplates = revisions.flatMap(({ template }) => specNeeds(state, name, template));
+  return [...onMembers('vm.create', name, set.replicas, replicas), ...ofTemplates];
+}
+
+/** What a user would need to do by hand what a set or a volume's command does to VMs. */
+function indirectNeeds(state: ClusterState, command: Command): Need[] {
+  const onAll = (action: string, set: string): Need[] =>
+    onMembers(action, set, 0, state.table('vmset').get(set)?.replicas ?? 0);
+  const ofVolumes = (vm: string | undefined): Need[] =>
+    vm === undefined ? [] : [onVm('vm.update', vm, 'A change of its volumes changes the VM')];
+  switch (command.type) {
+    case 'collectionApply':
+      return stepsOf(command).flatMap((step) => indirectNeeds(state, step));
+    case 'vmSetCreate':
+      return onMembers('vm.create', command.name, 0, command.replicas);
+    case 'vmSetScale':
+      return growthNeeds(state, command.name, command.replicas);
+    case 'vmSetUpdate':
+      return onAll('vm.update', command.name);
+    case 'vmSetRollback':
+      return onAll('vm.rollback', command.name);
+    case 'vmSetRun':
+      return onAll(`vm.${command.action}`, command.name);
+    case 'volumeAttach':
+    case 'volumeCreate':
+      return ofVolumes(command.name);
+    case 'volumeDetach':
+    case 'volumeGrow':
+      return ofVolumes(volumeOf(state, command.uid)?.vm?.name);
+    default:
+      return [];
+  }
+}
+
+const DELETING = { vm: 'vm.delete', disks: 'vm.wipe', backups: 'backup.delete' } as const;
+
+function deletionNeed(state: ClusterState, { kind, id, why: because }: Deletion): Need {
+  if (kind === 'volume') return { ...volumeNeed(state, 'volume.delete', id), because };
+  if (kind === 'snapshot') return { ...snapshotNeed(state, 'snapshot.delete', id), because };
+  return onVm(DELETING[kind], id, because);
+}
+
+/** What a command needs in addition to `action`, the action of its route: its content, its effects, and its deletions. */
+export function commandNeeds(state: ClusterState, action: string, command: Command): Need[] {
+  return [
+    ...contentNeeds(state, action, command),
+    ...indirectNeeds(state, command),
+    ...deletionsOf(state, command).map((deletion) => deletionNeed(state, deletion)),
+  ];
 }
 
 /** The facts that `apply` checks. Call it with the same state that allowed the command. */
@@ -157,5 +228,6 @@ export function permitFor(state: ClusterState, { user, key }: Principal, command
     ...(user === undefined ? {} : { user }),
     ...(key === undefined ? {} : { key }),
     ...(volumesOf.length === 0 ? {} : { volumesOf }),
+    ...(command === undefined || !inForce(state, REACH_SINCE) ? {} : { reach: reachOf(state, command) }),
   };
 }

@@ -191,7 +191,9 @@ export const SET_ROUTES = routeTable('vms', {
     method: 'POST',
     path: '/v1/sets/:name/scale',
     summary: 'Set the number of VMs in a set',
-    description: 'Scaling down deletes the VMs with the highest numbers.',
+    description:
+      'Scaling down deletes the VMs with the highest numbers and their volumes, and needs the rights for that. Scaling up ' +
+      'needs the rights to create such VMs.',
     ...change,
     body: z.strictObject({ replicas: replicasSchema, ifGeneration }),
   },

@@ -116,6 +116,29 @@ export const VM_ROUTES = routeTable('vms', {
     answer: vmChange,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
+  protectVm: {
+    method: 'POST',
+    path: '/v1/vms/:name/protect',
+    summary: 'Protect a VM and its data against deletion',
+    description:
+      'Until the protection is lifted, every request is refused that would delete the VM or one of its volumes, snapshots ' +
+      'or backups. This also holds for admins, and on the socket.',
+    access: { action: 'write', resource: 'vm', verb: 'protect' },
+    params: vmParams,
+    query: changeQuerySchema,
+    answer: vmChange,
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
+  unprotectVm: {
+    method: 'POST',
+    path: '/v1/vms/:name/unprotect',
+    summary: 'Lift the protection of a VM against deletion',
+    access: { action: 'write', resource: 'vm', verb: 'unprotect' },
+    params: vmParams,
+    query: changeQuerySchema,
+    answer: vmChange,
+    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+  },
   getVmAnnotations: annotations.read,
   annotateVm: annotations.change,
   getVmLogs: {

@@ -18,6 +18,7 @@ import {
   referenceText,
   settingsDigest,
 } from '../machine/collection/members.ts';
+import { guarded } from '../machine/deletion/guard.ts';
 import { differences } from '../machine/state/difference.ts';
 import { recordHash } from '../machine/state/record-hash.ts';
 import { ClusterState } from '../machine/state/state.ts';
@@ -101,7 +102,7 @@ class Trial {
     const tx = new Transaction(this.state, this.state.index, 0);
     tx.newVolumes = this.#newVolumes;
     const verdict = tx.allOrNothing((): Verdict => {
-      const result = applyItem(tx, this.#collection, { kind, name, steps, owns }, 0);
+      const result = guarded(tx, 'user', () => applyItem(tx, this.#collection, { kind, name, steps, owns }, 0));
       return ifChanged !== undefined && result.ok && result.changed ? no(ERROR_CODES.refused, ifChanged) : result;
     });
     if (!verdict.ok) return verdict.error.message;

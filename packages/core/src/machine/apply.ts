@@ -13,6 +13,7 @@ import type { LogIndex, Term } from '../raft/types.ts';
 import { COMMAND_FORMATS, type Command, type Proposal } from './command.ts';
 import { digestOf, usedTwice } from './command-digest.ts';
 import type { CommandResult } from './command-result.ts';
+import { guarded } from './deletion/guard.ts';
 import { type FormatRange, reads } from './format-range.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
@@ -48,7 +49,11 @@ export type ApplyOutcome =
 function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
   const { cluster } = tx.state;
   if (cluster === undefined) return no(ERROR_CODES.notInitialised, 'there is no cluster yet');
-  return judge(tx, command.type, command, { cluster, term });
+  const { needs } = RULES[command.type];
+  const proposer = needs === 'host' || needs === 'server' ? 'n3x' : 'user';
+  const work = (): Verdict => judge(tx, command.type, command, { cluster, term });
+  // Only this command may lift a protection.
+  return command.type === 'vmProtect' ? work() : guarded(tx, proposer, work);
 }
 
 /**

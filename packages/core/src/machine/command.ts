@@ -24,6 +24,8 @@ assert(first !== undefined, 'there are commands');
 export const ACTOR_SINCE = 3;
 /** The first format whose proposals also say how the request was allowed. */
 export const PERMIT_SINCE = 4;
+/** The first format whose permits also cover the objects that a command reaches. */
+export const REACH_SINCE = 6;
 
 /** The union of all commands. */
 export const commandSchema = z.discriminatedUnion('type', [first, ...others]);

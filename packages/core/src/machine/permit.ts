@@ -9,14 +9,15 @@ import { projectOf } from '../model/vm-name.ts';
 import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';
+import { deletionsOf } from './deletion/deletions.ts';
+import { recordHash } from './state/record-hash.ts';
 import type { ClusterState } from './state/state.ts';
-import { volumeOf } from './volume/volume-of.ts';
+import { ownerOf, volumeOf } from './volume/volume-of.ts';
 
 /** The project of a volume's VM, or of its last VM. Undefined when the volume does not exist. */
 export function projectOfVolume(state: ClusterState, uid: string): string | undefined {
-  const { volume, vm } = volumeOf(state, uid) ?? {};
-  if (vm !== undefined) return projectOf(vm.name);
-  return volume !== undefined && 'formerVm' in volume ? projectOf(volume.formerVm) : undefined;
+  const owned = volumeOf(state, uid);
+  return owned && projectOf(ownerOf(owned));
 }
 
 /** The uids of the existing volumes that a spec asks for. */
@@ -37,6 +38,25 @@ export function volumeProjects(state: ClusterState, command: Command): string[] 
   return volumesNamed(command).map((uid) => projectOfVolume(state, uid) ?? '');
 }
 
+/**
+ * A hash of the stored facts from which the further needs of a command follow: the things that it deletes, the names of
+ * the volumes that it changes, and the size and templates of its sets.
+ */
+export function reachOf(state: ClusterState, command: Command): number {
+  const volumeName = (uid: string): string => {
+    const owned = volumeOf(state, uid);
+    return owned === undefined ? '' : `${ownerOf(owned)}.${owned.volume.name} ${owned.vm !== undefined}`;
+  };
+  const sets = (command.type === 'collectionApply' ? stepsOf(command) : [command]).flatMap((step) => {
+    const set = step.type.startsWith('vmSet') && 'name' in step ? state.table('vmset').get(step.name ?? '') : undefined;
+    return set === undefined ? [] : [[set.uid, set.generation, set.current, set.good]];
+  });
+  const deleted = deletionsOf(state, command).map(({ kind, id }) => [kind, id, volumeName(id)]);
+  const isOfAll = command.type === 'vmSnapshot' || command.type === 'vmRestore';
+  const ofVm = isOfAll ? (state.vm(command.name)?.volumes ?? []).map(({ uid }) => uid) : [];
+  return recordHash('', { deleted, sets, volumes: [...volumesNamed(command), ...ofVm].map(volumeName) });
+}
+
 /** Whether the decision behind a permit would be the same now. `atMs` is the time in the proposal. */
 export function stillHolds(state: ClusterState, permit: Permit, atMs: number, command: Command): boolean {
   const { checkedAt } = permit;
@@ -50,6 +70,7 @@ export function stillHolds(state: ClusterState, permit: Permit, atMs: number, co
     const key = state.table('key').get(permit.key);
     if (key === undefined || key.createdIndex > checkedAt || key.expiresAtMs <= atMs) return false;
   }
+  if (permit.reach !== undefined && permit.reach !== reachOf(state, command)) return false;
   return volumeProjects(state, command).every((project, at) => project === permit.volumesOf?.[at]);
 }
 

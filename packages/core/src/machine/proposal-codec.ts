@@ -2,7 +2,7 @@
  * Encodes proposals as log entries. The first byte is the format, so that a build can detect entries it cannot read.
  */
 import { describeError } from '../base/errors.ts';
-import { ACTOR_SINCE, COMMAND_FORMATS, PERMIT_SINCE, type Proposal, proposalSchema } from './command.ts';
+import { ACTOR_SINCE, COMMAND_FORMATS, PERMIT_SINCE, type Proposal, proposalSchema, REACH_SINCE } from './command.ts';
 import { isIn } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
 import { type FormatRange, reads } from './format-range.ts';
@@ -56,6 +56,9 @@ export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND
     }
     if (by !== undefined && format < PERMIT_SINCE && Object.keys(by).length > 2) {
       return { ok: false, reason: 'malformed', message: `proposals of format ${format} have no permit` };
+    }
+    if (by?.reach !== undefined && format < REACH_SINCE) {
+      return { ok: false, reason: 'malformed', message: `permits of format ${format} have no reach` };
     }
     const [newer] = newerFields(format, command);
     if (newer === undefined) return { ok: true, proposal: parsed.data };

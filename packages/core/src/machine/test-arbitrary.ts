@@ -118,6 +118,7 @@ const always = fc.oneof(
     power: fc.constantFrom('running' as const, 'stopped' as const),
   }),
   fc.record({ type: fc.constant('vmRelease' as const), name: vmName }),
+  fc.record({ type: fc.constant('vmProtect' as const), name: vmName, isOn: fc.boolean() }),
   fc.record({
     type: fc.constant('vmSetPower' as const),
     name: vmName,

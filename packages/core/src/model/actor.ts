@@ -42,6 +42,8 @@ export const stampSchema = actorSchema.extend({
     .array(word)
     .max(16 * DECLARED_MAX)
     .optional(),
+  /** A hash of the objects that the command reached in that state. It needs format 6. */
+  reach: z.int().optional(),
 });
 /** The actor of a proposal, with the facts for the audit log and for `apply`. */
 export type Stamp = z.infer<typeof stampSchema>;

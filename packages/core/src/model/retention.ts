@@ -54,6 +54,11 @@ export function mostRetained(retention: Retention): number {
   return Object.values(retention).reduce((sum: number, count) => sum + (count ?? 0), 0);
 }
 
+/** Whether `next` may drop an item that `before` keeps. */
+export function keepsLess(next: Retention, before: Retention): boolean {
+  return Object.values(UNITS).some((unit) => (next[unit] ?? 0) < (before[unit] ?? 0));
+}
+
 const UNITS = { '': 'last', h: 'hours', d: 'days', w: 'weeks', m: 'months', y: 'years' } as const;
 const SUFFIXES = ['', 'h', 'd', 'w', 'm', 'y'] as const;
 

@@ -216,6 +216,8 @@ export const vmSchema = z.strictObject({
   deleting: z.boolean(),
   /** With `deleting`: its host keeps the VM as it is and only removes the marks of n3x. */
   releasing: z.literal(true).optional(),
+  /** Set while nobody can delete it or its data. */
+  protected: z.literal(true).optional(),
   /** For an adopted VM: the epoch at which its host takes over the existing microVM. The host builds nothing for it. */
   adoptedAt: z.int().optional(),
   allocation: allocationSchema,

@@ -1,6 +1,6 @@
 /** Collections: plans, applies and exports. */
 import { randomUUID } from 'node:crypto';
-import { commandNeeds, itemNeeds, projectOfObject } from '@n3x/core/access/needs';
+import { contentNeeds, itemNeeds, projectOfObject } from '@n3x/core/access/needs';
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -66,7 +66,7 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: ReadonlyMa
   // The result of a step can tell of volumes, networks and quotas outside the caller's projects.
   const needs = [
     ...plan.command.items.flatMap((item) => (item.kind === 'project' ? itemNeeds(state, params.name, item) : [])),
-    ...stepsOf(plan.command).flatMap((step) => commandNeeds(state, 'vm.plan', step)),
+    ...stepsOf(plan.command).flatMap((step) => contentNeeds(state, 'vm.plan', step)),
   ];
   for (const need of needs) if (need.action !== USER_NETWORKING) caller.require(need);
   return plan;

@@ -10,6 +10,7 @@ import { hostData } from '../../views/snapshot-view.ts';
 import { hostView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { isPast } from '../calls/past-state.ts';
+import { ProjectBirths } from '../calls/project-births.ts';
 import { knownHost, unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts` */
@@ -100,11 +101,14 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
   const { consistency, kind, name, limit, project } = call.query;
   const state = await call.stateFor(consistency);
   const items: ClusterEvent[] = [];
+  const births = new ProjectBirths();
+  for (const event of state.events()) births.note(event);
   for (const event of state.events()) {
     if (kind !== undefined && event.about.kind !== kind) continue;
     if (name !== undefined && event.about.name !== name) continue;
-    if (project !== undefined && projectOfObject(state, event.about.kind, event.about.name) !== project) continue;
-    if (call.caller.sees(event.about.kind, event.about.name)) items.push(event);
+    const its = projectOfObject(state, event.about.kind, event.about.name);
+    if (project !== undefined && its !== project) continue;
+    if (births.shows(call.caller, event.about.kind, its, event.index)) items.push(event);
   }
   // A deleted project may still have events.
   if (project !== undefined && items.length === 0 && findProject(state, project) === undefined)

@@ -28,7 +28,7 @@ function identityOf(state: ClusterState, name: string): Identity {
 }
 
 /** The need that a real request for this action would have. */
-function askedNeed({ action, project, name }: Call<'can'>['query']): Need {
+function askedNeed({ query: { action, project, name }, caller }: Call<'can'>): Need {
   const known = ACTIONS.get(action);
   if (known === undefined) {
     const near = nearest(action, ACTIONS.keys());
@@ -36,6 +36,9 @@ function askedNeed({ action, project, name }: Call<'can'>['query']): Need {
     throw new N3xError('N3X_INVALID', `${action} is not an action: ${hint}`);
   }
   if (!known.inProject) return { action, name };
+  const kind = known.resource === 'volume' || known.resource === 'snapshot' ? known.resource : undefined;
+  const referred = kind && name !== undefined ? caller.referredNeed(action, { kind, ref: name, project }) : undefined;
+  if (referred !== undefined) return referred;
   return {
     action,
     name,
@@ -46,8 +49,8 @@ function askedNeed({ action, project, name }: Call<'can'>['query']): Need {
 /** `GET /v1/can` */
 async function can(call: Call<'can'>): Promise<RouteResult<'can'>> {
   const { caller, query } = call;
-  const need = askedNeed(query);
   const state = await call.stateFor('linearizable');
+  const need = askedNeed(call);
   const name = query.principal ?? caller.name;
   if (name !== caller.name) caller.require({ action: 'user.list', project: need.project });
   if (name === SOCKET_PRINCIPAL)

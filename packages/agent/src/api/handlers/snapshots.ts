@@ -1,6 +1,6 @@
 /** Snapshots: listing, taking, deleting and restoring them, and failover by hand. */
 
-import { snapshotNeed, volumeNeed } from '@n3x/core/access/needs';
+import { snapshotNeed, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';

@@ -71,11 +71,21 @@ async function restartVm(call: Call<'restartVm'>): Promise<RouteResult<'restartV
   return await change(call, { type: 'vmRestart', name: call.params.name, ...condition(call) });
 }
 
-type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'>;
+/** `POST /v1/vms/:name/protect` */
+async function protectVm(call: Call<'protectVm'>): Promise<RouteResult<'protectVm'>> {
+  return await change(call, { type: 'vmProtect', name: call.params.name, isOn: true, ...condition(call) });
+}
+
+/** `POST /v1/vms/:name/unprotect` */
+async function unprotectVm(call: Call<'unprotectVm'>): Promise<RouteResult<'unprotectVm'>> {
+  return await change(call, { type: 'vmProtect', name: call.params.name, isOn: false, ...condition(call) });
+}
+
+type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'> | Call<'protectVm'> | Call<'unprotectVm'>;
 
 async function change(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
   return await changedVm(call, call.params.name, await call.command(command));
 }
 
 /** Handlers for VMs, by operation id. */
-export const VM_HANDLERS = { listVms, createVm, getVm, deleteVm, startVm, stopVm, restartVm };
+export const VM_HANDLERS = { listVms, createVm, getVm, deleteVm, startVm, stopVm, restartVm, protectVm, unprotectVm };

@@ -1,6 +1,6 @@
 /** Volumes: listing, deleting, moving, attaching and recreating them. */
 
-import { volumeNeed } from '@n3x/core/access/needs';
+import { allVolumes, seenVolumes, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
@@ -28,12 +28,6 @@ import { knownVm } from '../calls/unknown-object.ts';
 interface Owned {
   readonly volume: VmVolume | StoredVolume;
   readonly vm: Vm | undefined;
-}
-
-/** Attached volumes, sorted by VM name, followed by the others. */
-function* allVolumes(state: ClusterState): Generator<Owned> {
-  for (const vm of state.vms()) for (const volume of vmVolumes(vm)) yield { volume, vm };
-  for (const volume of state.table('volume').all()) yield { volume, vm: undefined };
 }
 
 function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'] {
@@ -108,12 +102,7 @@ export function findVolume(state: ClusterState, ref: string, caller: Caller): Ow
   if (isVolumeUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return byUid;
-  const seen = [...allVolumes(state)].filter(({ volume }) => caller.sees('volume', volume.uid));
-  const named = seen.map((owned) => {
-    const { uid, name, formerVm, replaced } = { formerVm: '', replaced: undefined, ...owned.volume };
-    const vm = owned.vm?.name ?? null;
-    return { owned, uid, name, vm, owner: vm ?? formerVm, isReplaced: replaced !== undefined };
-  });
+  const named = seenVolumes(state, (kind, project) => caller.seesIn(kind, project));
   const found = volumesCalled(ref, named);
   const [only] = found;
   if (only === undefined) {

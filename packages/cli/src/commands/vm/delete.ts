@@ -19,7 +19,7 @@ export interface DeleteOptions {
 type Found = { readonly vm: VmView } | { readonly set: SetView };
 
 /** The disks that are deleted with it, in words. Undefined when it has none. */
-function disksOf(found: Found): string | undefined {
+export function disksOf(found: Found): string | undefined {
   const { source } = 'vm' in found ? found.vm.spec : found.set.template;
   if (source.kind === 'flake') {
     const disks = 'vm' in found ? found.vm.status.evaluated?.disks : undefined;

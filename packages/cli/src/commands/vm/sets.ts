@@ -1,9 +1,13 @@
 /** The verbs of sets of VMs alone. */
+import type { SetView } from '@n3x/core/api/set-routes';
+import { firstFew } from '@n3x/core/base/first-few';
 import { parseWholeNumber } from '../../arguments/number.ts';
 import type { Context } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
 import { setTable } from '../../output/set-text.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { showList } from '../listing.ts';
+import { disksOf } from './delete.ts';
 import { showSet } from './vm-or-set.ts';
 
 /** Most VMs of one set. */
@@ -20,18 +24,33 @@ export async function sets(context: Context): Promise<void> {
   await showList(context, answer, { name: ({ name }) => name, table: setTable });
 }
 
-/** `vm scale NAME --replicas N`. */
+/** The VMs that go when a set has this many, with their disks, in words. Undefined when no data goes. */
+function lossOf(set: SetView, replicas: number): string | undefined {
+  const names = set.members.filter(({ ordinal, deleting }) => ordinal >= replicas && !deleting).map(({ name }) => name);
+  const disks = set.template.source.kind === 'flake' ? 'any disks of their flake' : disksOf({ set });
+  return names.length === 0 || disks === undefined ? undefined : `${firstFew(names, 8)}, with ${disks}`;
+}
+
+/** `vm scale NAME --replicas N`. Like `vm delete`, it asks only on a terminal. */
 export async function scale(
   context: Context,
-  args: readonly string[],
-  options: { readonly replicas: string; readonly wait?: boolean },
+  [name = '']: readonly string[],
+  options: { readonly replicas: string; readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
+  const replicas = parseReplicas(options.replicas);
+  const asks = context.terminal.stdin.isTTY === true && options.yes !== true;
+  const before = asks ? await context.call('getSet', { params: { name }, query: context.consistency }) : undefined;
+  const loss = before && lossOf(before, replicas);
+  if (loss !== undefined) await agree(context, `These are deleted with all their data: ${loss}`, name, false);
   const deadlines = waitDeadlines(context, options.wait === true);
   const answer = await context.client.call('scaleSet', {
     deadline: deadlines.request,
-    params: { name: args[0] ?? '' },
-    body: { replicas: parseReplicas(options.replicas) },
+    params: { name },
+    // The answer of the user holds only for the set as it was shown.
+    body: { replicas, ...(before === undefined ? {} : { ifGeneration: before.generation }) },
   });
+  const unasked = !asks && options.yes !== true && answer.changed ? lossOf(answer.set, replicas) : undefined;
+  if (unasked !== undefined) context.warn([`this deletes ${unasked}`]);
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'scale');
 }

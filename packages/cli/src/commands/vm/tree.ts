@@ -14,6 +14,7 @@ import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withVmFlags } from './spec-flags.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
+const VMS = ['<vm...>', 'names of the VMs'] as const;
 const VM_OR_SET = ['<vm>', 'name of the VM or set'] as const;
 const VMS_OR_SETS = ['<vm...>', 'names of the VMs or sets'] as const;
 
@@ -225,6 +226,21 @@ Its present volumes are kept, detached.`,
 
 function addData(add: AddVerb): void {
   add({
+    name: 'protect',
+    description: 'keep VMs and their data from being deleted by anybody',
+    examples: ['n3xctl vm protect db'],
+    notes: `This covers the VM, its volumes, its snapshots and its backups. It also binds admins and root.
+Schedules still delete the snapshots and backups that their retention does not keep.`,
+    load: async () => (await import('./protect.ts')).protect,
+  }).argument(...VMS);
+  add({
+    name: 'unprotect',
+    description: 'allow VMs and their data to be deleted again',
+    destructive: true,
+    examples: ['n3xctl vm unprotect db'],
+    load: async () => (await import('./protect.ts')).unprotect,
+  }).argument(...VMS);
+  add({
     name: 'snapshot',
     description: 'take a snapshot of all volumes of a VM at one moment',
     work: SNAPSHOT_TAKEN,
@@ -305,11 +321,13 @@ function addSets(add: AddVerb, addToSets: AddVerb): void {
     destructive: true,
     work: { until: 'all VMs are ready' },
     examples: ['n3xctl vm scale web --replicas 5 --wait'],
-    notes: 'With fewer VMs, those with the highest numbers are deleted.',
+    notes: `With fewer VMs, the VMs with the highest numbers are deleted with their volumes.
+On a terminal it asks before volumes are deleted.`,
     load: async () => (await import('./sets.ts')).scale,
   })
     .argument('<set>', 'name of the set')
-    .requiredOption('--replicas <n>', 'number of VMs, 0 to 256');
+    .requiredOption('--replicas <n>', 'number of VMs, 0 to 256')
+    .option(...YES);
 }
 
 function addAdoption(add: AddVerb): void {

@@ -24,6 +24,7 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
+import { clearLeftovers } from './leftovers.ts';
 import { amountText, countedUse, freedBy, QUOTA_WORDS } from './quota.ts';
 
 function about(name: string): { kind: 'project'; name: string } {
@@ -234,6 +235,8 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     const message = `project ${name} has a backup schedule: run \`n3xctl backup schedule remove ${schedule.name}\` first`;
     return no(ERROR_CODES.refused, message, { name });
   }
+  const leftover = clearLeftovers(tx, name);
+  if (leftover !== undefined) return leftover;
   tx.delete(found.project);
   dropGrantsIn(tx, name);
   if (found.project.approved !== undefined) accessChanged(tx);

@@ -14,6 +14,7 @@ import {
   type VmSet,
 } from '../../model/vm-set.ts';
 import { hasOtherSources } from '../cluster/sources.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { isMirroredElsewhere } from '../mirror/take-over.ts';
 import { takeAddresses } from '../network/address-allocation.ts';
@@ -65,6 +66,7 @@ function create(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: number):
   if (draft.type === 'there') return unchanged();
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
   takeAddresses(tx, draft.addresses);
+  if (inForce(tx.state, 6)) for (const volume of draft.taken) tx.delete(volume);
   const restarts = set.restarts === undefined ? {} : { restarts: set.restarts };
   tx.put({ ...draft.vm, memberOf: { set: set.name, uid: set.uid, ordinal, template: revision.number, ...restarts } });
   tx.event({ kind: 'vm', name }, 'Created', `created for the set ${set.name}, revision ${revision.number}`);
@@ -79,9 +81,14 @@ function remove(tx: Transaction, set: VmSet, ordinal: number): Verdict {
   return removeMember(tx, vm) ? done() : unchanged();
 }
 
-/** Whether a member was lost with its host, and no other host has its data. With such data it waits for a user. */
+/** Whether a member was lost with its host, and no other host has its data. With such data, or with protection, it waits for a user. */
 export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
   if (vm.assignment !== null || vm.status.phase !== 'lost' || vm.deleting) return false;
+  return vm.protected !== true && hasNoOtherCopy(state, vm);
+}
+
+/** Whether only the host of a VM has its data. */
+export function hasNoOtherCopy(state: ClusterState, vm: Vm): boolean {
   return !isMirroredElsewhere(vm) && newestReplica(state, vm) === undefined;
 }
 

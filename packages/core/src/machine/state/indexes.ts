@@ -54,6 +54,7 @@ export class VmIndexes implements Loads {
   readonly #waiting = new Set<string>();
   readonly #moving = new Set<string>();
   readonly #unstarted = new Set<string>();
+  readonly #protected = new Set<string>();
   readonly #withVolumes = new Set<string>();
   readonly #slots = new Map<number, string>();
   readonly #portUsers = new Map<number, number>();
@@ -89,6 +90,11 @@ export class VmIndexes implements Loads {
   /** Names of VMs that are leaving their hosts or will, in no particular order. */
   get moving(): ReadonlySet<string> {
     return this.#moving;
+  }
+
+  /** Names of VMs that are protected against deletion, in no particular order. */
+  get protectedVms(): ReadonlySet<string> {
+    return this.#protected;
   }
 
   /** Names of VMs that a move has stopped and that have not started since, in no particular order. */
@@ -340,6 +346,7 @@ export class VmIndexes implements Loads {
   #add(vm: Vm): void {
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
     if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
+    if (vm.protected === true) this.#protected.add(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, 1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
@@ -400,6 +407,7 @@ export class VmIndexes implements Loads {
   #remove(vm: Vm): void {
     this.#waiting.delete(vm.name);
     this.#unstarted.delete(vm.name);
+    if (vm.protected === true) this.#protected.delete(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, -1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;

@@ -90,17 +90,19 @@ export class Transaction {
   }
 
   /**
-   * Keeps the changes of `work` only if its result is ok. It must be the first work of the entry. Its events reach the
-   * state at its end.
+   * Keeps the changes of `work` only if its result is ok. It must be the first work of the entry, or of another
+   * attempt. Its events reach the state at the end of the outermost one.
    */
   allOrNothing<Result extends { readonly ok: boolean }>(work: () => Result): Result {
-    assert(this.#attempt === undefined && this.#records.size === 0, 'an attempt is the first work of its entry');
+    assert(this.#records.size === 0 && this.#events === 0, 'an attempt is the first work of its entry');
+    const outer = this.#attempt;
     const attempt: Attempt = { steps: [], events: [] };
     this.#attempt = attempt;
     const result = work();
-    this.#attempt = undefined;
+    this.#attempt = outer;
     if (result.ok) {
-      for (const event of attempt.events) this.#store(event);
+      if (outer === undefined) for (const event of attempt.events) this.#store(event);
+      else Object.assign(outer, attempt);
       return result;
     }
     for (const { before, after } of attempt.steps.toReversed()) {
@@ -111,6 +113,11 @@ export class Transaction {
     this.#objects.clear();
     this.#events = 0;
     return result;
+  }
+
+  /** The changes of objects up to now, each object once. */
+  changesSoFar(): Iterable<ObjectChange> {
+    return this.#objects.values();
   }
 
   /** Replaces the status of a VM. `sinceMs` changes only with the phase. */

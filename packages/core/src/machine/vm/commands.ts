@@ -65,6 +65,13 @@ export const VM_COMMANDS = [
     keepVolumes: z.boolean().optional(),
     ifModifiedIndex: z.int().optional(),
   }),
+  /** Protects a VM and its data against deletion, or lifts that. */
+  z.strictObject({
+    type: z.literal('vmProtect'),
+    name: vmNameSchema,
+    isOn: z.boolean(),
+    ifModifiedIndex: z.int().optional(),
+  }),
   /** Adopts a microVM that exists on this host. The checks for new VMs and for assignments both apply. */
   z.strictObject({
     type: z.literal('vmAdopt'),

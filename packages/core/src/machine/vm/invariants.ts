@@ -98,6 +98,9 @@ function checkIndexes(state: ClusterState, found: string[]): void {
     if ((vm.stoppedOn !== undefined) !== state.indexes.unstarted.has(vm.name)) {
       found.push(`the index of VMs that have to start is wrong for ${vm.name}`);
     }
+    if ((vm.protected === true) !== state.indexes.protectedVms.has(vm.name)) {
+      found.push(`the index of protected VMs is wrong for ${vm.name}`);
+    }
     if (vm.moving !== undefined) moving += 1;
     const targetId = moveTargetId(vm);
     if (targetId !== undefined) movingTo.set(targetId, [...(movingTo.get(targetId) ?? []), vm]);

@@ -1,4 +1,5 @@
 /** VMs: requests of users, placement and moves. */
+import { applyVmProtect } from '../deletion/protect.ts';
 import { kind } from '../kind.ts';
 import { applyVmMigrateCancel } from '../move/cancel.ts';
 import { MOVE_COMMANDS } from '../move/commands.ts';
@@ -26,6 +27,7 @@ export const VM = kind({
     vmRollback: { since: 2, needs: 'write', apply: applyVmRollback },
     vmRestart: { since: 1, needs: 'operate', apply: applyVmRestart },
     vmDelete: { since: 1, needs: 'write', apply: applyVmDelete },
+    vmProtect: { since: 6, needs: 'write', apply: applyVmProtect },
     vmAdopt: { since: 2, needs: 'govern', apply: applyVmAdopt },
     vmRelease: { since: 2, needs: 'govern', apply: applyVmRelease },
     vmFailover: { since: 2, needs: 'server', apply: applyVmFailover },

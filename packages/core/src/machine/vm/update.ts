@@ -6,6 +6,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { isFenced, type PastRevision, type Vm, type VmSpec, vmFailover, vmResources } from '../../model/vm.ts';
 import { wantedAddresses } from '../../model/vm-address.ts';
 import { aboutVm } from '../about.ts';
+import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { inForce } from '../in-force.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
@@ -147,6 +148,8 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
   const mayChange = inForce(tx.state, 5);
   const refusal =
     specRefusal(tx.state, vm.name, next.spec) ??
+    // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
+    protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };

@@ -14,6 +14,11 @@ export function volumeOf(
   return volume === undefined ? undefined : { volume, vm };
 }
 
+/** The name of a volume's VM, or of its last VM. */
+export function ownerOf({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): string {
+  return vm?.name ?? ('formerVm' in volume ? volume.formerVm : '');
+}
+
 /** The answer for a volume that does not exist. */
 export function unknownVolume(uid: string): Verdict {
   return notFound('volume', uid, '`n3xctl volume list` shows those that do');

@@ -1,0 +1,86 @@
+/**
+ * Needs on volumes and snapshots. Each has one name in policies, however a request spells it: `VM.NAME`, with its VM or
+ * its last VM. Restores and failovers keep that name.
+ */
+import { type VolumeNames, volumesCalled } from '../api/volume-ref.ts';
+import type { OwnedVolume } from '../machine/snapshot/find.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { ownerOf, volumeOf } from '../machine/volume/volume-of.ts';
+import { vmVolumes } from '../model/vm.ts';
+import { projectOf } from '../model/vm-name.ts';
+import { lineOf } from '../model/volume.ts';
+import type { Need } from './decide.ts';
+
+/** An action on a stored volume. */
+export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
+  const owned = volumeOf(state, uid);
+  if (owned === undefined) return { action, name: uid, isLookedUp: true };
+  const [vm, { name }] = [ownerOf(owned), owned.volume];
+  const aliases = [uid, `${vm}-${name}`];
+  return { action, name: `${vm}.${name}`, vm, aliases, project: projectOf(vm), isLookedUp: true };
+}
+
+/** An action on a volume that the request reaches through its VM. The volume may be new. */
+export function vmVolumeNeed(action: string, vm: string, name: string): Need {
+  return { action, name: `${vm}.${name}`, vm, aliases: [vm], project: projectOf(vm) };
+}
+
+/** An action on a snapshot. */
+export function snapshotNeed(state: ClusterState, action: string, id: string): Need {
+  const { vm, name } = state.table('snapshot').get(id) ?? {};
+  if (vm === undefined) return { action, name: id, isLookedUp: true };
+  return { action, name: `${vm}.${name}`, vm, aliases: [id], project: projectOf(vm), isLookedUp: true };
+}
+
+/** Attached volumes, sorted by VM name, followed by the others. */
+export function* allVolumes(state: ClusterState): Generator<OwnedVolume> {
+  for (const vm of state.vms()) for (const volume of vmVolumes(vm)) yield { volume, vm };
+  for (const volume of state.table('volume').all()) yield { volume, vm: undefined };
+}
+
+/** Whether a caller sees the objects of a project. */
+type Sees = (kind: 'volume' | 'snapshot', project: string) => boolean;
+
+/** A volume with the names by which users find it. */
+export type NamedVolume = VolumeNames & { readonly owned: OwnedVolume; readonly vm: string | null };
+
+/** The volumes that a caller sees. */
+export function seenVolumes(state: ClusterState, sees: Sees): NamedVolume[] {
+  return [...allVolumes(state)].flatMap((owned) => {
+    const { volume, vm } = owned;
+    const [owner, isReplaced] = [ownerOf(owned), 'replaced' in volume && volume.replaced !== undefined];
+    const named = { owned, uid: volume.uid, name: volume.name, vm: vm?.name ?? null, owner, isReplaced };
+    return sees('volume', projectOf(owner)) ? [named] : [];
+  });
+}
+
+/** How a request names a volume or a snapshot. `vm`, `project` and `volume` limit the snapshots that a name may mean. */
+export interface Reference {
+  readonly kind: 'volume' | 'snapshot';
+  readonly ref: string;
+  readonly vm?: string | undefined;
+  readonly project?: string | undefined;
+  readonly volume?: string | undefined;
+}
+
+function onlyVolume(state: ClusterState, ref: string, sees: Sees): OwnedVolume | undefined {
+  const byUid = volumeOf(state, ref);
+  if (byUid !== undefined) return sees('volume', projectOf(ownerOf(byUid))) ? byUid : undefined;
+  const [only, other] = volumesCalled(ref, seenVolumes(state, sees));
+  return other === undefined ? only?.owned : undefined;
+}
+
+/** The need on the one object that a reference means to a caller. Undefined when it means none, or several. */
+export function referredNeed(state: ClusterState, action: string, reference: Reference, sees: Sees): Need | undefined {
+  const { kind, ref, vm, project, volume } = reference;
+  const owned = kind === 'volume' || volume !== undefined ? onlyVolume(state, volume ?? ref, sees) : undefined;
+  if (kind === 'volume') return owned && volumeNeed(state, action, owned.volume.uid);
+  const byId = state.table('snapshot').get(ref);
+  const named = byId === undefined ? [...state.table('snapshot').all()].filter(({ name }) => name === ref) : [byId];
+  const [only, other] = named.filter((one) => {
+    const isOfVolume = owned === undefined || one.parts.some(({ line }) => line === lineOf(owned.volume));
+    const isMeant = isOfVolume && (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm);
+    return isMeant && sees('snapshot', projectOf(one.vm));
+  });
+  return only !== undefined && other === undefined ? snapshotNeed(state, action, only.id) : undefined;
+}

@@ -1,0 +1,190 @@
+/**
+ * Finds the VMs and data that a user's command deletes: immediately, through a set, or through a setting. The user needs
+ * the right to delete each of them (`access/needs.ts`), and `apply` makes sure that they are still the same (`permit.ts`).
+ */
+import { isActive } from '../../model/backup-job.ts';
+import type { Protection, ProtectionChanges } from '../../model/protection.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { isFenced, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { memberName, type VmSet } from '../../model/vm-set.ts';
+import { stepsOf } from '../collection/commands.ts';
+import type { Command } from '../command.ts';
+import { membersOf } from '../set/set.ts';
+import { hasNoOtherCopy } from '../set/step.ts';
+import { type OwnedVolume, snapshotsOf } from '../snapshot/find.ts';
+import { replicaPlan } from '../snapshot/replicas.ts';
+import type { ClusterState } from '../state/state.ts';
+import { ownerOf, volumeOf } from '../volume/volume-of.ts';
+import { volumeSpecs } from '../volume/volumes.ts';
+import { endangeredSnapshots, givesUpData } from './risks.ts';
+
+/** One thing that a command deletes. */
+export interface Deletion {
+  /** `disks`: the VM stays, and loses its present data. `backups`: one or more backups of a VM. */
+  readonly kind: 'vm' | 'disks' | 'backups' | 'volume' | 'snapshot';
+  /** The uid of a volume, the id of a snapshot, or else the name of the VM. */
+  readonly id: string;
+  /** One sentence for a refusal. */
+  readonly why: string;
+}
+
+function ofSnapshots(snapshots: readonly Snapshot[], why: string): Deletion[] {
+  return snapshots.map(({ id }) => ({ kind: 'snapshot', id, why }));
+}
+
+/** A volume takes its snapshots along. The user who brought it from another project has answered for the older ones. */
+function ofVolume(state: ClusterState, owned: OwnedVolume, why: string): Deletion[] {
+  const snapshots = snapshotsOf(state, owned.volume).filter(
+    ({ purpose, vm }) => (purpose === 'user' || purpose === 'schedule') && projectOf(vm) === projectOf(ownerOf(owned)),
+  );
+  return [{ kind: 'volume', id: owned.volume.uid, why }, ...ofSnapshots(snapshots, why)];
+}
+
+/** `fate` says which of its volumes go: none, all, or all that are not marked to be kept. */
+function ofVm(state: ClusterState, vm: Vm | undefined, fate: 'none' | 'unkept' | 'all', why: string): Deletion[] {
+  if (vm === undefined || vm.deleting) return [];
+  const volumes = vmVolumes(vm).filter(({ keep }) => fate === 'all' || (fate === 'unkept' && keep !== true));
+  return [{ kind: 'vm', id: vm.name, why }, ...volumes.flatMap((volume) => ofVolume(state, { volume, vm }, why))];
+}
+
+/** A volume with a new name leaves the reach of the policies about its old name. */
+function ofTaking(state: ClusterState, uid: string, vm: string, as: string | undefined, spec?: VmSpec): Deletion[] {
+  const owned = volumeOf(state, uid);
+  if (owned === undefined || owned.vm?.name === vm) return [];
+  if (spec?.disposable === true) return ofVolume(state, owned, 'A disposable VM may lose its volumes');
+  const keepsName = ownerOf(owned) === vm && (as ?? owned.volume.name) === owned.volume.name;
+  return keepsName ? [] : ofVolume(state, owned, 'Under another VM or name, the volume could be deleted');
+}
+
+function ofSpec(state: ClusterState, name: string, spec: VmSpec): Deletion[] {
+  const vm = state.vm(name);
+  if (vm === undefined) {
+    return volumeSpecs(spec).flatMap((one) => (one.from ? ofTaking(state, one.from, name, one.name, spec) : []));
+  }
+  if (!givesUpData(vm, spec)) return [];
+  const why = 'A disposable VM may lose its data';
+  const volumes = vmVolumes(vm).flatMap((volume) => ofVolume(state, { volume, vm }, why));
+  return [{ kind: 'disks', id: name, why }, ...volumes];
+}
+
+/** The revisions that a rollback of a VM may choose. Without `to`, `apply` chooses. */
+export function rollbackSpecs(state: ClusterState, name: string, to: number | undefined): VmSpec[] {
+  const revisions = state.vm(name)?.revisions ?? [];
+  return revisions.filter(({ generation }) => (to ?? generation) === generation).map(({ spec }) => spec);
+}
+
+/** Like {@link rollbackSpecs}, for a set. */
+export function rollbackTemplates(set: VmSet | undefined, to: number | undefined): VmSpec[] {
+  return (set?.revisions ?? []).filter(({ number }) => (to ?? number) === number).map(({ template }) => template);
+}
+
+/** The commands by which users change sets. */
+type SetChange = Extract<Command, { type: `vmSet${'Create' | 'Scale' | 'Update' | 'Rollback' | 'Delete'}` }>;
+
+function ofSet(state: ClusterState, command: SetChange): Deletion[] {
+  if (command.type === 'vmSetCreate') return ofSpec(state, memberName(command.name, 0), command.template);
+  const set = state.table('vmset').get(command.name);
+  const members = set === undefined ? [] : membersOf(state, set);
+  if (command.type === 'vmSetDelete') {
+    const fate = command.keepVolumes === true ? 'none' : 'unkept';
+    return members.flatMap((vm) => ofVm(state, vm, fate, 'It is deleted with the set'));
+  }
+  if (command.type === 'vmSetScale') {
+    const leaving = members.filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= command.replicas);
+    return leaving.flatMap((vm) => ofVm(state, vm, 'unkept', 'Scaling down deletes it'));
+  }
+  const templates = command.type === 'vmSetUpdate' ? [command.template] : rollbackTemplates(set, command.to);
+  return members.flatMap(({ name }) => templates.flatMap((template) => ofSpec(state, name, template)));
+}
+
+function ofSettings(state: ClusterState, uid: string, changes: ProtectionChanges): Deletion[] {
+  const { volume, vm } = volumeOf(state, uid) ?? {};
+  if (volume === undefined) return [];
+  const after = <K extends keyof Protection>(key: K) =>
+    changes[key] === undefined ? volume.protection?.[key] : (changes[key] ?? undefined);
+  const protection = {
+    replicateSeconds: after('replicateSeconds'),
+    snapshotSeconds: after('snapshotSeconds'),
+    retention: after('retention'),
+  };
+  const scheduled = ofSnapshots(endangeredSnapshots(state, volume, protection), 'The new schedule deletes it sooner');
+  if (vm === undefined || replicaPlan(state, vm) === undefined) return scheduled;
+  const volumes = vmVolumes(vm).map((one) => (one.uid === uid ? { ...one, protection } : one));
+  const replicas = replicaPlan(state, { ...vm, volumes }) === undefined ? snapshotsOf(state, volume, 'replica') : [];
+  return [...scheduled, ...ofSnapshots(replicas, 'The end of replication deletes it')];
+}
+
+function ofReplacing(state: ClusterState, name: string | undefined, why: string): Deletion[] {
+  return name === undefined || state.vm(name) === undefined ? [] : [{ kind: 'disks', id: name, why }];
+}
+
+/** Sets delete the members that stay with a removed host. */
+function ofRemoval(state: ClusterState, name: string): Deletion[] {
+  return [...state.vmsOnHost(state.hostByName(name)?.id ?? 0)]
+    .filter((vm) => vm.memberOf !== undefined && !vm.protected && !isFenced(vm.spec) && hasNoOtherCopy(state, vm))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .flatMap((vm) => ofVm(state, vm, 'unkept', 'Its set deletes it when the host is removed'));
+}
+
+function ofCancel(state: ClusterState, name: string): Deletion[] {
+  const job = state.table('backup').get(name);
+  const vm = state.vm(job?.creates?.name ?? '');
+  if (job === undefined || !isActive(job) || vm?.uid !== job.creates?.uid) return [];
+  return ofVm(state, vm, 'all', 'Cancelling the job deletes its VM');
+}
+
+/** Everything that a command deletes if it succeeds in this state. The order is the same on all hosts. */
+export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
+  switch (command.type) {
+    case 'collectionApply':
+      return stepsOf(command).flatMap((step) => deletionsOf(state, step));
+    case 'vmDelete': {
+      const fate = command.keepVolumes === true ? 'none' : 'unkept';
+      return ofVm(state, state.vm(command.name), fate, 'It is deleted with the VM');
+    }
+    case 'vmRelease':
+      return ofVm(state, state.vm(command.name), 'all', 'The cluster forgets a released VM and its data');
+    case 'vmCreate':
+    case 'vmUpdate':
+      return ofSpec(state, command.name, command.spec);
+    case 'vmRollback':
+      return rollbackSpecs(state, command.name, command.to).flatMap((spec) => ofSpec(state, command.name, spec));
+    case 'vmSetCreate':
+    case 'vmSetScale':
+    case 'vmSetUpdate':
+    case 'vmSetRollback':
+    case 'vmSetDelete':
+      return ofSet(state, command);
+    case 'volumeDelete': {
+      const owned = volumeOf(state, command.uid);
+      return owned === undefined ? [] : ofVolume(state, owned, 'It is deleted with the volume');
+    }
+    case 'volumeAttach':
+      return ofTaking(state, command.uid, command.name, command.as);
+    case 'volumeSet':
+      return ofSettings(state, command.uid, command.changes);
+    case 'volumeRestore': {
+      const name = command.as === undefined ? volumeOf(state, command.uid)?.vm?.name : undefined;
+      return ofReplacing(state, name, 'The restore replaces its data. Restore to a new volume with --as');
+    }
+    case 'vmRestore': {
+      const { name, snapshot, withBuild } = command;
+      const to = state.table('snapshot').get(snapshot)?.of?.build;
+      const specs = withBuild === true ? rollbackSpecs(state, name, to) : [];
+      const ofBuild = specs.flatMap((spec) => ofSpec(state, name, spec));
+      return [...ofReplacing(state, name, 'The restore replaces its data'), ...ofBuild];
+    }
+    case 'vmUseReplica':
+      return command.acceptLoss === true ? ofReplacing(state, command.name, 'It loses its newest data') : [];
+    case 'backupDelete':
+      return [{ kind: 'backups', id: command.of.vm, why: 'The backup is of this VM' }];
+    case 'backupCancel':
+      return ofCancel(state, command.job);
+    case 'hostRemove':
+      return ofRemoval(state, command.name);
+    default:
+      // `snapshotDelete` and `volumeRecreate` delete only the object of their own action.
+      return [];
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Keeps protected VMs and their data. The guard knows no commands: it looks at the changes of an entry, and takes them all
+ * back if one of them is a loss. So a new command is covered without any code of its own.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { BackupJob } from '../../model/backup-job.ts';
+import type { ObjectChange } from '../../model/object.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { mayLoseData, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { type OwnedVolume, volumesOf } from '../snapshot/find.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { no, type Verdict } from '../verdict.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+import { endangeredBackups, endangeredSnapshots, givesUpData } from './risks.ts';
+
+/** Who has proposed a command. Only n3x itself lets scheduled snapshots expire. */
+export type Proposer = 'user' | 'n3x';
+
+function refusal(name: string, loss: string): Verdict {
+  const message = `VM ${name} is protected, and this would ${loss}: first run \`n3xctl vm unprotect ${name}\``;
+  return no(ERROR_CODES.refused, message, { name, protected: true });
+}
+
+/** Why a protected VM cannot get a spec; undefined when it can, or is not protected. */
+export function protectedSpecRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
+  const isLoss = vm.protected === true && (spec.disposable === true || givesUpData(vm, spec));
+  return isLoss ? refusal(vm.name, 'make it disposable') : undefined;
+}
+
+/** The protected VM whose data a volume is. That includes the volumes that a restore or a failover took from it. */
+function keeperOf(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
+  const wasReplaced = 'kind' in volume && volume.replaced !== undefined && volume.deleting !== true;
+  const keeper = wasReplaced ? state.vm(volume.formerVm) : vm;
+  return keeper?.protected === true ? keeper.name : undefined;
+}
+
+/** `volume` is as it was before the entry. */
+function ofVolume(state: ClusterState, keeper: string, volume: VmVolume | StoredVolume): Verdict | undefined {
+  if (!volume.created) return undefined;
+  // While it is being restored it has no data of its own, and may be replaced. But its snapshots must stay with the VM.
+  const uid = volume.origin === undefined ? volume.uid : state.indexes.snapshots.volumeOfLine(lineOf(volume));
+  const now = volumeOf(state, uid ?? '');
+  if (now === undefined || keeperOf(state, now) !== keeper) {
+    return refusal(keeper, `take away its volume ${volume.name} (${volume.uid})`);
+  }
+  const endangered = endangeredSnapshots(state, volume, now.volume.protection);
+  return endangered.length === 0 ? undefined : refusal(keeper, `delete snapshots of its volume ${volume.name} sooner`);
+}
+
+/** Whether the set of a VM is going to delete it. */
+export function isUnwanted(state: ClusterState, { memberOf }: Vm): boolean {
+  const set = state.table('vmset').get(memberOf?.set ?? '');
+  return memberOf !== undefined && set !== undefined && (set.deleting || memberOf.ordinal >= set.replicas);
+}
+
+function ofVm(state: ClusterState, before: Vm, proposer: Proposer): Verdict | undefined {
+  const { name } = before;
+  const vm = state.vm(name);
+  if (vm?.uid !== before.uid || vm.deleting) return refusal(name, vm?.releasing === true ? 'release it' : 'delete it');
+  if (vm.protected !== true) return refusal(name, 'lift its protection');
+  const leavesDisks = proposer === 'user' && before.home !== undefined && vm.home === undefined && !mayLoseData(before);
+  if (leavesDisks) return refusal(name, 'give up its disks');
+  return (
+    vmVolumes(before)
+      .map((volume) => ofVolume(state, name, volume))
+      .find(Boolean) ?? (vm.spec === before.spec ? undefined : protectedSpecRefusal(before, vm.spec))
+  );
+}
+
+function ofSnapshot(state: ClusterState, snapshot: Snapshot, proposer: Proposer): Verdict | undefined {
+  const { purpose, moment, name } = snapshot;
+  if (moment === undefined || !(purpose === 'user' || (purpose === 'schedule' && proposer === 'user')))
+    return undefined;
+  const [keeper] = volumesOf(state, snapshot).flatMap((owned) => keeperOf(state, owned) ?? []);
+  return keeper === undefined ? undefined : refusal(keeper, `delete its snapshot ${name}`);
+}
+
+function ofSet(state: ClusterState, uid: string): Verdict | undefined {
+  const vms = [...state.indexes.protectedVms].sort().flatMap((name) => state.vm(name) ?? []);
+  const unwanted = vms.find((vm) => vm.memberOf?.uid === uid && isUnwanted(state, vm));
+  return unwanted && refusal(unwanted.name, 'delete it');
+}
+
+function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
+  const vm = job.type === 'delete' ? state.vm(job.vm ?? '') : undefined;
+  return vm?.protected === true ? refusal(vm.name, 'delete one of its backups') : undefined;
+}
+
+function ofChange(state: ClusterState, { before, object }: ObjectChange, proposer: Proposer): Verdict | undefined {
+  switch (before?.kind) {
+    case undefined:
+      return object?.kind === 'backup' ? ofNewJob(state, object) : undefined;
+    case 'vm':
+      return before.protected === true ? ofVm(state, before, proposer) : undefined;
+    case 'volume': {
+      const keeper = keeperOf(state, { volume: before, vm: undefined });
+      return keeper === undefined ? undefined : ofVolume(state, keeper, before);
+    }
+    case 'snapshot':
+      return object === null ? ofSnapshot(state, before, proposer) : undefined;
+    case 'vmset':
+      return ofSet(state, before.uid);
+    case 'backupschedule': {
+      const vms = object?.kind === 'backupschedule' ? endangeredBackups(state, before, object.settings) : [];
+      const vm = vms.find((one) => one.protected === true);
+      return vm && refusal(vm.name, 'delete its backups sooner');
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Does the work of an entry, unless that costs a protected VM or its data. It must be the first work of the entry. */
+export function guarded(tx: Transaction, proposer: Proposer, work: () => Verdict): Verdict {
+  if (tx.state.indexes.protectedVms.size === 0) return work();
+  return tx.allOrNothing(() => {
+    const verdict = work();
+    for (const change of tx.changesSoFar()) {
+      const loss = ofChange(tx.state, change, proposer);
+      if (loss !== undefined) return { ok: false, verdict: loss };
+    }
+    return { ok: true, verdict };
+  }).verdict;
+}

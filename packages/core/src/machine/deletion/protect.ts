@@ -1,0 +1,45 @@
+/** Protects a VM against deletion, and lifts that. `guard.ts` enforces it. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import type { Vm } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
+import { activeJobs } from '../backup/queue.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import type { VmCommand } from '../vm/commands.ts';
+import { unknownVm } from '../vm/vm.ts';
+import { isUnwanted } from './guard.ts';
+
+/** Why the promise could not be kept. A deletion that is under way cannot be stopped. */
+function obstacle(state: ClusterState, vm: Vm): string | undefined {
+  const { name, memberOf } = vm;
+  if (vm.deleting || isUnwanted(state, vm)) return 'it is being deleted';
+  if (vm.spec.disposable === true) {
+    return `it is disposable. First run \`n3xctl vm update ${memberOf?.set ?? name} --no-disposable\``;
+  }
+  const job = activeJobs(state).find(
+    (one) => one.creates?.uid === vm.uid || (one.type === 'delete' && one.vm === name),
+  );
+  if (job === undefined) return undefined;
+  return `job ${job.name} ${job.type === 'delete' ? 'deletes one of its backups' : 'is creating it'}. Wait until that ends`;
+}
+
+/** `vmProtect`. The generation stays the same, because no host has to act on it. */
+export function applyVmProtect(tx: Transaction, { name, isOn, ifModifiedIndex }: VmCommand<'vmProtect'>): Verdict {
+  const vm = tx.state.vm(name);
+  if (vm === undefined) return unknownVm(name);
+  const late = overtaken('VM', vm, ifModifiedIndex);
+  if (late !== undefined) return late;
+  const { protected: isProtected = false, ...rest } = vm;
+  if (isProtected === isOn) return unchanged();
+  if (!isOn) {
+    tx.put(rest);
+    tx.event(aboutVm(name), 'Unprotected', 'it and its data can be deleted again', 'warning');
+    return done();
+  }
+  const why = obstacle(tx.state, vm);
+  if (why !== undefined) return no(ERROR_CODES.refused, `VM ${name} cannot be protected: ${why}`, { name });
+  tx.put({ ...rest, protected: true });
+  tx.event(aboutVm(name), 'Protected', 'nobody can delete it or its data');
+  return done();
+}

@@ -1,0 +1,35 @@
+/** Settings that delete nothing now, and lead n3x to delete data later. */
+import type { BackupSchedule, ScheduleSettings } from '../../model/backup-schedule.ts';
+import { DEFAULT_RETENTION, type Protection } from '../../model/protection.ts';
+import { keepsLess } from '../../model/retention.ts';
+import type { Snapshot } from '../../model/snapshot.ts';
+import { mayLoseData, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
+import { snapshotsOf } from '../snapshot/find.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** Whether a new spec lets the next move or failover leave data behind that the VM keeps today. */
+export function givesUpData(vm: Vm, spec: VmSpec): boolean {
+  if (mayLoseData(vm) || !mayLoseData({ ...vm, spec })) return false;
+  const volumes = vmVolumes(vm);
+  return volumes.length > 0 ? volumes.some(({ created }) => created) : vm.assignment !== null || vm.home !== undefined;
+}
+
+/** The scheduled snapshots that new settings may delete earlier. A shorter interval pushes them out sooner. */
+export function endangeredSnapshots(state: ClusterState, volume: VmVolume, next: Protection = {}): Snapshot[] {
+  const { snapshotSeconds: before = Number.POSITIVE_INFINITY, retention = DEFAULT_RETENTION } = volume.protection ?? {};
+  // Without a schedule, n3x deletes none of them.
+  if (next.snapshotSeconds === undefined) return [];
+  if (next.snapshotSeconds >= before && !keepsLess(next.retention ?? DEFAULT_RETENTION, retention)) return [];
+  return snapshotsOf(state, volume, 'schedule').filter(({ moment }) => moment !== undefined);
+}
+
+/** The VMs whose backups a schedule may delete earlier with new settings. More times of the day push them out sooner. */
+export function endangeredBackups(
+  state: ClusterState,
+  { name, settings }: BackupSchedule,
+  { keep = settings.keep, at = settings.at }: { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined },
+): Vm[] {
+  if (at.length <= settings.at.length && !keepsLess(keep, settings.keep)) return [];
+  return [...state.vms()].filter(({ backups }) => backups?.schedules.some(({ schedule }) => schedule === name));
+}

@@ -1,0 +1,29 @@
+/** The jobs and snapshots of a project without VMs. A later project with the same name must not get them. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { isActive } from '../../model/backup-job.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
+import { isNeeded } from '../snapshot/keeping.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { no, type Verdict } from '../verdict.ts';
+
+/** Forgets the ended jobs and the needless snapshots of a project. If it has others, it refuses and changes nothing. */
+export function clearLeftovers(tx: Transaction, name: string): Verdict | undefined {
+  const { state } = tx;
+  if (!inForce(state, 6)) return undefined;
+  const jobs = [...state.table('backup').all()].filter((one) => projectOf(one.name) === name);
+  const job = jobs.find(isActive);
+  if (job !== undefined) {
+    const message = `project ${name} has the backup job ${job.name}: wait for it, or run \`n3xctl backup cancel ${job.name}\``;
+    return no(ERROR_CODES.refused, message, { name, job: job.name });
+  }
+  const snapshots = [...state.table('snapshot').all()].filter(({ vm }) => projectOf(vm) === name);
+  // Its volume now belongs to a VM of another project.
+  const needed = snapshots.find((one) => one.purpose !== 'backup' && isNeeded(state, one));
+  if (needed !== undefined) {
+    const message = `project ${name} has the snapshot ${needed.name}: delete it first with \`n3xctl volume snapshot delete ${needed.id}\``;
+    return no(ERROR_CODES.refused, message, { name, snapshot: needed.id });
+  }
+  for (const object of [...jobs, ...snapshots]) tx.delete(object);
+  return undefined;
+}
