@@ -19,6 +19,7 @@ import { LockRules } from './locks.ts';
 import { LogMatching } from './log-matching.ts';
 import { LogViews } from './log-views.ts';
 import { MovedVmRules } from './moved-vms.ts';
+import { ProtectedVmRules } from './protected-vms.ts';
 import { Quorums } from './quorums.ts';
 import { ReferenceMachine, type Watch } from './reference-machine.ts';
 import { SecretRules } from './secrets.ts';
@@ -54,6 +55,7 @@ export class SafetyCheckers implements WorldObserver {
   readonly collections = new CollectionRules();
   readonly #upkeep = new UpkeepRules();
   readonly #moved = new MovedVmRules();
+  readonly #protected = new ProtectedVmRules();
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
@@ -100,6 +102,7 @@ export class SafetyCheckers implements WorldObserver {
         const isLeaders = proposal?.proposal.command.type === 'rolloutControl';
         if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isLeaders);
         if (this.#reference !== undefined) this.#moved.applied(changes, this.#reference.state);
+        if (this.#reference !== undefined) this.#protected.applied(this.#reference.state, proposal);
         this.sources.applied(changes);
         this.#applied(changes, proposal);
       });

@@ -25,6 +25,7 @@ import { DRAIN_WAITS, TARGET_STARTS } from '../checkers/moved-vms.ts';
 import { NOT_ENDED } from '../checkers/needless-ends.ts';
 import { NOTIFIED_ONCE } from '../checkers/notifications.ts';
 import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
+import { STAYS_PROTECTED } from '../checkers/protected-vms.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
 import { ACKNOWLEDGED, INVARIANTS, ONCE } from '../checkers/reference-machine.ts';
@@ -138,6 +139,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
+  [STAYS_PROTECTED]: 'a protected VM and its data stay until a user lifts the protection',
   [SET_GATE]: 'a revision that failed on one VM of a set reaches no other VM',
   [CONVERGENCE]: 'once faults stop, the cluster settles with every VM in the requested state',
   [FAILS_OVER]: 'a VM that has lost its host continues from a replica within its limit of loss',

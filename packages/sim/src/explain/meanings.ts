@@ -1,5 +1,6 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
 import { BACKUP_MEANINGS } from './backup-meanings.ts';
+import { PROTECTED_MEANINGS } from './protected-meanings.ts';
 import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
 
 /** Kinds of events that a story can show. */
@@ -204,6 +205,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       'The update took down one VM too many. Look at which VMs counted as ready when the step was applied, and at which ones had already failed on their own.',
     shows: ['clients', 'applies'],
   },
+  ...PROTECTED_MEANINGS,
   'sets gate': {
     promise: 'A revision that did not become ready on one VM of a set reaches no other VM.',
     broken: 'The update continued. Look at the reports about the first VM, and at the next proposed step.',

@@ -22,6 +22,7 @@ import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
+import { PROTECTED_MUTATIONS } from './protected.ts';
 import { PROTOCOL_MUTATIONS } from './protocol.ts';
 import { READ_MUTATIONS } from './reads.ts';
 import { REPLICA_MUTATIONS } from './replicas.ts';
@@ -80,4 +81,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
+  ...PROTECTED_MUTATIONS,
 ];

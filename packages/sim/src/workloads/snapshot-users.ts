@@ -15,6 +15,7 @@ import { Asker, type Pick } from './asker.ts';
 import { tightQuotas } from './data-quotas.ts';
 import { FailoverRequests } from './failover-requests.ts';
 import type { Workload } from './operation.ts';
+import { destroy, protectOrLift } from './protectors.ts';
 
 const NAMES = ['data', 'log', 'old'] as const;
 /** Maximum number of volumes without a VM, and of users' snapshots. Beyond that, one is deleted. */
@@ -26,6 +27,7 @@ export const SNAPSHOT_USER = 'snapshot-user';
 /** How the VMs fail over, by their number: automatically, when a user asks, or after their host was removed. */
 const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial<VmSpecInput>[]>> = {
   snapshots: [{ failover: 'restart' }, { failover: 'stay' }, { failover: 'restart' }, { failover: 'stay' }],
+  protected: [{ failover: 'restart' }, { failover: 'stay' }],
   replicas: [
     { failover: 'restart', maxLossSeconds: 24 },
     { failover: 'restart', maxLossSeconds: 15 },
@@ -187,6 +189,7 @@ const WISHES: Readonly<Record<NonNullable<Workload['data']>, readonly Wish[]>> =
       [tidy, 1],
     ] as const),
   ),
+  protected: weighted([protectOrLift, 3], [destroy, 8], [start, 1], [take, 2], [restore, 5], [schedule, 3], [move, 1]),
   replicas: weighted(
     ...([
       [idle, 100],
@@ -258,7 +261,7 @@ export function snapshotUsers(
   return new Asker(world, random, trace, {
     ...{ name: SNAPSHOT_USER, pauseMs: 200 },
     choose: (state, _through, pick) => {
-      if (about === 'snapshots') return wish(state, pick);
+      if (about !== 'replicas') return wish(state, pick);
       if (made === 0) return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++made}`, spec, random));
       const vms = [...state.vms()];
       const attended = vms.filter(({ name }) => !UNATTENDED.includes(name));

@@ -440,4 +440,8 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 1_500, membership: false, notifications: true },
     next: (source) => vmWrite(source, 'running'),
   },
+  protected: {
+    ...{ name: 'protected', summary: 'VMs that are protected while users try to delete them and their data' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'protected', next: vmRead },
+  },
 };

@@ -1,0 +1,92 @@
+/**
+ * The promise of `vm protect`: until a user lifts it, the VM and its data stay. The code follows the accepted requests
+ * and compares whole states, so it shares nothing with the guard in `apply`.
+ */
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Snapshot } from '@n3x/core/model/snapshot';
+import type { Vm } from '@n3x/core/model/vm';
+import { lineOf, type VmVolume } from '@n3x/core/model/volume';
+import { Violation } from '../world/observer.ts';
+import type { AppliedProposal } from './reference-machine.ts';
+
+/** Name of the rule. */
+export const STAYS_PROTECTED = 'S7 protected';
+
+/** What a VM has had since it was protected. */
+interface Promised {
+  readonly uid: string;
+  readonly volumes: Map<string, VmVolume>;
+  readonly snapshots: Map<string, Snapshot>;
+}
+
+function broken(name: string, what: string): never {
+  throw new Violation(STAYS_PROTECTED, `${name} is protected, but ${what}`);
+}
+
+/** Follows all protected VMs. */
+export class ProtectedVmRules {
+  readonly #promised = new Map<string, Promised>();
+
+  /** Processes one entry. `state` is the state after it. Throws `Violation`. */
+  applied(state: ClusterState, applied: AppliedProposal | undefined): void {
+    // A repeated request gets its first result, and has no effect.
+    const command = applied?.result.ok && applied.result.index === applied.index ? applied.proposal.command : undefined;
+    if (command?.type === 'vmProtect' && !command.isOn) this.#promised.delete(command.name);
+    else if (command?.type === 'vmProtect' && !this.#promised.has(command.name)) {
+      const uid = state.vm(command.name)?.uid ?? '';
+      this.#promised.set(command.name, { uid, volumes: new Map(), snapshots: new Map() });
+    }
+    for (const [name, promised] of this.#promised) {
+      const vm = keptVm(state, name, promised);
+      checkSnapshots(state, name, promised, command);
+      checkVolumes(state, vm, promised);
+      remember(state, vm, promised);
+    }
+  }
+}
+
+function keptVm(state: ClusterState, name: string, { uid }: Promised): Vm {
+  const vm = state.vm(name);
+  if (vm?.uid !== uid || vm.deleting) broken(name, 'it is deleted');
+  if (vm.spec.disposable === true) broken(name, 'it is disposable');
+  const set = state.table('vmset').get(vm.memberOf?.set ?? '');
+  if (set?.deleting === true || (vm.memberOf?.ordinal ?? -1) >= (set?.replicas ?? 0)) {
+    broken(name, 'its set is going to delete it');
+  }
+  return vm;
+}
+
+function checkSnapshots(state: ClusterState, name: string, { snapshots }: Promised, command?: Command): void {
+  for (const { id, purpose } of snapshots.values()) {
+    if (state.table('snapshot').get(id) !== undefined) continue;
+    if (purpose !== 'schedule' || command?.type !== 'snapshotExpire') broken(name, `its snapshot ${id} is deleted`);
+    snapshots.delete(id);
+  }
+}
+
+function checkVolumes(state: ClusterState, vm: Vm, { volumes, snapshots }: Promised): void {
+  for (const [uid, before] of volumes) {
+    const own = vm.volumes?.find((one) => one.uid === uid);
+    const stored = state.table('volume').get(uid);
+    const isReplaced = stored?.replaced !== undefined && stored.formerVm === vm.name && stored.deleting !== true;
+    if (own === undefined && !isReplaced) broken(vm.name, `it has lost volume ${uid}`);
+    const { snapshotSeconds, retention } = own?.protection ?? {};
+    const keepsFewer = (retention?.last ?? 0) < (before.protection?.retention?.last ?? 0);
+    const hasScheduled = [...snapshots.values()].some(
+      ({ purpose, parts }) => purpose === 'schedule' && parts[0]?.line === lineOf(before),
+    );
+    if (snapshotSeconds !== undefined && keepsFewer && hasScheduled) broken(vm.name, `${uid} keeps fewer snapshots`);
+  }
+}
+
+function remember(state: ClusterState, vm: Vm, { volumes, snapshots }: Promised): void {
+  const withData = (vm.volumes ?? []).filter(({ created, origin }) => created && origin === undefined);
+  for (const volume of withData) volumes.set(volume.uid, volume);
+  const lines = new Set(withData.map(lineOf));
+  for (const snapshot of state.table('snapshot').all()) {
+    const { id, purpose, moment, parts } = snapshot;
+    const isKept = moment !== undefined && (purpose === 'user' || purpose === 'schedule');
+    if (isKept && parts.some(({ line }) => lines.has(line))) snapshots.set(id, snapshot);
+  }
+}

@@ -1,0 +1,53 @@
+/** Users who protect VMs, and others who try every way to delete these VMs or their data. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import type { Pick } from './asker.ts';
+
+const SET = 'pool';
+const TEMPLATE = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline' } });
+
+/** What a user looks at for one request. */
+interface View {
+  readonly state: ClusterState;
+  readonly pick: Pick;
+  readonly random: Random;
+}
+
+/** Protects a VM, or now and then lifts that. */
+export function protectOrLift({ state, pick, random }: View): Command | undefined {
+  const vm = pick([...state.vms()]);
+  return vm && { type: 'vmProtect', name: vm.name, isOn: random.below(8) > 0 };
+}
+
+function ofSet(state: ClusterState, random: Random): Command {
+  if (state.table('vmset').get(SET) === undefined) {
+    const limits = { replicas: 2, maxUnavailable: 1, onFailure: 'rollback' } as const;
+    return { type: 'vmSetCreate', name: SET, uid: `pool${state.index}`, template: TEMPLATE, ...limits };
+  }
+  if (random.below(6) === 0) return { type: 'vmSetDelete', name: SET };
+  return { type: 'vmSetScale', name: SET, replicas: random.below(3) };
+}
+
+/** Only for a VM that is protected in the user's view. Otherwise the workload would have no data left. */
+function against(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)[] {
+  const { name, spec } = vm;
+  const volume = pick(vm.volumes ?? []);
+  const replaced = pick([...state.table('volume').all()].filter(({ formerVm }) => formerVm === name));
+  const snapshot = pick([...state.table('snapshot').all()].filter((one) => one.vm === name));
+  return [
+    { type: 'vmDelete', name },
+    { type: 'vmDelete', name, keepVolumes: true },
+    { type: 'vmUpdate', name, spec: { ...spec, disposable: true }, rebuild: false },
+    volume && { type: 'volumeDetach', uid: volume.uid },
+    replaced && { type: 'volumeDelete', uid: replaced.uid },
+    snapshot && { type: 'snapshotDelete', id: snapshot.id },
+  ];
+}
+
+/** A request that would delete a protected VM or its data. */
+export function destroy({ state, pick, random }: View): Command | undefined {
+  const vm = pick([...state.vms()].filter((one) => one.protected === true));
+  return vm === undefined || random.below(4) === 0 ? ofSet(state, random) : pick(against(state, vm, pick));
+}
