@@ -123,6 +123,19 @@ t.test('every way to a deletion needs its right', async (t) => {
   t.equal(await admin('DELETE', 'hosts/n1?force=true'), 'vm.delete shop.dbs-0');
 });
 
+t.test('a smaller retention of backups needs the right to delete them', async (t) => {
+  const lab = await shop(t);
+  const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+  lab.must({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  lab.must({ type: 'backupScheduleAdd', name: 'shop.nightly', settings });
+  const keep = (days: number) => lab.ann('POST', 'backup-schedules/shop.nightly/settings', { keep: { days } });
+  lab.forbid('backup.delete');
+  t.match(await keep(1), /^backup.delete/);
+  lab.must({ type: 'backupDue', hostId: 1, name: 'shop.db', schedule: 'shop.nightly', slotMs: Date.now() });
+  lab.forbid('backup.delete', 'resource.vm == "shop.db"');
+  t.same([await keep(1), await keep(8)], ['backup.delete shop.db', 200]);
+});
+
 t.test('the policy in the manual keeps the data of a VM', async (t) => {
   const lab = await shop(t);
   const page = await readFile(new URL('../../../../docs/operations/access.md', import.meta.url), 'utf8');

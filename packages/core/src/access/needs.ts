@@ -5,6 +5,7 @@ import { type Item, type Step, stepsOf } from '../machine/collection/commands.ts
 import { findDeclarable } from '../machine/collection/members.ts';
 import { type Command, REACH_SINCE } from '../machine/command.ts';
 import { type Deletion, deletionsOf, rollbackSpecs, rollbackTemplates } from '../machine/deletion/deletions.ts';
+import { keepsFewerBackups } from '../machine/deletion/risks.ts';
 import { inForce } from '../machine/in-force.ts';
 import { projectOfVolume, reachOf, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -173,7 +174,7 @@ function growthNeeds(state: ClusterState, name: string, replicas: number): Need[
   return [...onMembers('vm.create', name, set.replicas, replicas), ...ofTemplates];
 }
 
-/** What a user would need to do by hand what a set or a volume's command does to VMs. */
+/** What a user would need to do by hand what a set or a schedule does later, or what a volume's command does to its VM. */
 function indirectNeeds(state: ClusterState, command: Command): Need[] {
   const onAll = (action: string, set: string): Need[] =>
     onMembers(action, set, 0, state.table('vmset').get(set)?.replicas ?? 0);
@@ -198,6 +199,12 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
     case 'volumeDetach':
     case 'volumeGrow':
       return ofVolumes(volumeOf(state, command.uid)?.vm?.name);
+    // The schedule may also have backups of VMs that are gone.
+    case 'backupScheduleSet': {
+      const schedule = state.table('backupschedule').get(command.name);
+      const need = { action: 'backup.delete', project: projectOf(command.name), because: 'The schedule would keep fewer' };
+      return schedule !== undefined && keepsFewerBackups(schedule, command.changes) ? [need] : [];
+    }
     default:
       return [];
   }

@@ -32,14 +32,15 @@ function ofSet(state: ClusterState, random: Random): Command {
 
 /** Only for a VM that is protected in the user's view. Otherwise the workload would have no data left. */
 function against(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)[] {
-  const { name, spec } = vm;
+  const { name, spec, modifiedIndex: ifModifiedIndex } = vm;
   const volume = pick(vm.volumes ?? []);
   const replaced = pick([...state.table('volume').all()].filter(({ formerVm }) => formerVm === name));
   const snapshot = pick([...state.table('snapshot').all()].filter((one) => one.vm === name));
   return [
     { type: 'vmDelete', name },
     { type: 'vmDelete', name, keepVolumes: true },
-    { type: 'vmUpdate', name, spec: { ...spec, disposable: true }, rebuild: false },
+    // The checkers of data know no disposable VMs, so this must not pass after the protection was lifted.
+    { type: 'vmUpdate', name, spec: { ...spec, disposable: true }, rebuild: false, ifModifiedIndex },
     volume && { type: 'volumeDetach', uid: volume.uid },
     replaced && { type: 'volumeDelete', uid: replaced.uid },
     snapshot && { type: 'snapshotDelete', id: snapshot.id },

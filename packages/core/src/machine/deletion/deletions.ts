@@ -17,7 +17,7 @@ import { replicaPlan } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import { ownerOf, volumeOf } from '../volume/volume-of.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
-import { endangeredSnapshots, givesUpData } from './risks.ts';
+import { endangeredBackups, endangeredSnapshots, givesUpData } from './risks.ts';
 
 /** One thing that a command deletes. */
 export interface Deletion {
@@ -177,6 +177,11 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
     }
     case 'vmUseReplica':
       return command.acceptLoss === true ? ofReplacing(state, command.name, 'It loses its newest data') : [];
+    case 'backupScheduleSet': {
+      const schedule = state.table('backupschedule').get(command.name);
+      const vms = schedule === undefined ? [] : endangeredBackups(state, schedule, command.changes);
+      return vms.map(({ name: id }) => ({ kind: 'backups', id, why: 'The new schedule deletes them sooner' }));
+    }
     case 'backupDelete':
       return [{ kind: 'backups', id: command.of.vm, why: 'The backup is of this VM' }];
     case 'backupCancel':

@@ -5,9 +5,6 @@ import { activeJobs } from '../backup/queue.ts';
 import type { Command } from '../command.ts';
 import { sampleSpec } from '../sample.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
-import { Transaction } from '../state/transaction.ts';
-import { done } from '../verdict.ts';
-import { guarded } from './guard.ts';
 
 const PROTECT = { type: 'vmProtect', name: 'db', isOn: true } as const;
 const LIFT = { ...PROTECT, isOn: false } as const;
@@ -94,22 +91,14 @@ t.test('a volume that is being restored may be restored again, but not detached 
   t.match(said(lab.apply({ type: 'volumeDetach', uid: lab.uid() })), /VM db is protected/);
 });
 
-t.test('any rule that gives a backup schedule a smaller retention is refused', async (t) => {
+t.test('a backup schedule cannot get a smaller retention', async (t) => {
   const { lab } = withData();
   const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
   lab.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
   lab.run({ type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs: lab.wallMs });
-  const change = (changes: Partial<typeof settings>): boolean => {
-    const [tx, schedule] = [
-      new Transaction(lab.state, lab.state.index, 0),
-      lab.state.table('backupschedule').get('nightly'),
-    ];
-    return guarded(tx, 'user', () => {
-      if (schedule !== undefined) tx.put({ ...schedule, settings: { ...settings, ...changes } });
-      return done();
-    }).ok;
-  };
-  t.same([{ keep: { days: 1 } }, { at: ['02:30', '14:30'] }, { keep: { days: 8 } }].map(change), [false, false, true]);
+  const change = (changes: object) => said(lab.apply({ type: 'backupScheduleSet', name: 'nightly', changes }));
+  const answers = [{ keep: { days: 1 } }, { at: ['02:30', '14:30'] }, { keep: { days: 8 } }].map(change);
+  t.match(answers, [/VM db is protected/, /delete its backups sooner/, /^ok$/]);
 });
 
 t.test('a set keeps its protected VM, also when that is lost', async (t) => {

@@ -24,12 +24,16 @@ export function endangeredSnapshots(state: ClusterState, volume: VmVolume, next:
   return snapshotsOf(state, volume, 'schedule').filter(({ moment }) => moment !== undefined);
 }
 
-/** The VMs whose backups a schedule may delete earlier with new settings. More times of the day push them out sooner. */
-export function endangeredBackups(
-  state: ClusterState,
-  { name, settings }: BackupSchedule,
-  { keep = settings.keep, at = settings.at }: { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined },
-): Vm[] {
-  if (at.length <= settings.at.length && !keepsLess(keep, settings.keep)) return [];
-  return [...state.vms()].filter(({ backups }) => backups?.schedules.some(({ schedule }) => schedule === name));
+/** The settings of a backup schedule that decide how long its backups stay. An absent one does not change. */
+type Keeping = { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined };
+
+/** Whether a schedule may delete backups earlier with new settings. More times of the day push them out sooner. */
+export function keepsFewerBackups({ settings }: BackupSchedule, { keep = settings.keep, at = settings.at }: Keeping): boolean {
+  return at.length > settings.at.length || keepsLess(keep, settings.keep);
+}
+
+/** The VMs whose backups a schedule may delete earlier with new settings. */
+export function endangeredBackups(state: ClusterState, schedule: BackupSchedule, next: Keeping): Vm[] {
+  if (!keepsFewerBackups(schedule, next)) return [];
+  return [...state.vms()].filter(({ backups }) => backups?.schedules.some((one) => one.schedule === schedule.name));
 }
