@@ -202,7 +202,11 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
     // The schedule may also have backups of VMs that are gone.
     case 'backupScheduleSet': {
       const schedule = state.table('backupschedule').get(command.name);
-      const need = { action: 'backup.delete', project: projectOf(command.name), because: 'The schedule would keep fewer' };
+      const need = {
+        action: 'backup.delete',
+        project: projectOf(command.name),
+        because: 'The schedule would keep fewer',
+      };
       return schedule !== undefined && keepsFewerBackups(schedule, command.changes) ? [need] : [];
     }
     default:

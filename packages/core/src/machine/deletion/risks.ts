@@ -28,7 +28,10 @@ export function endangeredSnapshots(state: ClusterState, volume: VmVolume, next:
 type Keeping = { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined };
 
 /** Whether a schedule may delete backups earlier with new settings. More times of the day push them out sooner. */
-export function keepsFewerBackups({ settings }: BackupSchedule, { keep = settings.keep, at = settings.at }: Keeping): boolean {
+export function keepsFewerBackups(
+  { settings }: BackupSchedule,
+  { keep = settings.keep, at = settings.at }: Keeping,
+): boolean {
   return at.length > settings.at.length || keepsLess(keep, settings.keep);
 }
 
