@@ -15,8 +15,11 @@ import type { RunningGuest } from './running-guests.ts';
 /** The names of n3x's jobs and of their targets begin with this. */
 const PREFIX = 'n3x-copy-';
 const ANSWER_MS = 10_000;
-/** Unit of the copy in bytes. A larger one would fill small holes. */
-const GRANULARITY = 4_096;
+/**
+ * Unit of the copy in bytes: one sector, so that no write of a guest lies inside a unit. For zeros written there, some
+ * versions of QEMU compute a negative length (`do_sync_target_write` in block/mirror.c).
+ */
+const GRANULARITY = 512;
 
 const jobsSchema = z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() }));
 const nodesSchema = z.array(z.object({ 'node-name': z.string() }));
