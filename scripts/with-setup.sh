@@ -87,6 +87,12 @@ fi
 if [ "${N3X_SETUP:-}" = hosts ]; then
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
+# The servers of tests/e2e/restic. With micromamba, a newer rclone comes below.
+case " $* " in *' --suite system '* | *' --suite nightly '*) servers=yes ;; *) servers= ;; esac
+if [ -n "$servers" ] && have apt-get; then
+  have rclone || have micromamba || need 'rclone' rclone
+  have sshd || [ -x /usr/sbin/sshd ] || dpkg -s libwrap0 >/dev/null 2>&1 || need 'a library of sshd' libwrap0
+fi
 if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
 if [ "${N3X_SETUP:-}" = bench ]; then have rsync || need 'rsync' rsync; fi
 
@@ -161,6 +167,21 @@ if [ "${fresh:-}" = yes ]; then
   say 'building tap with the plugins of .taprc'
   attempt 'no such file' tap build || fail "'tap build' failed; its last words are above"
   fingerprint >"$stamp"
+fi
+
+# Programs that only tests use. They stay inside the clone: an installed sshd would listen on every address.
+programs=$PWD/node_modules/.n3x-programs
+if [ -n "$servers" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs/debian" ] && have apt-get; then
+  say "unpacking Debian's sshd"
+  mkdir -p "$programs"
+  (cd "$programs" && attempt 'Unable to locate package' apt-get -qq download openssh-server &&
+    dpkg-deb -x openssh-server_*.deb debian && rm openssh-server_*.deb) ||
+    fail "apt-get could not download openssh-server: run 'apt-get update' as root, and try again"
+fi
+if [ -n "$servers" ] && [ ! -x "$programs/conda/bin/restic" ] && have micromamba; then
+  say 'installing the newest restic and rclone from conda-forge'
+  attempt 'nothing provides' micromamba create -q -y -p "$programs/conda" --override-channels -c conda-forge restic rclone ||
+    fail 'micromamba could not install restic and rclone; its last words are above'
 fi
 
 # Bundles of the programs. Without them, the programs run from their sources, but start more slowly and need more memory.

@@ -10,6 +10,12 @@ import { placeOf, ROOT, type Suite, type Weight } from './suites.ts';
 import type { FileResult } from './tap-reader.ts';
 import { runTogether } from './together.ts';
 
+/** Tests that not every machine can run, and the script that fails with the reason. */
+const NEEDS: Readonly<Record<string, readonly string[]>> = {
+  'tests/hosts': ['tests/hosts/run.ts', 'missing'],
+  'tests/e2e/restic/s3.test.ts': ['tests/e2e/restic/programs.ts'],
+};
+
 const N3XD = 'packages/agent/bin/n3xd.mjs';
 /** Time in ms for processes that are already ending when the last test is done. */
 const ENDING_MS = 15_000;
@@ -116,14 +122,18 @@ export class Round {
     };
   }
 
-  /** Leaves out the tests of real hosts, with a message, if they cannot run on this machine. */
-  async #possible(files: readonly string[]): Promise<readonly string[]> {
-    const others = files.filter((file) => !file.startsWith('tests/hosts/'));
-    if (others.length === files.length) return files;
-    const { failed, text } = await runCheck('', [process.execPath, 'tests/hosts/run.ts', 'missing'], this.#env);
-    if (failed === 0) return files;
-    console.log(`left out: tests/hosts, since ${text.replaceAll('\n', '; ')}`);
-    return others;
+  /** Leaves out, with a message, the tests that cannot run on this machine. */
+  async #possible(all: readonly string[]): Promise<readonly string[]> {
+    let files = all;
+    for (const [path, check] of Object.entries(NEEDS)) {
+      const others = files.filter((file) => file !== path && !file.startsWith(`${path}/`));
+      if (others.length === files.length) continue;
+      const { failed, text } = await runCheck('', [process.execPath, ...check], this.#env);
+      if (failed === 0) continue;
+      console.log(`left out: ${path}, since ${text.replaceAll('\n', '; ')}`);
+      files = others;
+    }
+    return files;
   }
 
   #report({ name, passed, failed, wallMs, cpuMs, text }: FileResult): void {

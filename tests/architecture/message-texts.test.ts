@@ -7,7 +7,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   Nix: ['nix-build.ts', 'nix-failure.ts', 'configuration.ts'],
   'NixOS, its boot loaders and systemd': ['change.sh', 'boot-loader.ts'],
   ssh: ['ssh-ports.ts'],
-  restic: ['restic.ts'],
+  restic: ['restic-words.ts'],
   'LVM, ZFS, mkfs and cp': [
     'thin-metadata.ts',
     'thin-store.ts',

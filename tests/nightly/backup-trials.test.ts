@@ -1,16 +1,11 @@
-/**
- * The long trials of backups. They need root, mkfs.xfs, sshd and an rclone that can serve S3.
- * Every server listens on loopback. The `restic` in PATH is the one on trial.
- */
-import { spawn } from 'node:child_process';
+/** The long trials of backups. They need root, mkfs.xfs and rclone. The `restic` in PATH is the one on trial. */
 import { randomBytes } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
+import { mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { testPort } from '@n3x/agent/transport/test-port';
 import t from 'tap';
 import { consoleOf, ctl, flipByte, GUEST_FLAGS, items, keyFile, ok, packsOf, SLOW_MS } from '../e2e/backup-tools.ts';
 import { Cluster, outputOf, run, until } from '../e2e/cluster.ts';
+import { SECRET, startServer } from '../e2e/restic/servers.ts';
 
 function must(program: string, args: readonly string[], env: Record<string, string> = {}): Promise<string> {
   return outputOf(`${program} ${args.join(' ')}`, run(program, args, { env, timeoutMs: SLOW_MS }));
@@ -19,9 +14,7 @@ function must(program: string, args: readonly string[], env: Record<string, stri
 const cluster = await Cluster.create(0);
 const { directory } = cluster;
 const [pool, repository] = [join(directory, 'xfs'), join(directory, 'repository')];
-const servers: ReturnType<typeof spawn>[] = [];
 t.teardown(async () => {
-  for (const server of servers) server.kill('SIGKILL');
   await run('umount', ['--lazy', pool]);
   await cluster.destroy();
 });
@@ -170,80 +163,20 @@ t.test('a repository that has lost data says so, and the next backup is whole', 
   await ok(first, 'vm delete healed --wait');
 });
 
-t.test('SFTP, REST and S3', async (t) => {
+t.test('a server that has gone fails the backup, and nothing shows its password', async (t) => {
   await ok(first, 'vm create small --memory 128M --failover stay --volume name=data,size=16M,mount=/data');
   await consoleOf(first, 'small');
   await ok(first, 'vm stop small --wait');
-  const [ssh, hostKey, known, login] = ['ssh', 'host', 'known', 'login'].map((name) => join(directory, name));
-  for (const path of [ssh, hostKey]) await must('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', `${path}`]);
-  const secret = `p/${randomBytes(8).toString('hex')}`;
-  await writeFile(
-    `${login}`,
-    `RESTIC_REST_USERNAME=me\nRESTIC_REST_PASSWORD=${secret}\nAWS_ACCESS_KEY_ID=someone\nAWS_SECRET_ACCESS_KEY=${secret}\n`,
-  );
-  const sshd = [`AuthorizedKeysFile=${ssh}.pub`, 'AuthenticationMethods=publickey', 'StrictModes=no', 'PidFile=none'];
-  sshd.push('Subsystem=sftp internal-sftp', 'ForceCommand=internal-sftp', 'ListenAddress=ADDRESS');
-  await mkdir('/run/sshd', { recursive: true });
-  const rclone = (kind: string) => [
-    'rclone',
-    'serve',
-    kind,
-    join(directory, `served-${kind}`),
-    '--addr',
-    'ADDRESS',
-    '--config',
-    '/dev/null',
-  ];
-  const kinds = {
-    sftp: [
-      ['/usr/sbin/sshd', '-D', '-f', '/dev/null', '-h', `${hostKey}`, ...sshd.map((option) => `-o${option}`)],
-      `sftp://root@ADDRESS/${directory}/served-sftp --ssh-key-file ${ssh} --known-hosts-file ${known}`,
-    ],
-    restic: [
-      [...rclone('restic'), '--user', 'me', '--pass', secret],
-      `rest:http://ADDRESS/ --credentials-file ${login}`,
-    ],
-    s3: [[...rclone('s3'), '--auth-key', `someone,${secret}`], `s3:http://ADDRESS/bucket --credentials-file ${login}`],
-  } as const;
-  for (const [kind, [words, where]] of Object.entries(kinds)) {
-    const port = await testPort();
-    const address = `127.0.0.1:${port}`;
-    await writeFile(`${known}`, `[127.0.0.1]:${port} ${await readFile(`${hostKey}.pub`, 'utf8')}`);
-    const add = `backup target create ${kind} ${where.replace('ADDRESS', address)} --key-file ${key}`;
-    const closed = await ctl(first, add);
-    t.comment(closed.stderr);
-    t.match(
-      closed,
-      { code: 1, stderr: /^[^\n]*cannot use backup target[^\n]*refused[^\n]*\n$/ },
-      `${kind}: a closed port`,
-    );
-    await mkdir(join(directory, `served-${kind}`));
-    const [program = '', ...args] = words.map((word) => word.replace('ADDRESS', address));
-    const server = spawn(program, args, { stdio: 'ignore' });
-    servers.push(server);
-    await until(
-      `${kind} listens`,
-      SLOW_MS,
-      () =>
-        new Promise<boolean>((resolve) => {
-          const socket = connect(port, '127.0.0.1', () => resolve(socket.destroy().destroyed)).on('error', () =>
-            resolve(false),
-          );
-        }),
-    );
-    t.match(await ok(first, add), /with a new repository/);
-    await ok(first, `backup create small --target ${kind}`);
-    t.match(
-      await ok(first, `backup restore small --as from-${kind} --no-start --target ${kind}`),
-      /restored from backup/,
-    );
-    server.kill('SIGKILL');
-    t.match(await ctl(first, `backup create small --target ${kind}`), { code: 1, stderr: /cannot use backup target/ });
-    t.match(await ok(first, 'vm show small'), /Backup failed: /);
-  }
+  const server = await startServer(t, 'rest');
+  const { repository: address, credentialsFile } = server.settingsFor('small');
+  await ok(first, `backup target create rest ${address} --credentials-file ${credentialsFile} --key-file ${key}`);
+  await ok(first, 'backup create small --target rest');
+  await server.stop();
+  t.match(await ctl(first, 'backup create small --target rest'), { code: 1, stderr: /cannot use backup target/ });
+  t.match(await ok(first, 'vm show small'), /Backup failed: /);
   const logs = await Promise.all(cluster.hosts.map((host) => host.log()));
   t.notMatch(
     `${logs.join()}${await ok(first, 'events -o json')}${await ok(first, 'backup jobs -o json')}`,
-    secret.slice(2),
+    SECRET.slice(2),
   );
 });

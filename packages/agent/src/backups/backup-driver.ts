@@ -15,6 +15,7 @@ import { Clients } from './clients.ts';
 import { receiveFile, restore, verify } from './read.ts';
 import { forget } from './repository.ts';
 import { Restic } from './restic.ts';
+import { type ResticHost, resticHost } from './restic-host.ts';
 import { save, sendFile } from './save.ts';
 import type { Work } from './work.ts';
 
@@ -62,6 +63,7 @@ function failure(error: unknown, host: string): BackupOutcome {
 export class BackupDriver implements BackupPort {
   readonly clients = new Clients((job) => this.#isActive(job));
   readonly #options: BackupDriverOptions;
+  readonly #host: ResticHost;
   readonly #running = new Map<number, { readonly job: string; abort(): void; readonly ended: Promise<void> }>();
   /** The removal of the stages that an earlier n3xd has left, by directory. None of them rejects. */
   readonly #sweeps = new Map<string, Promise<void>>();
@@ -70,6 +72,7 @@ export class BackupDriver implements BackupPort {
 
   constructor(options: BackupDriverOptions) {
     this.#options = options;
+    this.#host = resticHost(options.name, this.#home, options.journal);
   }
 
   /** Call this before the loop starts. */
@@ -108,7 +111,7 @@ export class BackupDriver implements BackupPort {
 
   /** A repository, as this host reaches it. */
   restic(target: Restic['target'], signal: AbortSignal): Restic {
-    return new Restic(target, { name: this.#options.name, cacheDirectory: join(this.#home, 'cache') }, signal);
+    return new Restic(target, this.#host, signal);
   }
 
   get #home(): string {

@@ -7,9 +7,13 @@ import { vmNameSchema } from '@n3x/core/model/vm-name';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import type { Restic } from './restic.ts';
+import { ResticError } from './restic-error.ts';
 
 /** The tags of a backup, and of a step on the way to one. */
 export const [WHOLE_TAG, STEP_TAG] = ['n3x', 'n3x-step'];
+
+/** Most further runs for one list, and most ids in each of them. */
+const [REREADS_MAX, IDS_MAX] = [4, 10_000];
 
 const snapshotsSchema = z
   .array(
@@ -30,15 +34,65 @@ export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, f
   return Object.entries(tags).flatMap(([key, value]) => ((value ?? null) === null ? [] : `n3x-${key}=${value}`));
 }
 
-/** Everything that n3x has stored in a repository. */
+/** What one run of restic has read. */
+interface Read {
+  readonly snapshots: NonNullable<z.infer<typeof snapshotsSchema>>;
+  /** Whether restic has had nothing to complain about. */
+  readonly isClean: boolean;
+  /** The first digits of a snapshot that the server did not send. Then the run was ended. */
+  readonly refused?: string | undefined;
+}
+
+/** Reads all snapshots, or only some. `words` are further arguments. */
+async function readSnapshots(restic: Restic, words: readonly string[]): Promise<Read> {
+  try {
+    const { stdout, stderr } = await restic.run(['snapshots', '--no-lock', '--json', ...words], { isImpatient: true });
+    const parsed = snapshotsSchema.safeParse(parseJson(stdout));
+    if (parsed.success) return { snapshots: parsed.data ?? [], isClean: stderr === '' };
+  } catch (error) {
+    const request = error instanceof ResticError && error.problem === 'other' ? error.gaveUpOn : undefined;
+    if (request?.type !== 'snapshot') throw error;
+    return { snapshots: [], isClean: false, refused: request.id };
+  }
+  throw new N3xError('N3X_DRIVER', `restic's list of target ${restic.target.name} is not readable`);
+}
+
+function gapText({ target }: Restic, unread: readonly string[]): string {
+  const [id = ''] = unread;
+  const what = unread.length === 1 ? 'a snapshot' : `${unread.length} snapshots`;
+  const file = `snapshots/${id}${unread.length === 1 ? '' : ' (the first)'}`;
+  return `restic cannot read ${what} in backup target ${target.name}: repair or delete the file ${file} in its repository`;
+}
+
+/**
+ * All snapshots that can be read, and the ids of the others. restic skips what it cannot read, and exits with 0. Its
+ * warnings may also be harmless, so after any of them the names of the files decide.
+ */
+async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { readonly unread: readonly string[] }> {
+  const reads = [await readSnapshots(restic, [])];
+  const snapshots = () => reads.flatMap((read) => read.snapshots);
+  const unreadOf = (ids: readonly string[]): string[] => {
+    const known = new Set(snapshots().map(({ id }) => id));
+    return ids.filter((id) => !known.has(id));
+  };
+  const ids = reads[0]?.isClean === true ? [] : await restic.list('snapshots');
+  // Others are new, damaged only in the cache, or were left out when a run was ended.
+  while (reads.length <= REREADS_MAX) {
+    const wanted = unreadOf(ids).filter((id) => !reads.some(({ refused }) => refused && id.startsWith(refused)));
+    if (wanted.length === 0) break;
+    const read = await readSnapshots(restic, ['--no-cache', ...wanted.slice(0, IDS_MAX)]);
+    reads.push(read);
+    if (read.refused === undefined && wanted.length <= IDS_MAX) break;
+  }
+  return { snapshots: snapshots(), unread: unreadOf(ids) };
+}
+
+/** Everything that n3x has stored in a repository. Rejects when the repository cannot be listed at all. */
 export async function listStored(restic: Restic): Promise<Listing> {
-  const args = ['snapshots', '--no-lock', '--json', '--tag', WHOLE_TAG, '--tag', STEP_TAG];
-  const { stdout } = await restic.run(args, { isImpatient: true });
-  const parsed = snapshotsSchema.safeParse(parseJson(stdout));
-  if (!parsed.success)
-    throw new N3xError('N3X_DRIVER', `restic's list of target ${restic.target.name} is not readable`);
-  const stored = (parsed.data ?? []).flatMap(({ id, time, hostname = '', tags }): Stored[] => {
-    const fact = (key: string) => tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
+  const { snapshots, unread } = await readAll(restic);
+  const stored = snapshots.flatMap(({ id, time, hostname = '', tags }): Stored[] => {
+    if (!tags?.some((tag) => tag === WHOLE_TAG || tag === STEP_TAG)) return [];
+    const fact = (key: string) => tags.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
     const [vm, vmUid, clusterId] = [vmNameSchema.safeParse(fact('vm')).data, fact('uid'), fact('cluster')];
     if (vm === undefined || vmUid === undefined || clusterId === undefined) return [];
     return [
@@ -46,9 +100,9 @@ export async function listStored(restic: Restic): Promise<Listing> {
         ...{ id, target: restic.target.name, vm, vmUid, clusterId, cluster: hostname, atMs: Date.parse(time) },
         ...{ schedule: fact('schedule') ?? null, consistency: fact('consistency') ?? '' },
         ...{ order: Number(fact('order')) || undefined, scheduleIndex: Number(fact('schedule-index')) || undefined },
-        ...{ sizeMib: Number(fact('size')) || 0, isWhole: tags?.includes(WHOLE_TAG) === true },
+        ...{ sizeMib: Number(fact('size')) || 0, isWhole: tags.includes(WHOLE_TAG) },
       },
     ];
   });
-  return { stored };
+  return unread.length === 0 ? { stored } : { stored, gap: gapText(restic, unread) };
 }

@@ -48,19 +48,22 @@ async function readVariables(path: string, host: string): Promise<Record<string,
   return variables;
 }
 
-/** restic 0.14 cannot add options to its ssh command, so this replaces the whole command. */
-function sshOptions({ repository, sshKeyFile, knownHostsFile }: TargetSettings): string[] {
-  const { user, host, port } = sftpLogin(repository) ?? {};
-  if (host === undefined) return [];
-  const words = [
-    ...['ssh', '-oBatchMode=yes', '-oConnectTimeout=15', '-oServerAliveInterval=30'],
+/** The options of ssh and sftp for an SFTP target. */
+export function sshOptions({ repository, sshKeyFile, knownHostsFile }: TargetSettings): string[] {
+  const { user, port } = sftpLogin(repository) ?? {};
+  return [
+    ...['-oBatchMode=yes', '-oConnectTimeout=15', '-oServerAliveInterval=30'],
     ...(sshKeyFile === undefined ? [] : ['-oIdentitiesOnly=yes', '-i', sshKeyFile]),
     ...(knownHostsFile === undefined ? [] : [`-oUserKnownHostsFile=${knownHostsFile}`]),
-    ...(user === undefined ? [] : ['-l', user]),
-    ...(port === undefined ? [] : ['-p', port]),
-    ...[host.replace(/[[\]]/g, ''), '-s', 'sftp'],
+    ...(user === undefined ? [] : [`-oUser=${user}`]),
+    ...(port === undefined ? [] : [`-oPort=${port}`]),
   ];
-  return ['--option', `sftp.command=${words.join(' ')}`];
+}
+
+/** restic 0.14 cannot add options to its ssh command, so this replaces the whole command. */
+function sshCommand(settings: TargetSettings): string[] {
+  const host = sftpLogin(settings.repository)?.host?.replace(/[[\]]/g, '');
+  return host === undefined ? [] : ['--option', `sftp.command=ssh ${sshOptions(settings).join(' ')} ${host} -s sftp`];
 }
 
 /** Reads the files of a target. Rejects with `N3X_REFUSED`, and never quotes a file. `host` is this host's name. */
@@ -85,7 +88,7 @@ export async function accessTo(settings: TargetSettings, host: string): Promise<
   const inherited = Object.entries(childEnvironment()).filter(([name]) => !/^(?:RESTIC|AWS|MINIO)_/.test(name));
   const secrets = Object.entries(variables).flatMap(([name, value]) => (VARIABLES[name] === true && value) || []);
   return {
-    options: [...sshOptions(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
+    options: [...sshCommand(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
     env: {
       ...Object.fromEntries(inherited),
       ...variables,

@@ -1,25 +1,118 @@
 /** Work on a whole repository: checks and prunes. */
 import { N3xError } from '@n3x/core/base/errors';
-import { type Restic, ResticError } from './restic.ts';
+import { shortId } from '@n3x/core/model/vm-backups';
+import { listStored } from './catalog.ts';
+import { keepReserve, releaseReserve } from './reserve.ts';
+import type { Restic } from './restic.ts';
+import { hasProblem, ResticError } from './restic-error.ts';
 
 /** Most snapshots in one command line. */
 const FORGET_MAX = 500;
 
-/** Checks the structure of a repository, and with `readsData` all its data. Rejects with `N3X_CORRUPT` for damage. */
-export async function checkRepository(restic: Restic, readsData: boolean): Promise<void> {
-  await restic.open();
+/** Runs a check. Returns restic's words about damage, if it has found any. */
+async function damageIn(restic: Restic, args: readonly string[]): Promise<string | undefined> {
   try {
-    await restic.run(['check', '--quiet', ...(readsData ? ['--read-data'] : [])]);
+    await restic.run(args, { isImpatient: 'forLock' });
+    return undefined;
   } catch (error) {
-    if (!(error instanceof ResticError) || /locked/.test(error.said)) throw error;
-    throw new N3xError('N3X_CORRUPT', `the repository of ${restic.target.name} is damaged: ${error.said}`);
+    if (!(error instanceof ResticError) || error.problem !== 'damaged') throw error;
+    // Files are also missing when their disk was unmounted meanwhile.
+    await restic.open();
+    return error.said;
   }
 }
 
-/** Deletes these snapshots, if any, and then all data that nothing refers to. */
-export async function forget(restic: Restic, ids: readonly string[]): Promise<void> {
+/** A check only reads, so it needs its lock only against false alarms while another program deletes files. */
+async function damageWithoutLock(restic: Restic, args: readonly string[]): Promise<string | undefined> {
+  const content = async () => [...(await restic.list('index')), ...(await restic.list('snapshots'))].join();
+  const before = await content();
+  const damage = await damageIn(restic, [...args, '--no-lock']);
+  if (damage === undefined || ((await restic.list('locks')).length === 0 && (await content()) === before))
+    return damage;
+  const message = `host ${restic.host.name} cannot lock backup target ${restic.target.name}, and another program uses it, so this may be no damage: ${damage}. Verify it again later`;
+  throw new N3xError('N3X_DRIVER', message);
+}
+
+/**
+ * Checks the structure of a repository, and with `readsData` all its data. It may be full or read-only. Rejects with
+ * `N3X_CORRUPT` only for damage.
+ */
+export async function checkRepository(restic: Restic, readsData: boolean): Promise<void> {
+  await restic.open();
+  const args = ['check', ...(readsData ? ['--read-data'] : [])];
+  const damage = await damageIn(restic, args).catch((error: unknown) => {
+    if (error instanceof ResticError && error.lacksLock) return damageWithoutLock(restic, args);
+    throw error;
+  });
+  if (damage !== undefined)
+    throw new N3xError('N3X_CORRUPT', `the repository of ${restic.target.name} is damaged: ${damage}`);
+}
+
+function notDeleted({ host, target }: Restic, ids: readonly string[], why: string): N3xError {
+  const what = ids.length === 1 ? `backup ${shortId(ids[0] ?? '')}` : `${ids.length} backups`;
+  const message = `host ${host.name} could not delete ${what} from backup target ${target.name}: ${why}. Allow it to delete there, or run \`restic forget --prune\` on the server`;
+  return new N3xError('N3X_DRIVER', message);
+}
+
+/** Some versions of restic exit with 0 when they could not delete a snapshot. So this looks. */
+async function forgetSnapshots(restic: Restic, ids: readonly string[]): Promise<void> {
   for (let at = 0; at < ids.length; at += FORGET_MAX) {
-    await restic.run(['forget', '--quiet', ...ids.slice(at, at + FORGET_MAX)]);
+    const some = ids.slice(at, at + FORGET_MAX);
+    const failure = await restic.run(['forget', ...some]).then(
+      () => undefined,
+      (error: unknown) => {
+        if (error instanceof ResticError && error.problem === 'other' && !error.lacksLock) return error;
+        throw error;
+      },
+    );
+    const there = new Set(await restic.list('snapshots'));
+    if (!some.some((id) => there.has(id))) continue;
+    const left = ids.filter((id) => there.has(id));
+    throw notDeleted(restic, left, failure?.said ?? 'the target has refused');
   }
-  await restic.run(['prune', '--quiet']);
+}
+
+/** Whether the work has found room. */
+async function fits(work: Promise<unknown>): Promise<boolean> {
+  try {
+    await work;
+    return true;
+  } catch (error) {
+    if (hasProblem(error, 'full')) return false;
+    throw error;
+  }
+}
+
+/** With `repacks`, it also copies packs that are partly in use. That needs room before it frees any. */
+async function prune(restic: Restic, repacks: boolean): Promise<void> {
+  const before = await restic.unlessFailed('backup.unfinishedUnknown', async ({ disk }) => disk?.unfinished());
+  await restic.run(['prune', ...(repacks ? [] : ['--max-repack-size', '0'])]);
+  // restic never removes these. Their writers have ended, or the prune would not have got its lock.
+  if (before?.length) await (await restic.files()).remove(before);
+}
+
+/** restic has just said that the target is full. */
+async function forgetWhenFull(restic: Restic, ids: readonly string[]): Promise<void> {
+  await releaseReserve(restic);
+  await forgetSnapshots(restic, ids);
+  await prune(restic, false);
+  // The room may now suffice. If not, the last prune removes the copies.
+  if (!(await fits(prune(restic, true)))) await prune(restic, false);
+}
+
+/**
+ * Deletes these snapshots, if any, and then all data that nothing refers to. It works on a full target too. On an
+ * append-only server it writes nothing, and rejects if a whole backup should go.
+ */
+export async function forget(restic: Restic, ids: readonly string[]): Promise<void> {
+  if (await restic.unlessFailed('backup.probeFailed', async (files) => files.isAppendOnly?.())) {
+    const whole = (await listStored(restic)).stored.flatMap(({ id, isWhole }) =>
+      isWhole && ids.includes(id) ? id : [],
+    );
+    if (whole.length > 0) throw notDeleted(restic, whole, 'its server is append-only');
+    return;
+  }
+  const isForgotten = await fits(forgetSnapshots(restic, ids));
+  if (!isForgotten || !(await fits(prune(restic, true)))) await forgetWhenFull(restic, isForgotten ? [] : ids);
+  await keepReserve(restic);
 }

@@ -1,93 +1,62 @@
 /** Runs restic on one repository. It uses only what restic 0.14 and all later versions have. */
-import type { Writable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { N3xError } from '@n3x/core/base/errors';
-import type { BackupTarget } from '@n3x/core/model/backup-target';
-import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
-import { type Access, accessTo } from './credentials.ts';
+import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { parseJson } from '@n3x/core/base/json';
+import type { RunResult } from '../base/exec.ts';
+import { pause } from '../base/waiting.ts';
+import { accessTo } from './credentials.ts';
+import { holderText, type Lock, lockSchema } from './locks.ts';
+import { filesOf } from './repository-files.ts';
+import type { RepositoryFiles } from './repository-reach.ts';
+import { hasProblem, ResticError, type Target } from './restic-error.ts';
+import { limitText, type ResticHost } from './restic-host.ts';
+import { type ResticRun, runRestic } from './restic-process.ts';
 
-/** restic must end with n3xd, because the next n3xd clears the files that it reads. */
-const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10', 'restic'] as const;
-/** Time limit in ms of one run. */
-const RUN_MS = 72 * 3_600_000;
-/** Time in ms that an interrupted restic gets to remove its lock. */
-const UNLOCK_MS = 3_000;
-/** In ms: how long to wait for a lock, and the time between two tries. A dead machine's lock is stale after 30 minutes. */
-const [LOCK_WAIT_MS, LOCK_PAUSE_MS] = [35 * 60_000, 15_000];
-/** An impatient run ends after this many failed requests. restic itself tries for up to 15 minutes. */
-const RETRIES_MAX = 3;
-/** Most bytes of output. */
-const OUTPUT_BYTES_MAX = 256 * 1_048_576;
-const RETRYING = /returned error, retrying/g;
-/** What restic and ssh say when they do not reach a server. */
-const NO_ANSWER = /connection refused|connection timed out|no route to host|no such host|could not resolve hostname/i;
+export { ResticError };
 
-/** What this host adds to a target. */
-export interface ResticHost {
-  readonly name: string;
-  readonly cacheDirectory: string;
-}
-
-/** Options of one run. */
-export interface ResticRun {
-  readonly cwd?: string;
-  /** Receives the standard output. */
-  readonly output?: Writable;
-  /** Give up soon when the server does not answer. */
-  readonly isImpatient?: true;
-  /** Another exit code that counts as success. */
-  readonly alsoFine?: number;
-}
-
-/** What kind of failure it was. */
-export type ResticProblem = 'key' | 'missing' | 'other';
-
-/** A failed run. */
-export class ResticError extends N3xError {
-  readonly problem: ResticProblem;
-  /** restic's own words, in one line and without secrets. */
-  readonly said: string;
-
-  constructor(problem: ResticProblem, message: string, said: string) {
-    super(problem === 'other' ? 'N3X_DRIVER' : 'N3X_REFUSED', message);
-    this.problem = problem;
-    this.said = said;
-  }
-}
-
-/** The first line of restic's complaints, and its verdict. */
-function saidIn({ stderr, code, signal }: RunResult, { secrets }: Access): string {
-  const clean = secrets.reduce((text, secret) => text.replaceAll(secret, '***'), stderr);
-  const lines = clean.split('\n').map((line) => line.replace(/\p{Cc}+/gu, ' ').trim());
-  // Newer versions write the verdict as JSON when they run with --json.
-  const plain = lines.filter(Boolean).map((line) => /^\{.*"message":"(.*)"\}$/.exec(line)?.[1] ?? line);
-  const chosen = new Set([plain[0], plain.find((line) => line.startsWith('Fatal:'))]);
-  const text = [...chosen].flatMap((line) => line?.replace(/^Fatal: /, '').slice(0, 200) ?? []).join('; ');
-  return text || `restic ended with ${signal ?? `code ${code}`}`;
-}
+/** The times between two tries to get a lock. */
+const LOCK_PAUSES: BackoffLimits = [1_000, 30_000];
+/** restic writes up to five packs of 16 MiB at a time, and removes those that do not fit. */
+const FULL_BYTES = 96 * 1_048_576;
 
 /** One repository, for the time of one request or job. Methods reject with `N3xError`, or with the signal's reason. */
 export class Restic {
-  readonly target: Pick<BackupTarget, 'name' | 'settings'>;
-  readonly #host: ResticHost;
+  readonly target: Target;
+  readonly host: ResticHost;
   readonly #signal: AbortSignal;
 
-  constructor(target: Restic['target'], host: ResticHost, signal: AbortSignal) {
+  constructor(target: Target, host: ResticHost, signal: AbortSignal) {
     this.target = target;
-    this.#host = host;
+    this.host = host;
     this.#signal = signal;
   }
 
-  /** Runs a command and returns its output. It removes stale locks, and waits for all others. */
+  /** Runs a command and returns its output. It removes dead locks, and waits a limited time for all others. */
   async run(args: readonly string[], run: ResticRun = {}): Promise<RunResult> {
-    const access = await accessTo(this.target.settings, this.#host.name);
-    const dueMs = performance.now() + LOCK_WAIT_MS;
-    for (let tries = 0; ; tries++) {
-      const result = await this.#once(args, access, run);
-      if (result.code === 0 || (run.alsoFine !== undefined && result.code === run.alsoFine)) return result;
-      if (!/already locked/.test(result.stderr) || performance.now() > dueMs) throw this.#error(result, access);
-      if (tries > 0) await sleep(LOCK_PAUSE_MS, undefined, { signal: this.#signal });
-      await this.#once(['unlock'], access, {});
+    const { lockWaitMs } = this.host.limits;
+    const dueMs = performance.now() + lockWaitMs;
+    const removed = new Set<string>();
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#once(args, run);
+      } catch (error) {
+        if (!hasProblem(error, 'locked') || args.includes('--no-lock')) throw error;
+      }
+      const { dead, others } = await this.host.locks.look({
+        repository: this.target.settings.repository,
+        ids: () => this.list('locks'),
+        read: (id) => this.#readLock(id),
+      });
+      const fresh = dead.filter((id) => !removed.has(id));
+      for (const id of fresh) await this.#removeLock(id);
+      for (const id of fresh) removed.add(id);
+      if (fresh.length > 0) continue;
+      const leftMs = dueMs - performance.now();
+      if (leftMs <= 0) {
+        const holder = others.length === 0 && dead.length > 0 ? `the dead file locks/${dead[0]}` : holderText(others);
+        throw this.#error({ problem: 'locked', said: `${holder}, still after ${limitText(lockWaitMs)}` });
+      }
+      await pause(Math.min(leftMs, backoffDelay(tries, LOCK_PAUSES)), this.#signal);
     }
   }
 
@@ -102,9 +71,9 @@ export class Restic {
       await this.open();
       return false;
     } catch (error) {
-      if (!(error instanceof ResticError) || error.problem !== 'missing') throw error;
+      if (!hasProblem(error, 'missing')) throw error;
     }
-    await this.run(['init'], { isImpatient: true });
+    await this.run(['init', '--no-lock'], { isImpatient: true });
     return true;
   }
 
@@ -113,50 +82,67 @@ export class Restic {
     return (await this.run(['dump', '--no-lock', id, `/${name}`], { isImpatient: true })).stdout;
   }
 
-  async #once(args: readonly string[], { options, env }: Access, run: ResticRun): Promise<RunResult> {
-    this.#signal.throwIfAborted();
-    const givenUp = new AbortController();
-    let retries = 0;
-    let killer: NodeJS.Timeout | undefined;
-    const result = await exec([...PREFIX, '--cache-dir', this.#host.cacheDirectory, ...options, ...args], {
-      ...{ env, timeoutMs: RUN_MS, keepBytes: OUTPUT_BYTES_MAX, cwd: run.cwd ?? '/' },
-      ...(run.output === undefined ? {} : { output: run.output }),
-      signal: AbortSignal.any([this.#signal, givenUp.signal]),
-      onOutput: (chunk, stream) => {
-        if (stream !== 'stderr' || run.isImpatient !== true) return;
-        retries += Buffer.from(chunk).toString().match(RETRYING)?.length ?? 0;
-        if (retries >= RETRIES_MAX) givenUp.abort();
-      },
-      end: (pid) => {
-        signalProcess(pid, args.includes('--no-lock') ? 'SIGKILL' : 'SIGINT');
-        killer ??= setTimeout(() => signalGroup(pid, 'SIGKILL'), UNLOCK_MS);
-      },
-    });
-    clearTimeout(killer);
-    this.#signal.throwIfAborted();
-    return result;
+  /** The sorted ids of all files of one type, also of those that cannot be read. */
+  async list(type: 'locks' | 'snapshots' | 'index'): Promise<string[]> {
+    const { stdout } = await this.run(['list', type, '--no-lock', '--no-cache'], { isImpatient: true });
+    return (stdout.match(/^[0-9a-f]{64}$/gm) ?? []).toSorted();
   }
 
-  #error(result: RunResult, access: Access): ResticError {
-    const { name, settings } = this.target;
-    const [host, said] = [this.#host.name, saidIn(result, access)];
-    const { code, stderr, spawnError } = result;
-    if (spawnError !== undefined || code === 127) {
-      return new ResticError('other', `host ${host} lacks restic or setpriv: install restic and util-linux`, said);
+  /** The files of the repository, for the few things that restic has no command for. */
+  async files(): Promise<RepositoryFiles> {
+    const access = await accessTo(this.target.settings, this.host.name);
+    return filesOf({ target: this.target, host: this.host, access, signal: this.#signal });
+  }
+
+  /** The result of work that may fail without harm. A failure goes into the journal as `event`. */
+  async unlessFailed<T>(event: string, work: (files: RepositoryFiles) => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work(await this.files());
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      this.host.journal.log('warn', event, { target: this.target.name, error: describeError(error) });
+      return undefined;
     }
-    if (/wrong password/.test(stderr)) {
-      const message = `the key in ${settings.keyFile} on host ${host} does not open backup target ${name}: use the key that its repository was created with`;
-      return new ResticError('key', message, said);
+  }
+
+  async #readLock(id: string): Promise<Lock | undefined> {
+    try {
+      const { stdout } = await this.#once(['cat', 'lock', id, '--no-lock'], { isImpatient: true });
+      return lockSchema.safeParse(parseJson(stdout)).data;
+    } catch (error) {
+      if (error instanceof ResticError) return undefined;
+      throw error;
     }
-    if (code === 10 || /unable to open config file.*(?:does not exist|no such file)/.test(stderr)) {
-      const message = `host ${host} finds no repository at ${settings.repository} for backup target ${name}: check that its disk is mounted and its server has it`;
-      return new ResticError('missing', message, said);
+  }
+
+  async #removeLock(id: string): Promise<void> {
+    try {
+      await (await this.files()).remove([`locks/${id}`]);
+    } catch (error) {
+      if (!hasProblem(error, 'other') || !(error instanceof ResticError)) throw error;
+      const said = `its dead lock cannot be removed (${error.said}): delete the file locks/${id} in its repository`;
+      throw this.#error({ problem: 'other', said, lacksLock: true });
     }
-    const silent = NO_ANSWER.exec(stderr)?.[0].toLowerCase();
-    if (silent !== undefined) {
-      const message = `host ${host} cannot use backup target ${name}: ${settings.repository} does not answer (${silent}): check its address, and that its server runs`;
-      return new ResticError('other', message, said);
-    }
-    return new ResticError('other', `host ${host} cannot use backup target ${name}: ${said}`, said);
+    this.host.journal.log('info', 'backup.lockRemoved', { target: this.target.name, lock: id });
+  }
+
+  async #once(args: readonly string[], run: ResticRun): Promise<RunResult> {
+    const { target, host } = this;
+    const access = await accessTo(target.settings, host.name);
+    this.#signal.throwIfAborted();
+    const { repository } = target.settings;
+    const { result, failure } = await runRestic({ ...run, host, repository, access, args, signal: this.#signal });
+    this.#signal.throwIfAborted();
+    if (failure === undefined) return result;
+    if (result.spawnError !== undefined || result.code === 127)
+      throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
+    const free = failure.mayBeFull
+      ? await this.unlessFailed('backup.roomUnknown', async ({ disk }) => disk?.freeBytes())
+      : undefined;
+    throw this.#error(free !== undefined && free < FULL_BYTES ? { ...failure, problem: 'full' } : failure);
+  }
+
+  #error(facts: ConstructorParameters<typeof ResticError>[2]): ResticError {
+    return new ResticError(this.target, this.host.name, facts);
   }
 }

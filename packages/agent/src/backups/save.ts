@@ -7,6 +7,7 @@ import type { Snapshot } from '@n3x/core/model/snapshot';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
 import { writeArchive } from './archive.ts';
 import { type Image, indexSchema } from './pieces.ts';
+import { keepReserve } from './reserve.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { type Upload, upload } from './upload.ts';
 import type { Work } from './work.ts';
@@ -53,6 +54,7 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
   const { cluster, atMs } = manifest;
   const restic = work.restic(target);
   const parent = await parentIn(restic, action.parent?.id);
+  await keepReserve(restic);
   const [last, base] = [parent?.index.source, action.parent?.base];
   const isTrusted =
     last?.cluster === cluster && last.snapshot === base?.id && Math.abs(atMs - last.readAtMs) < TRUST_MS;

@@ -6,10 +6,11 @@ import { vmSpecSchema } from '@n3x/core/model/vm';
 import { Clients } from './clients.ts';
 import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
+import { resticHost } from './restic-host.ts';
 
 /** The backups of a host that tests keep in memory. It runs the real restic with a cache in `directory`, and does no jobs. */
 export function testBackups(directory: () => string) {
-  const host = () => ({ name: 'n1', cacheDirectory: join(directory(), 'restic-cache') });
+  const host = () => resticHost('n1', join(directory(), 'restic'), { log: () => undefined });
   return {
     clients: new Clients(() => true),
     restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host(), signal),

@@ -17,6 +17,8 @@ export interface RunOptions {
   readonly timeoutMs: number;
   /** Bytes kept of each stream. Longer output loses its beginning. Default 1 MiB. */
   readonly keepBytes?: number;
+  /** Is told the pid once the program runs. */
+  readonly onStart?: (pid: number) => void;
   /** Receives all output as it arrives. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
   /** Ends the program. */
@@ -112,6 +114,7 @@ export const exec: Exec = (argv, options) => {
       ...(options.user === undefined ? {} : options.user),
     });
     if (child.pid !== undefined) rank(child.pid, options);
+    if (child.pid !== undefined) options.onStart?.(child.pid);
     const out = { stdout: new Tail(keep), stderr: new Tail(keep) };
     let timedOut = false;
     let spawnError: string | undefined;

@@ -3,7 +3,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { isOfLivingProject, isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup-target';
-import type { Stored } from '@n3x/core/model/stored-backup';
+import type { Listing, Stored } from '@n3x/core/model/stored-backup';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { listStored } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
@@ -12,9 +12,10 @@ import { unknownObject } from '../calls/unknown-object.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'timeoutMs' | 'signal'>;
 
-/** Most requests that run restic at the same time. Each run needs memory to derive its key. */
+/** Most requests that run restic on one target at the same time. Each run needs memory to derive its key. */
 const RUNS_MAX = 4;
-let runs = 0;
+/** By target, so that a silent one takes no turn from the others. */
+const runs = new Map<string, number>();
 
 /** The named target, or all targets. Throws when it finds no target. */
 function targetsFor(state: ClusterState, name: string | undefined): [BackupTarget, ...BackupTarget[]] {
@@ -40,10 +41,12 @@ export async function withRepository<T>(
   target: Restic['target'],
   work: (restic: Restic) => Promise<T>,
 ): Promise<T> {
-  if (runs >= RUNS_MAX) throw new N3xError('N3X_OVERLOADED', 'this host reads other repositories now: try again');
+  const running = runs.get(target.name) ?? 0;
+  if (running >= RUNS_MAX)
+    throw new N3xError('N3X_OVERLOADED', `other requests wait for backup target ${target.name}: try again`);
   const limitMs = Math.ceil(call.timeoutMs / 2);
   const late = AbortSignal.timeout(limitMs);
-  runs += 1;
+  runs.set(target.name, running + 1);
   try {
     return await work(call.backend.backups.restic(target, AbortSignal.any([call.signal, late])));
   } catch (cause) {
@@ -51,7 +54,9 @@ export async function withRepository<T>(
     const message = `backup target ${target.name} has not answered within ${Math.ceil(limitMs / 1000)} s: check its server, or give a longer --timeout`;
     throw new N3xError('N3X_DRIVER', message, { cause });
   } finally {
-    runs -= 1;
+    const left = (runs.get(target.name) ?? 1) - 1;
+    if (left === 0) runs.delete(target.name);
+    else runs.set(target.name, left);
   }
 }
 
@@ -66,25 +71,24 @@ function mayKnow(call: AnyCall, backup: Stored): boolean {
     : call.caller.allows({ action: 'backuptarget.add', project: undefined });
 }
 
-/** The backups that the caller may see, newest first, and the errors of targets. Rejects when no target answers. */
+/**
+ * The backups that the caller may see, newest first, and one line for each target that was not read whole. Rejects when
+ * no target answers.
+ */
 export async function visibleBackups(
   call: AnyCall,
   target: string | undefined,
 ): Promise<{ found: Stored[]; problems: string[] }> {
   const targets = targetsFor(call.stateNow(), target);
-  const found: Stored[] = [];
-  const problems: string[] = [];
-  for (const one of targets) {
-    try {
-      const { stored, gap } = await withRepository(call, one, listStored);
-      for (const backup of stored) if (backup.isWhole) found.push(backup);
-      if (gap !== undefined) problems.push(gap);
-    } catch (error) {
-      if (!(error instanceof N3xError) || error.code === 'N3X_OVERLOADED' || problems.length + 1 === targets.length)
-        throw error;
-      problems.push(error.message);
-    }
-  }
+  const answers = await Promise.allSettled(targets.map((one) => withRepository(call, one, listStored)));
+  const isNoneRead = answers.every(({ status }) => status === 'rejected');
+  const listings = answers.map((answer): Listing => {
+    if (answer.status === 'fulfilled') return answer.value;
+    if (isNoneRead || !(answer.reason instanceof N3xError)) throw answer.reason;
+    return { stored: [], gap: answer.reason.message };
+  });
+  const found = listings.flatMap(({ stored }) => stored.filter(({ isWhole }) => isWhole));
+  const problems = listings.flatMap(({ gap }) => gap ?? []);
   call.caller.recheck();
   return { found: newestFirst(call.stateNow(), found).filter((one) => mayKnow(call, one)), problems };
 }
@@ -107,9 +111,12 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
   const byId = backup.length < 8 ? [] : found.filter(({ id }) => id.startsWith(backup));
   if (byId.length > 1)
     throw new N3xError('N3X_INVALID', `${backup} names several backups: give more digits, or --target`);
-  // The newest backup may be in the target that did not answer.
-  if (byId.length === 0 && problems.length > 0)
-    throw new N3xError('N3X_DRIVER', `${problems[0]}. Choose another with --target`);
+  // The newest backup may be the one that could not be read.
+  if (byId.length === 0 && problems.length > 0) {
+    const others = target === undefined && call.stateNow().table('backuptarget').size > 1 ? ', or a --target' : '';
+    const message = `the list of backups is not complete, so the right one for ${backup} may be missing: ${problems[0]}. To go on without it, give an id from \`n3xctl backup list\`${others}`;
+    throw new N3xError('N3X_DRIVER', message);
+  }
   const named = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
   // Clusters that share a repository may each have a VM with this name.
   const own = named.filter((one) => isOwn(call.stateNow(), one));

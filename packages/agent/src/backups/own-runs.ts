@@ -1,0 +1,109 @@
+/**
+ * The runs of restic on this host whose lock may be in a repository. A lock has only a host name, a pid and a time, and
+ * other machines may have the same name. So n3xd writes down what it starts, in a file that outlives a reboot.
+ */
+import { mkdir } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { dirname } from 'node:path';
+import { z } from 'zod';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readJsonFile } from '../base/files.ts';
+import { readBootId, readProcess } from '../base/process-identity.ts';
+
+/** Most runs that are kept. The lock of a forgotten run counts as another's. */
+const RUNS_MAX = 256;
+/** The file covers a running restic this many ms ahead. */
+const AHEAD_MS = 60_000;
+
+const runSchema = z.object({
+  repository: z.string(),
+  hostname: z.string(),
+  pid: z.int(),
+  isExclusive: z.boolean(),
+  bootId: z.string(),
+  startTicks: z.string(),
+  /** Its lock has a time between these two, by this host's wall clock. */
+  fromMs: z.number(),
+  untilMs: z.number(),
+});
+
+/** One run. */
+export type OwnRun = z.infer<typeof runSchema>;
+
+/** The runs of one host. No method rejects: without the file, an own lock only takes longer to go. */
+export class OwnRuns {
+  readonly #path: string;
+  readonly #warn: (error: unknown) => void;
+  #runs: OwnRun[] = [];
+  /** The end of the latest change. Undefined until the file is needed. */
+  #changed: Promise<void> | undefined;
+
+  constructor(path: string, warn: (error: unknown) => void) {
+    this.#path = path;
+    this.#warn = warn;
+  }
+
+  /** Records a process that was started at `fromMs`. Undefined when it has already ended. */
+  async add(started: Pick<OwnRun, 'repository' | 'pid' | 'isExclusive' | 'fromMs'>): Promise<OwnRun | undefined> {
+    let run: OwnRun | undefined;
+    await this.#change(async () => {
+      const [found, bootId] = await Promise.all([readProcess(started.pid), readBootId()]);
+      if (found === undefined) return;
+      run = { ...started, hostname: hostname(), bootId, startTicks: found.startTicks, untilMs: Date.now() + AHEAD_MS };
+      this.#runs = [...this.#runs, run].slice(-RUNS_MAX);
+    });
+    return run;
+  }
+
+  /** Call this at least every 20 s while it runs. */
+  async extend(run: OwnRun): Promise<void> {
+    if (Math.abs(Date.now() + AHEAD_MS - run.untilMs) < AHEAD_MS / 2) return;
+    await this.#change(() => {
+      run.untilMs = Date.now() + AHEAD_MS;
+    });
+  }
+
+  /** It has ended, and may have left its lock. */
+  close(run: OwnRun): Promise<void> {
+    return this.#change(() => {
+      run.untilMs = Date.now() + 1;
+    });
+  }
+
+  /** These runs have no lock in their repository. */
+  async drop(runs: readonly OwnRun[]): Promise<void> {
+    if (runs.length === 0) return;
+    await this.#change(() => {
+      this.#runs = this.#runs.filter((run) => !runs.includes(run));
+    });
+  }
+
+  /** The runs on a repository whose process no longer exists. */
+  async dead(repository: string): Promise<OwnRun[]> {
+    await this.#loaded();
+    const dead: OwnRun[] = [];
+    for (const run of this.#runs.filter((one) => one.repository === repository)) {
+      const found = run.bootId === (await readBootId()) ? await readProcess(run.pid) : undefined;
+      if (found?.startTicks !== run.startTicks) dead.push(run);
+    }
+    return dead;
+  }
+
+  #loaded(): Promise<void> {
+    this.#changed ??= readJsonFile(this.#path, z.array(runSchema)).then((runs) => {
+      this.#runs = runs ?? [];
+    }, this.#warn);
+    return this.#changed;
+  }
+
+  #change(change: () => void | Promise<void>): Promise<void> {
+    this.#changed = this.#loaded()
+      .then(async () => {
+        await change();
+        await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
+        await writeFileAtomically(this.#path, JSON.stringify(this.#runs), 0o600);
+      })
+      .catch(this.#warn);
+    return this.#changed;
+  }
+}

@@ -1,0 +1,118 @@
+/** Deletes single files on a REST or S3 server. Source of the signature: AWS Signature Version 4. */
+import { createHash, createHmac } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { posix } from 'node:path';
+import { getCACertificates } from 'node:tls';
+import { describeError } from '@n3x/core/base/errors';
+import { Tail } from '../base/exec.ts';
+import type { Reach, RepositoryFiles } from './repository-reach.ts';
+import { ResticError } from './restic-error.ts';
+
+/** Time limit in ms of one request. */
+const REQUEST_MS = 60_000;
+/** Most bytes of an answer that are kept. */
+const ANSWER_BYTES = 4096;
+/** No file has this name, because names are the SHA-256 of the content. */
+const NO_SNAPSHOT = `snapshots/${'0'.repeat(64)}`;
+/** The hosts of Amazon's S3, each of which serves only its own region. */
+const AMAZON = /^s3(?:[.-][a-z0-9-]+)?\.amazonaws\.com$/;
+
+interface Answer {
+  readonly status: number;
+  /** The region of the bucket, when an S3 server names it. */
+  readonly region: string | undefined;
+}
+
+/** Sends DELETE with the certificates and the proxy that restic would use. */
+async function sendDelete(reach: Reach, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
+  const { target, host, access } = reach;
+  const { caFile } = target.settings;
+  const proxyEnv = /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname) ? {} : access.env;
+  const signal = AbortSignal.any([reach.signal, AbortSignal.timeout(REQUEST_MS)]);
+  try {
+    const ca = caFile === undefined ? [...getCACertificates('system'), ...getCACertificates()] : await readFile(caFile);
+    const [request, agent] =
+      url.protocol === 'https:'
+        ? [httpsRequest, new HttpsAgent({ ca, proxyEnv })]
+        : [httpRequest, new HttpAgent({ proxyEnv })];
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request(url, { method: 'DELETE', headers, agent, signal }, resolve).on('error', reject).end();
+    });
+    const body = new Tail(ANSWER_BYTES);
+    for await (const chunk of response) body.add(chunk);
+    const named = response.headers['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.text())?.[1];
+    return { status: response.statusCode ?? 0, region: /^[\w-]{1,64}$/.exec(String(named ?? ''))?.[0] };
+  } catch (error) {
+    reach.signal.throwIfAborted();
+    throw new ResticError(target, host.name, { problem: 'silent', said: describeError(error) });
+  }
+}
+
+function isGone({ status }: Answer): boolean {
+  return status === 404 || (status >= 200 && status < 300);
+}
+
+function remover({ target, host }: Reach, send: (name: string) => Promise<Answer>): RepositoryFiles['remove'] {
+  return async (names) => {
+    for (const name of names) {
+      const answer = await send(name);
+      const said = `the server answers DELETE with ${answer.status}`;
+      if (!isGone(answer)) throw new ResticError(target, host.name, { problem: 'other', said });
+    }
+  };
+}
+
+/** The files on a REST server. */
+export function restFiles(reach: Reach): RepositoryFiles {
+  // This address has the login.
+  const root = (reach.access.env['RESTIC_REPOSITORY'] ?? '').replace(/^rest:|\/$/g, '');
+  const send = (name: string) => sendDelete(reach, new URL(`${root}/${name}`));
+  return { remove: remover(reach, send), isAppendOnly: async () => (await send(NO_SNAPSHOT)).status === 403 };
+}
+
+function sha256(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** The headers that sign a DELETE. */
+function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv): Record<string, string> {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const token = env['AWS_SESSION_TOKEN'];
+  // In the order of their names.
+  const headers = {
+    ...{ host, 'x-amz-content-sha256': sha256(''), 'x-amz-date': time },
+    ...(token ? { 'x-amz-security-token': token } : {}),
+  };
+  const names = Object.keys(headers).join(';');
+  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
+  const request = ['DELETE', pathname, '', ...lines, '', names, sha256('')].join('\n');
+  const scope = [time.slice(0, 8), region, 's3', 'aws4_request'];
+  const text = ['AWS4-HMAC-SHA256', time, scope.join('/'), sha256(request)].join('\n');
+  let key = Buffer.from(`AWS4${env['AWS_SECRET_ACCESS_KEY']}`);
+  for (const part of [...scope, text]) key = createHmac('sha256', key).update(part).digest();
+  const credential = [env['AWS_ACCESS_KEY_ID'], ...scope].join('/');
+  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${key.toString('hex')}`;
+  return { ...headers, authorization };
+}
+
+/** The objects in a bucket. */
+export function s3Files(reach: Reach): RepositoryFiles {
+  const { env } = reach.access;
+  const [, scheme, server = '', path = ''] =
+    /^s3:(https?:\/\/)?([^/]+)(.*)$/.exec(reach.target.settings.repository) ?? [];
+  // restic decodes the path only in a URL.
+  const root = scheme === undefined ? path.replaceAll('%', '%25') : path;
+  const sendTo = (region: string, name: string) => {
+    const host = AMAZON.test(server) ? `s3.${region}.amazonaws.com` : server;
+    const url = new URL(`${scheme ?? 'https://'}${host}${posix.join(root, name)}`);
+    return sendDelete(reach, url, signed(url, region, env));
+  };
+  const send = async (name: string): Promise<Answer> => {
+    const region = env['AWS_DEFAULT_REGION'] || 'us-east-1';
+    const answer = await sendTo(region, name);
+    return isGone(answer) || (answer.region ?? region) === region ? answer : sendTo(answer.region ?? region, name);
+  };
+  return { remove: remover(reach, send) };
+}

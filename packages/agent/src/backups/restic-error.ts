@@ -1,0 +1,55 @@
+/** The errors of a backup target, in the words that users read. */
+import { N3xError } from '@n3x/core/base/errors';
+import type { BackupTarget } from '@n3x/core/model/backup-target';
+import type { Finding, ResticProblem, Retry } from './restic-words.ts';
+
+/** The parts of a target that the driver needs. */
+export type Target = Pick<BackupTarget, 'name' | 'settings'>;
+
+type Facts = Pick<Finding, 'problem' | 'said'> & Partial<Finding> & { readonly gaveUpOn?: Retry | undefined };
+
+function messageOf({ name, settings }: Target, host: string, { problem, said }: Facts): string {
+  const { keyFile, repository } = settings;
+  switch (problem) {
+    case 'key':
+      return `the key in ${keyFile} on host ${host} does not open backup target ${name}: use the key that its repository was created with`;
+    case 'missing':
+      return `host ${host} finds no repository at ${repository} for backup target ${name}: check that its disk is mounted and its server has it`;
+    case 'locked':
+      return `backup target ${name} is locked by ${said}: try again when that has ended`;
+    case 'full':
+      return `backup target ${name} is full: give ${repository} more room, or keep fewer backups`;
+    case 'hostFull':
+      return `host ${host} has no room for restic's cache or temporary files: make room (${said})`;
+    case 'silent':
+      return `host ${host} cannot use backup target ${name}: ${repository} does not answer (${said}): check its address, and that its server runs`;
+    case 'damaged':
+    case 'other':
+      return `host ${host} cannot use backup target ${name}: ${said}`;
+  }
+}
+
+/** A failed run of restic, or a failed request to its repository. */
+export class ResticError extends N3xError {
+  readonly problem: ResticProblem;
+  /** The program's own words, in one line and without secrets. */
+  readonly said: string;
+  /** Whether restic has got no lock because the target takes no changes. */
+  readonly lacksLock: boolean;
+  /** The request whose failures made n3x end the run. */
+  readonly gaveUpOn: Retry | undefined;
+
+  constructor(target: Target, host: string, facts: Facts) {
+    const isRefused = facts.problem === 'key' || facts.problem === 'missing';
+    super(isRefused ? 'N3X_REFUSED' : 'N3X_DRIVER', messageOf(target, host, facts));
+    this.problem = facts.problem;
+    this.said = facts.said;
+    this.lacksLock = facts.lacksLock === true;
+    this.gaveUpOn = facts.gaveUpOn;
+  }
+}
+
+/** Whether an error is of restic, and has this problem. */
+export function hasProblem(error: unknown, problem: ResticProblem): boolean {
+  return error instanceof ResticError && error.problem === problem;
+}

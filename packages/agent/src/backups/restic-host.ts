@@ -1,0 +1,48 @@
+/** What all runs of restic on one host share. */
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { LockWatch } from './locks.ts';
+import { OwnRuns } from './own-runs.ts';
+
+/** Times in ms. */
+export interface ResticLimits {
+  /** Another's lock is dead when it has not been renewed for this long. restic's own rule has the same time. */
+  readonly staleMs: number;
+  /** How long a run waits for a lock. It outlasts a dead one. */
+  readonly lockWaitMs: number;
+  /** A run ends when it has moved nothing for this long. That is before others may remove its lock. */
+  readonly stallMs: number;
+}
+
+const LIMITS: ResticLimits = { staleMs: 30 * 60_000, lockWaitMs: 35 * 60_000, stallMs: 15 * 60_000 };
+
+/** One host. */
+export interface ResticHost {
+  readonly name: string;
+  /** A folder for n3xd alone. It may not exist yet. */
+  readonly directory: string;
+  readonly limits: ResticLimits;
+  readonly journal: Pick<JournalPort, 'log'>;
+  readonly runs: OwnRuns;
+  readonly locks: LockWatch;
+}
+
+/** Create one for each start of n3xd. */
+export function resticHost(
+  name: string,
+  directory: string,
+  journal: ResticHost['journal'],
+  shorter: Partial<ResticLimits> = {},
+): ResticHost {
+  const limits = { ...LIMITS, ...shorter };
+  const runs = new OwnRuns(join(directory, 'runs.json'), (error) =>
+    journal.log('warn', 'backup.runsNotRecorded', { error: describeError(error) }),
+  );
+  return { name, directory, limits, journal, runs, locks: new LockWatch(runs, limits.staleMs) };
+}
+
+/** A limit, for a message. */
+export function limitText(ms: number): string {
+  return ms < 120_000 ? `${Math.round(ms / 1000)} s` : `${Math.round(ms / 60_000)} minutes`;
+}

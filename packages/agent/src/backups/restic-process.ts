@@ -1,0 +1,177 @@
+/** One process of restic. It is ended when it stalls, loses its lock, or repeats a request in vain. */
+import { join } from 'node:path';
+import type { Writable } from 'node:stream';
+import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
+import { pause } from '../base/waiting.ts';
+import type { Access } from './credentials.ts';
+import type { OwnRun } from './own-runs.ts';
+import { limitText, type ResticHost } from './restic-host.ts';
+import { type Finding, findingOf, losesLock, mayLeaveLock, type Retry, retryIn } from './restic-words.ts';
+import { Stall } from './stall.ts';
+
+/** restic must end with n3xd, because the next n3xd clears the files that it reads. */
+const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10', 'restic'] as const;
+/** Time limit in ms of a run that keeps moving. */
+const RUN_MS = 21 * 86_400_000;
+/** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
+const [UNLOCK_MS, ABANDON_MS] = [3_000, 30_000];
+/** Most ms between two looks at the process. */
+const LOOK_MS = 10_000;
+/** n3x gives up when one request has failed this often. restic itself tries for up to 15 minutes. */
+const TRIES_MAX = 3;
+/** Most bytes of output, most characters of a line that are read, and most failing requests that are counted. */
+const [OUTPUT_BYTES_MAX, LINE_MAX, REQUESTS_MAX] = [256 * 1_048_576, 8192, 10_000];
+/** The commands that need the repository for themselves. */
+const EXCLUSIVE = new Set(['check', 'forget', 'prune']);
+
+/** Options of one run. */
+export interface ResticRun {
+  readonly cwd?: string;
+  /** Receives the standard output. */
+  readonly output?: Writable;
+  /** Give up soon when a request fails: any request, or only the one that writes the lock. */
+  readonly isImpatient?: true | 'forLock';
+  /** Another exit code that counts as success. */
+  readonly alsoFine?: number;
+}
+
+/** What a process needs. */
+export interface Launch extends ResticRun {
+  readonly host: ResticHost;
+  readonly repository: string;
+  readonly access: Access;
+  readonly args: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+/** How a process has ended. */
+export interface Ended {
+  readonly result: RunResult;
+  /** Undefined after a success. */
+  readonly failure?: Finding & { readonly gaveUpOn?: Retry | undefined };
+}
+
+/** A process that hangs in the kernel, for example on a dead mount. */
+const ABANDONED: RunResult = { code: null, signal: 'SIGKILL', stdout: '', stderr: '', timedOut: false };
+
+class ResticProcess {
+  readonly #launch: Launch;
+  readonly #stall: Stall;
+  readonly #locks: boolean;
+  readonly #isExclusive: boolean;
+  readonly #givenUp = new AbortController();
+  readonly #over = new AbortController();
+  readonly #abandoned = Promise.withResolvers<RunResult>();
+  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #tries = new Map<string, number>();
+  /** The last line of its standard error, until that is whole. */
+  #rest = '';
+  /** Why n3x has ended it. */
+  #reason: { readonly line?: string; readonly retry?: Retry | undefined; readonly hasStalled?: true } | undefined;
+
+  constructor(launch: Launch) {
+    this.#launch = launch;
+    this.#stall = new Stall(launch.host.limits.stallMs);
+    this.#locks = !launch.args.includes('--no-lock');
+    this.#isExclusive = EXCLUSIVE.has(launch.args[0] ?? '');
+  }
+
+  async run(): Promise<Ended> {
+    const { host, access, args, signal, cwd = '/', output } = this.#launch;
+    const [cache, fromMs] = [join(host.directory, 'cache'), Date.now()];
+    // Deleting files moves few bytes, so restic's counters must show that it goes on.
+    const env = this.#isExclusive ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / LOOK_MS) } : access.env;
+    let watching: Promise<OwnRun | undefined> | undefined;
+    const running = exec([...PREFIX, '--cache-dir', cache, ...access.options, ...args], {
+      ...{ env, timeoutMs: RUN_MS, keepBytes: OUTPUT_BYTES_MAX, cwd },
+      ...(output === undefined ? {} : { output }),
+      signal: AbortSignal.any([signal, this.#givenUp.signal]),
+      onStart: (pid) => {
+        watching = this.#watch(pid, fromMs);
+      },
+      onOutput: (chunk, stream) => this.#hear(Buffer.from(chunk), stream),
+      end: (pid) => this.#end(pid),
+    });
+    const result = await Promise.race([running, this.#abandoned.promise]);
+    for (const timer of this.#timers) clearTimeout(timer);
+    this.#over.abort();
+    const own = await watching;
+    const mayLeave = this.#timers.length > 0 || mayLeaveLock(result);
+    if (own !== undefined) await (mayLeave ? host.runs.close(own) : host.runs.drop([own]));
+    return this.#judge(result, cache);
+  }
+
+  #judge(result: RunResult, cache: string): Ended {
+    const { host, access, alsoFine } = this.#launch;
+    const reason = this.#reason;
+    // An interrupted restic 0.14 may exit with 0.
+    if (reason === undefined && !result.timedOut && (result.code === 0 || result.code === alsoFine)) return { result };
+    const finding = findingOf(result, { secrets: access.secrets, cache, fatal: reason?.line });
+    if (reason?.hasStalled !== true) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
+    const said = `nothing has moved for ${limitText(host.limits.stallMs)}`;
+    return { result, failure: { problem: 'silent', said, lacksLock: false, mayBeFull: false } };
+  }
+
+  /** Runs until the process has ended, and returns its record. */
+  async #watch(pid: number, fromMs: number): Promise<OwnRun | undefined> {
+    const { host, repository, output } = this.#launch;
+    const isExclusive = this.#isExclusive;
+    const own = this.#locks ? await host.runs.add({ repository, pid, isExclusive, fromMs }) : undefined;
+    for (const { signal } = this.#over; ; ) {
+      await pause(Math.min(LOOK_MS, host.limits.stallMs / 8), signal);
+      if (signal.aborted) return own;
+      if (own !== undefined) await host.runs.extend(own);
+      if (output?.writableNeedDrain === true) this.#stall.excuse();
+      const hasStalled = await this.#stall.isOver(pid).catch((error: unknown) => {
+        host.journal.log('warn', 'backup.watchFailed', { error: String(error) });
+        return false;
+      });
+      if (hasStalled) this.#giveUp({ hasStalled });
+    }
+  }
+
+  #hear(chunk: Buffer, stream: 'stdout' | 'stderr'): void {
+    this.#stall.printed(chunk.length);
+    if (stream === 'stdout') {
+      this.#stall.showed(chunk.toString());
+      return;
+    }
+    const lines = (this.#rest + chunk.toString()).split('\n');
+    this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
+    for (const line of lines) {
+      const retry = retryIn(line);
+      if (retry !== undefined) this.#stall.retried();
+      if (retry === undefined ? losesLock(line) : this.#isInVain(retry)) this.#giveUp({ line, retry });
+    }
+  }
+
+  #isInVain({ request, verb, type, isHopeless }: Retry): boolean {
+    // After its last try, restic 0.14 would act as if that lock did not exist.
+    if (this.#locks && type === 'lock' && verb === 'Load') return true;
+    if (this.#tries.size >= REQUESTS_MAX) this.#tries.clear();
+    const tries = (this.#tries.get(request) ?? 0) + 1;
+    this.#tries.set(request, tries);
+    const { isImpatient } = this.#launch;
+    const isHurried = isImpatient === 'forLock' ? type === 'lock' && verb === 'Save' : isImpatient === true;
+    return tries >= TRIES_MAX && (isHurried || isHopeless);
+  }
+
+  #giveUp(reason: { line?: string; retry?: Retry | undefined; hasStalled?: true }): void {
+    this.#reason ??= reason;
+    this.#givenUp.abort();
+  }
+
+  #end(pid: number): void {
+    if (this.#timers.length > 0) return;
+    if (this.#locks) signalProcess(pid, 'SIGINT');
+    this.#timers.push(
+      setTimeout(() => signalGroup(pid, 'SIGKILL'), this.#locks ? UNLOCK_MS : 0),
+      setTimeout(() => this.#abandoned.resolve(ABANDONED), ABANDON_MS),
+    );
+  }
+}
+
+/** Runs restic until it ends, or until the signal has ended it. Never rejects. */
+export function runRestic(launch: Launch): Promise<Ended> {
+  return new ResticProcess(launch).run();
+}

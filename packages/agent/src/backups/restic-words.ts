@@ -1,0 +1,149 @@
+/** Reads what restic, ssh and sftp write. restic has exit codes for only a few failures, and only since 0.17. */
+import type { RunResult } from '../base/exec.ts';
+
+/**
+ * Why a run has failed.
+ * - `key`, `missing`: the key does not open the repository, or there is none.
+ * - `locked`: another lock is in the way, or cannot be read.
+ * - `full`, `hostFull`: the target has no room, or this host has none for restic's own files.
+ * - `silent`: the server is not reached, or has moved nothing.
+ * - `damaged`: a check has read something, and it was wrong.
+ */
+export type ResticProblem = 'key' | 'missing' | 'locked' | 'full' | 'hostFull' | 'silent' | 'damaged' | 'other';
+
+/** What a failed run has said. */
+export interface Finding {
+  readonly problem: ResticProblem;
+  /** One line. For `silent`, only the cause. */
+  readonly said: string;
+  /** Whether restic could not write its own lock. */
+  readonly lacksLock: boolean;
+  /** Whether a full disk may be the hidden cause. restic 0.14 then often crashes, and over SFTP only says "Failure". */
+  readonly mayBeFull: boolean;
+}
+
+/** A request that has failed, and that restic will try again. */
+export interface Retry {
+  readonly line: string;
+  /** The same for all tries of one request. */
+  readonly request: string;
+  /** Such as `Load`, `Save` or `Remove`. */
+  readonly verb: string;
+  /** The type of its file, such as `lock`, and the first digits of that file's id. */
+  readonly type: string | undefined;
+  readonly id: string | undefined;
+  /** Whether the target is full or refuses, so that more tries are useless. */
+  readonly isHopeless: boolean;
+}
+
+const RETRY = /^((\w+)\((?:<(\w+)\/(\w*)>)?.*?\)) returned error, retrying after [^:]*: /;
+const RECOVERED = /operation successful after/;
+const FULL = /no space left on device|quota exceeded|insufficient storage|minimum free (?:disk|drive) threshold/i;
+const WRITE_FAILED = /(?:Write|OpenFile|Close): sftp: .*SSH_FX_FAILURE/;
+const OWN_FILES = /restic-temp-pack-|restic-check-cache-/;
+const REFUSED = /read-only file system|permission denied|access denied|forbidden|\(40[13]\)/i;
+const NO_ANSWER =
+  /connection (?:refused|timed out|reset|lost)|no route to host|network is unreachable|no such host|could not resolve hostname|i\/o timeout|broken pipe|(?<=": )EOF/i;
+/** After a failed list, a check misses every file. */
+const NOT_RECEIVED = /ssh command exited|HTTP response \((?!404|416)|^List\(.* failed: /;
+const DAMAGE =
+  /ciphertext verification failed|does not match|invalid data|not found in (?:the )?(?:index|repository)|does not exist|unexpected file size|too (?:short|small)|contains \d+ errors/;
+/** A transfer that broke off says nothing about its file. */
+const BROKEN_OFF = /unexpected EOF|partial download error|successful on second attempt/;
+const CHECK_FAILED = /repository contains errors|LoadIndex returned errors/;
+/** How often restic 0.14 repeats a request. */
+const OLD_TRIES = 10;
+const FROM_SSH = /^subprocess ssh: /;
+
+/** The retry that a line of restic's standard error announces. */
+export function retryIn(line: string): Retry | undefined {
+  const [, request, verb = '', type, id] = RETRY.exec(line) ?? [];
+  if (request === undefined) return undefined;
+  return { line, request, verb, type, id, isHopeless: [FULL, REFUSED, WRITE_FAILED].some((words) => words.test(line)) };
+}
+
+/** Whether a line says that restic could not renew its lock. restic 0.14 then goes on without one. */
+export function losesLock(line: string): boolean {
+  return /^unable to refresh lock: (?!.*context canceled)/.test(line);
+}
+
+/** Whether a run may have left its lock in the repository. restic removes it before every exit but a crash. */
+export function mayLeaveLock({ code, stderr }: RunResult): boolean {
+  return (
+    code === null || code === 2 || code > 128 || /error while unlocking|unable to refresh lock|<lock\//.test(stderr)
+  );
+}
+
+/** Whether sftp has failed because a file does not exist. */
+export function isAbsent({ stderr }: RunResult): boolean {
+  return /^(?:remote delete|Couldn't delete|Can't ls).*(?:No such file|not found)/m.test(stderr);
+}
+
+/** The lines of a text, without secrets and control characters. */
+export function linesOf(text: string, secrets: readonly string[]): string[] {
+  const clean = secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text);
+  // Newer versions write the verdict as JSON when they run with --json.
+  const plain = clean.replace(/^\{.*"message":"(.*)"\}$/gm, (_, words: string) => words.replaceAll('\\n', '\n'));
+  return plain.split('\n').flatMap((line) => line.replace(/\p{Cc}+/gu, ' ').trim() || []);
+}
+
+/** The cause that one of these lines names. */
+function causeIn(lines: readonly string[], cache: string): readonly [ResticProblem, string] | undefined {
+  const full = lines.find((line) => FULL.test(line));
+  if (full !== undefined) return [OWN_FILES.test(full) || full.includes(cache) ? 'hostFull' : 'full', full];
+  const silent = NO_ANSWER.exec(lines.join('\n'))?.[0];
+  if (silent !== undefined) return ['silent', silent.toLowerCase()];
+  const unread = lines.find((line) => REFUSED.test(line) || NOT_RECEIVED.test(line));
+  return unread === undefined ? undefined : ['other', unread];
+}
+
+/** `lines` are those that count. */
+function problemIn(code: number | null, lines: readonly string[], cache: string): readonly [ResticProblem, string?] {
+  const text = lines.join('\n');
+  if (code === 12 || /wrong password/.test(text)) return ['key'];
+  if (code === 11 || /already locked|invalid lock file/.test(text)) return ['locked'];
+  if (/Load\(<lock\/(?:.* returned error|[\s\S]*unable to create lock)/.test(text)) return ['locked'];
+  if (code === 10 || /unable to open config file.*(?:does not exist|no such file)/.test(text)) return ['missing'];
+  const damage = CHECK_FAILED.test(text)
+    ? lines.find((line) => DAMAGE.test(line) && !BROKEN_OFF.test(line))
+    : undefined;
+  return causeIn(lines, cache) ?? (damage === undefined ? ['other'] : ['damaged', damage]);
+}
+
+/**
+ * Explains a failed run. `fatal` is the line at which n3x has ended it, and `cache` is the folder of restic's cache. A
+ * retry counts only when restic had no time for a verdict, and a line of ssh only when it was ssh's last.
+ */
+export function findingOf(
+  { code, signal, stderr }: RunResult,
+  known: { readonly secrets: readonly string[]; readonly cache: string; readonly fatal?: string | undefined },
+): Finding {
+  const all = linesOf(stderr, known.secrets);
+  const crash = all.findIndex((line) => line.startsWith('panic: '));
+  const before = crash < 0 ? all : all.slice(0, crash + 1);
+  const own = before.filter((line) => !RETRY.test(line) && !RECOVERED.test(line) && !FROM_SSH.test(line));
+  const ssh = /sftp session|ssh command exited/.test(stderr)
+    ? before.findLast((line) => FROM_SSH.test(line))
+    : undefined;
+  const retry = crash < 0 ? undefined : before.findLast((line) => RETRY.test(line));
+  // restic 0.14 does not say when it gives a request up.
+  const lists = before.filter((line) => retryIn(line)?.verb === 'List');
+  const list = lists.length < OLD_TRIES ? [] : lists.slice(-1).map((line) => line.replace(RETRY, '$1 failed: '));
+  const lines =
+    known.fatal === undefined ? [ssh ?? retry ?? [], list, own].flat() : linesOf(known.fatal, known.secrets);
+  const [problem, cause = lines[0]] = problemIn(code, lines, known.cache);
+  const verdict = problem === 'silent' ? undefined : lines.find((line) => line.startsWith('Fatal:'));
+  const words = [...new Set([cause, verdict])].flatMap(
+    (line) =>
+      line
+        ?.replace(/^Fatal: /, '')
+        .replace(RETRY, '$1: ')
+        .slice(0, 200) ?? [],
+  );
+  return {
+    problem,
+    said: words.join('; ') || `restic ended with ${signal ?? `code ${code}`}`,
+    lacksLock: problem !== 'locked' && lines.some((line) => /unable to create lock|Save\(<lock\//.test(line)),
+    mayBeFull: problem === 'other' && (crash >= 0 || lines.some((line) => WRITE_FAILED.test(line))),
+  };
+}
