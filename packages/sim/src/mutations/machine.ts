@@ -105,6 +105,7 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
     ...{ budget: 20, workload: 'crowded', profile: 'calm' },
     rewrites: [
       {
+        file: 'machine/placement/assign',
         find: 'misfits(vm, host, tx.state.indexes)',
         replace: "misfits(vm, host, tx.state.indexes).filter(({ rule }) => rule !== 'vcpu' && rule !== 'memory')",
       },

@@ -39,7 +39,7 @@ function choices({ state, wallMs }: DataCluster, pick: number): Command[] {
     { type: 'backupProgress', hostId, job, bytes: pick },
     { type: 'backupBoot', hostId, job },
     { type: 'backupEnd', hostId, job, ok: pick % 4 > 0, message: '', bytes: 0, ...made },
-    { type: 'backupSweep', lost: [on] },
+    { type: 'backupSweep', lost: [2] },
     { type: 'backupOverdue', name: 'db', schedule: 'nightly' },
     { type: 'hostReachable', hostId: 2, reachable: pick % 3 === 0 },
   ];
