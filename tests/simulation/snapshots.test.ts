@@ -8,7 +8,7 @@ t.setTimeout(30 * 60_000);
 
 t.test('snapshots are taken, restored and expired, and follow their volumes', async (t) => {
   const least = { snapshotsTaken: 20, snapshotsFetched: 5, snapshotsExpired: 1, restores: 1, copiesByBase: 1 };
-  holds(t, 'snapshots', ['default', 'calm'], { ...least, liveCopies: 1 }, 30_000);
+  holds(t, 'snapshots', ['default', 'calm', 'calm'], { ...least, liveCopies: 1 }, 30_000);
 });
 
 t.test('VMs continue from their replicas', async (t) => {

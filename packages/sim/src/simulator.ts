@@ -347,7 +347,7 @@ class Run {
     }
     const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
     if (workload.collections === true) appliers.start();
-    const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload.data, workload.quotas);
+    const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
     if (workload.data !== undefined) savers.start();
     for (const parts of this.#parts) parts.start(this.#trace);
     this.#locks = locks;

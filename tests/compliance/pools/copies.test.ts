@@ -212,6 +212,23 @@ t.test('a full pool is named, before the copy or during it', async (t) => {
   await t.rejects(stat(hosts.target.image('s1')), { code: 'ENOENT' });
 });
 
+t.test('a fetch leaves the room of volumes, and counts a clone that is a full copy', async (t) => {
+  const hosts = await CopyHosts.start(t, XFS, disks.ext4.path);
+  await hosts.source.create(12 * MIB);
+  await hosts.source.write(0, randomBytes(12 * MIB));
+  for (const id of ['s1', 's2']) await hosts.source.take(id);
+  hosts.target.driver.room = async () => ({ sizeBytes: 99 * MIB, freeBytes: 99 * MIB });
+  const refused = {
+    reason: 'DiskFull',
+    message: /has 9 MiB free, but needs up to 1\d MiB .* keeps 90 MiB for its volumes/,
+  };
+  await t.rejects(hosts.fetch('s1', { promisedMib: 90 }), refused);
+  await hosts.fetch('s1', { promisedMib: 80 });
+  await t.rejects(hosts.fetch('s2', { base: 's1', promisedMib: 90 }), refused, 'although nothing has changed');
+  await hosts.fetch('s2', { base: 's1', promisedMib: 80 });
+  t.ok(await hosts.isSame('s2'));
+});
+
 t.test('refusals and aborts end a fetch, but slow disks do not', async (t) => {
   const hosts = await CopyHosts.start(t, XFS, XFS, 2_000);
   const refused = (why: string) => ({ message: `host n1 refuses to send volume v5-0 of snapshot s1: ${why}` });

@@ -93,6 +93,7 @@ export interface Attempt {
   readonly cutAfter?: number;
   readonly isForMove?: boolean;
   readonly reserveMib?: number;
+  readonly promisedMib?: number;
   readonly signal?: AbortSignal;
   readonly idleMs?: number;
 }
@@ -155,7 +156,10 @@ export class CopyHosts {
     await fetchSnapshot({
       ...{ ...this.#link(attempt), images: this.target, journal: this.#journal },
       pools: [{ name: 'default', path: this.target.path, reserveMib: attempt.reserveMib ?? 0 }],
-      ...{ action: { id, volumes: [{ ...VOLUME, ...base }] }, isForMove: attempt.isForMove === true },
+      ...{
+        action: { id, volumes: [{ ...VOLUME, ...base, promisedMib: attempt.promisedMib ?? 0 }] },
+        isForMove: attempt.isForMove === true,
+      },
     });
     return this.lines.find(({ event }) => event === 'copy.received')?.fields;
   }

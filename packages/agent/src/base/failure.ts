@@ -1,6 +1,7 @@
 /** Failures of driver actions that the cluster reports to users. */
 
 import { type CANCELLED, type DriverOutcome, type NO_LEASE, PORT_IN_USE } from '@n3x/core/ports/driver';
+import type { DISK_FULL } from '@n3x/core/ports/snapshots';
 import { errorCode } from './files.ts';
 
 /** Stable names for problems of a VM on its host. */
@@ -31,9 +32,10 @@ export type FailureReason =
   | 'SecretNotReady'
   | 'VolumeUnstamped'
   | 'PoolMissing'
+  | 'PoolFailed'
   | 'MirrorFailed'
   | 'FileSystemFailed'
-  | 'DiskFull'
+  | typeof DISK_FULL
   | 'SourceUnreachable'
   | 'OverLimit'
   | 'NotCopied'

@@ -22,7 +22,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
     left: () =>
       explained(async () => {
         const volumes = await driver.findLeft();
-        return volumes.map(({ path: _path, mark: _mark, pool: _pool, ...volume }) => volume);
+        return volumes.map(({ path: _path, mark: _mark, pool: _pool, isOwn: _isOwn, ...volume }) => volume);
       }),
     cleanLeft: async (names) => {
       const [cleaned, failed]: [Orphan[], { orphan: Orphan; message: string }[]] = [[], []];

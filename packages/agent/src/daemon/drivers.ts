@@ -145,7 +145,7 @@ export async function createDrivers(
   });
   const facts = await collectFacts({
     nixos: system.canChange,
-    pools: await measurePools(pools, journal),
+    pools: await measurePools(pools, journal, volumes.store.reads),
     n3xVersion: N3X_VERSION,
     commandFormats: COMMAND_FORMATS,
     kvm: kvm.works,

@@ -10,6 +10,7 @@ import { standbyView } from '@n3x/core/forecast/standby';
 import { countedUse } from '@n3x/core/machine/project/quota';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
+import { assignedMib } from '@n3x/core/machine/volume/room';
 import type { Cluster, Token } from '@n3x/core/model/cluster';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { FAMILIES } from '@n3x/core/model/ip';
@@ -17,7 +18,7 @@ import type { Lock } from '@n3x/core/model/lock';
 import { type Moving, moveTargetId } from '@n3x/core/model/move';
 import { heldCount, type Network } from '@n3x/core/model/network';
 import type { ClusterObject } from '@n3x/core/model/object';
-import { poolAbilities, poolCapacity, poolNames } from '@n3x/core/model/pool';
+import { poolAbilities, poolCapacity, poolFailure, poolNames } from '@n3x/core/model/pool';
 import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
@@ -116,10 +117,10 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
 export function poolViews(state: ClusterState, host: Host): HostView['pools'] {
   return poolNames(host).map((name) => {
     const settings = host.settings.pools?.find((pool) => pool.name === name);
-    const usedMib = state.indexes.stored(host.id, name) + state.load(host.id).disk(name);
+    const usedMib = assignedMib(state.indexes, host, name);
     const capacityMib = settings === undefined ? null : (poolCapacity(host, name) ?? 0);
     const freeMib = capacityMib === null ? null : Math.max(0, capacityMib - usedMib);
-    const can = poolAbilities(host, name);
+    const [can, failure] = [poolAbilities(host, name), poolFailure(host, name)];
     const { replicateSeconds, replicas = 1 } = settings ?? {};
     return {
       name,
@@ -129,6 +130,7 @@ export function poolViews(state: ClusterState, host: Host): HostView['pools'] {
       freeMib,
       reservedMib: settings?.reserveMib ?? 0,
       ...(can === undefined ? {} : { can }),
+      ...(failure === undefined ? {} : { failure }),
       ...(replicateSeconds === undefined ? {} : { replicateSeconds, replicas }),
     };
   });

@@ -22,7 +22,8 @@ function replicateText({
 
 /** What a pool can do, in one line. Undefined until its host has reported that. */
 export function abilitiesText(pool: PoolView): string | undefined {
-  const { can } = pool;
+  const { can, failure } = pool;
+  if (failure !== undefined) return printable(`nothing, because it has failed: ${failure.message}`);
   if (can === undefined) return undefined;
   const parts = [SNAPSHOTS[can.snapshots].text, can.changes ? 'copies read only the changes' : 'copies read all data'];
   const replicate = replicateText(pool);
@@ -49,12 +50,19 @@ export function poolTable(pools: readonly PoolRow[], paint: Paint, wide: boolean
     },
     {
       head: 'SNAPSHOTS',
-      cell: ({ can }) => (can ? paint(SNAPSHOTS[can.snapshots].tone, SNAPSHOTS[can.snapshots].cell) : '-'),
+      cell: ({ can, failure }) => {
+        const shown = can && SNAPSHOTS[failure === undefined ? can.snapshots : 'none'];
+        return shown ? paint(shown.tone, shown.cell) : '-';
+      },
     },
     { head: 'COPIES READ', cell: ({ can }) => (can === undefined ? '-' : can.changes ? 'changes' : 'all') },
     { head: 'REPLICAS', cell: (pool) => replicateText(pool) ?? '-' },
     { head: 'PATH', wide: true, cell: ({ path }) => printable(path ?? '-') },
-    { head: 'NOTE', cell: ({ can }) => printable(can?.note ?? '') },
+    {
+      head: 'NOTE',
+      cell: ({ can, failure }) =>
+        failure ? paint('bad', printable(`failed: ${failure.message}`)) : printable(can?.note ?? ''),
+    },
   ];
   return renderTable(columns, pools, wide);
 }

@@ -91,8 +91,10 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
       type: 'json',
       schema: z.object({
         ...{ host: z.string(), items: z.array(orphanSchema) },
-        /** Volumes that belong to another cluster or another host; absent when an older n3xd answers. */
+        /** Volumes of another cluster or host, or that the cluster has forgotten; absent when an older n3xd answers. */
         left: z.array(leftVolumeSchema).optional(),
+        /** Pools that have failed, and may hold more; absent when there are none. */
+        failedPools: z.array(z.string()).optional(),
       }),
     },
     errors: [...READ, ...ON_HOST],

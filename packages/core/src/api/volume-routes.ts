@@ -107,7 +107,7 @@ export type VolumeView = z.infer<typeof volumeViewSchema>;
 
 /** A pool as all users of volumes see it. Its size and usage would tell about other projects. */
 export const poolOfferSchema = poolViewSchema
-  .pick({ name: true, can: true, replicateSeconds: true, replicas: true })
+  .pick({ name: true, can: true, failure: true, replicateSeconds: true, replicas: true })
   .extend({ host: z.string() });
 /** A pool as all users of volumes see it. */
 export type PoolOffer = z.infer<typeof poolOfferSchema>;

@@ -2,19 +2,25 @@
 import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { replicaHostProblem } from '../machine/snapshot/failover.ts';
-import { dataHostId, type ReplicaPlan, replicaRounds } from '../machine/snapshot/replicas.ts';
+import { dataHostId, fullSinceMs, type ReplicaPlan, replicaRounds } from '../machine/snapshot/replicas.ts';
 import { poolProblem } from '../machine/snapshot/request.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
-import { freeMib } from '../machine/volume/room.ts';
+import { failureProblem, freeMib } from '../machine/volume/room.ts';
 import { isDraining } from '../model/drain.ts';
 import { type Host, hostZone } from '../model/host.ts';
+import { poolFailure } from '../model/pool.ts';
 import { isTaken } from '../model/rollout-host.ts';
 import { holds } from '../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
 
-/** Time in ms that a host may be away before another one gets its replicas. A new host needs a full copy. */
+/**
+ * Time in ms that a host may be away, or its pool full or failed, before another one gets its replicas. A new host needs a
+ * full copy.
+ */
 export const REPLICA_HOST_GRACE_MS = 300_000;
+/** Time in ms before a host that was too full takes the place of another full one. The log cannot see that it has room. */
+export const FULL_HOST_REST_MS = 3_600_000;
 
 function isMember({ membership }: Host): boolean {
   return membership !== 'joining' && membership !== 'leaving';
@@ -26,23 +32,38 @@ function isInRollout(state: ClusterState, { id }: Host): boolean {
 }
 
 /** Whether a host that gets replicas should keep getting them, even if there are others. */
-function isSound(state: ClusterState, { spec }: Vm, host: Host, wallMs: number): boolean {
+function isSound(state: ClusterState, vm: Vm, host: Host, wallMs: number): boolean {
   if (isDraining(host.drain) && !isInRollout(state, host)) return false;
   // Waiting longer would let the replica grow too old for a failover.
-  const graceMs = Math.min(REPLICA_HOST_GRACE_MS, (spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
-  return host.reachable || Math.abs(wallMs - host.reachableSinceMs) < graceMs;
+  const graceMs = Math.min(REPLICA_HOST_GRACE_MS, (vm.spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
+  const troubles = [
+    host.reachable ? undefined : host.reachableSinceMs,
+    fullSinceMs(state, vm, host.id),
+    ...vmVolumes(vm).map(({ pool }) => poolFailure(host, pool)?.sinceMs),
+  ];
+  return troubles.every((sinceMs) => sinceMs === undefined || Math.abs(wallMs - sinceMs) < graceMs);
 }
 
-/** New hosts, best first: hosts that could run the VM, are in another zone, have an old replica, and have most room. */
+/**
+ * New hosts, best first: hosts that were never too full, could run the VM, are in another zone, have an old replica, and
+ * have most room.
+ */
 function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
   const rounds = replicaRounds(state, vm);
   const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
   const ranked = [...state.hosts()]
     .filter((host) => host.id !== from.id && isMember(host) && host.reachable && host.cordonedSinceMs === undefined)
     .filter((host) => !isDraining(host.drain) && replicaHostProblem(state, vm, host) === undefined)
+    .filter((host) => failureProblem(host, vmVolumes(vm)) === undefined)
     .map((host) => {
       const couldRun = misfits(vm, host, loads).every(({ rule }) => rule === 'data');
-      const merits = [couldRun, hostZone(host) !== hostZone(from), rounds.some((round) => holds(round, host.id))];
+      const wasFull = vm.replication?.full?.some(({ hostId }) => hostId === host.id) === true;
+      const merits = [
+        !wasFull,
+        couldRun,
+        hostZone(host) !== hostZone(from),
+        rounds.some((round) => holds(round, host.id)),
+      ];
       const merit = merits.reduce((sum, has) => 2 * sum + Number(has), 0);
       return { host, merit, free: freeMib(state, host, vmVolumes(vm)[0]?.pool ?? '') ?? 0 };
     });
@@ -55,7 +76,7 @@ export function chooseReplicaHosts(
   vm: Vm,
   { count }: ReplicaPlan,
   wallMs: number,
-): NonNullable<Vm['replication']> {
+): Omit<NonNullable<Vm['replication']>, 'full'> {
   const from = state.host(dataHostId(vm) ?? 0);
   const current = (vm.replication?.hostIds ?? [])
     .flatMap((id) => state.host(id) ?? [])
@@ -66,7 +87,15 @@ export function chooseReplicaHosts(
   const unable = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
   const cannot = unable.find(Boolean);
   const looks = sound.length < count && from !== undefined && cannot === undefined;
-  const chosen = [...new Set([...sound, ...(looks ? candidates(state, vm, from) : []), ...current])].slice(0, count);
+  const isFull = ({ id }: Host): boolean => fullSinceMs(state, vm, id) !== undefined;
+  const rests = ({ id }: Host): boolean =>
+    vm.replication?.full?.some(({ hostId, atMs }) => hostId === id && Math.abs(wallMs - atMs) < FULL_HOST_REST_MS) ===
+    true;
+  const others = looks ? candidates(state, vm, from) : [];
+  const fresh = others.filter((host) => !isFull(host) && !rests(host));
+  // A host that is full now comes before one that just was, so that the two do not take turns.
+  const ranked = [...sound, ...fresh, ...others.filter(isFull), ...others, ...current];
+  const chosen = [...new Set(ranked)].slice(0, count);
   const hostIds = chosen.map(({ id }) => id).sort((a, b) => a - b);
   if (cannot !== undefined) return { hostIds, problem: clip(cannot, 256) };
   if (hostIds.length === count) return { hostIds };

@@ -12,8 +12,8 @@ import { holdersOf, type OwnedVolume, snapshotsOf } from '../machine/snapshot/fi
 import { isNeeded, spread } from '../machine/snapshot/keeping.ts';
 import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/replicas.ts';
 import { snapshotProblem } from '../machine/snapshot/request.ts';
-import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { failureProblem } from '../machine/volume/room.ts';
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import type { Decision, LeaderView } from './decision.ts';
@@ -46,9 +46,11 @@ function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolea
   if (!holdersOf(state, last).some(({ reachable }) => reachable)) return false;
   // A host that cannot fetch gets some time, unless another one has the round and waits for the next.
   const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
-  return last.targets.some(
-    ({ hostId, problem }) => state.host(hostId)?.reachable === true && (problem === undefined || isPatient),
-  );
+  return last.targets.some(({ hostId, problem }) => {
+    const host = state.host(hostId);
+    // A fetch into a pool that hangs never reports a problem.
+    return host?.reachable === true && ((problem ?? failureProblem(host, last.parts)) === undefined || isPatient);
+  });
 }
 
 function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
@@ -67,7 +69,7 @@ function planReplicas(state: ClusterState, vm: Vm, wallMs: number): Decision[] {
   if (first === undefined || vm.deleting || state.host(dataHostId(vm) ?? 0)?.reachable !== true) return [];
   const plan = replicaPlan(state, vm);
   const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs);
-  if (!same(chosen, replication)) {
+  if (chosen?.hostIds.join() !== replication?.hostIds.join() || chosen?.problem !== replication?.problem) {
     return [decide(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
   }
   if (plan === undefined || chosen?.hostIds.some((id) => state.host(id)?.reachable === true) !== true) return [];

@@ -5,9 +5,12 @@
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
+import { snapshotIndex } from '../model/snapshot.ts';
+import { madeAt } from '../model/volume.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { Mark } from '../ports/mark.ts';
 import type { ObservedCopy, ObservedVolume } from '../ports/volumes.ts';
+import { isFromLostFuture } from './lost-future.ts';
 
 /** The marks that belong to one member of a cluster. */
 export interface OwnMarks {
@@ -79,4 +82,18 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
     return epoch === 0 || volumeOf(state, uid)?.volume.created !== false;
   };
   return new Map(found.filter(isOurs).map((one) => [one.uid, one]));
+}
+
+/**
+ * Whether the log has passed the creation of a volume and does not know it. It was given up while this host or its pool
+ * was away, or lost in a recovery. Its image stays until a user deletes it.
+ */
+export function isForgottenVolume(state: ClusterState, uid: string): boolean {
+  return madeAt(uid) <= state.index && volumeOf(state, uid) === undefined;
+}
+
+/** The same for a snapshot. Only a recovery leads to that, because a host deletes all others that the log lacks. */
+export function isForgottenSnapshot(state: ClusterState, id: string): boolean {
+  const index = snapshotIndex(id);
+  return index <= state.index && isFromLostFuture(state, index);
 }

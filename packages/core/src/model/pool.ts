@@ -47,6 +47,15 @@ export const poolAbilitiesSchema = z.strictObject({
 /** What a pool can do. */
 export type PoolAbilities = z.infer<typeof poolAbilitiesSchema>;
 
+/** Why a host cannot use a pool: its disk is not mounted, gives errors, is read-only, or does not answer. */
+export const poolFailureSchema = z.strictObject({
+  message: z.string().max(256),
+  /** The host's wall clock when it noticed that. */
+  sinceMs: z.number(),
+});
+/** Why a host cannot use a pool. */
+export type PoolFailure = z.infer<typeof poolFailureSchema>;
+
 /** Facts that the host detected about a pool. */
 export const poolFactsSchema = z.strictObject({
   name: nameSchema,
@@ -54,6 +63,8 @@ export const poolFactsSchema = z.strictObject({
   sizeMib: z.int().min(0),
   /** Absent when the host has not tried yet. */
   can: poolAbilitiesSchema.optional(),
+  /** Absent while it works. */
+  failure: poolFailureSchema.optional(),
 });
 /** Facts that the host detected about a pool. */
 export type PoolFacts = z.infer<typeof poolFactsSchema>;
@@ -82,6 +93,16 @@ export function poolNames({ settings }: Pools): string[] {
 /** What a pool of a host can do; undefined when the host has not reported that. */
 export function poolAbilities({ facts }: Pools, pool: string): PoolAbilities | undefined {
   return facts?.pools?.find(({ name }) => name === pool)?.can;
+}
+
+/** Why a host cannot use a pool; undefined when it has reported no failure. */
+export function poolFailure({ facts }: Pools, pool: string): PoolFailure | undefined {
+  return facts?.pools?.find(({ name }) => name === pool)?.failure;
+}
+
+/** Whether each snapshot in a pool is a full copy, which takes as much room as the data of its volume. */
+export function copiesSnapshots(host: Pools, pool: string): boolean {
+  return poolAbilities(host, pool)?.snapshots === 'copy';
 }
 
 /** Whether a pool is known to protect no running VM: it has neither instant snapshots nor a mirror. */

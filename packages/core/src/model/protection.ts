@@ -23,6 +23,21 @@ export const maxLossSecondsSchema = z
   .min(3 * INTERVAL_MIN_SECONDS)
   .max(366 * 86_400);
 
+/** Most hosts that a VM remembers as too full for its replicas. */
+export const FULL_HOSTS_MAX = 16;
+
+/** The hosts that get the replicas of a VM. */
+export const replicationSchema = z.strictObject({
+  hostIds: z.array(z.int().min(1)).max(REPLICAS_MAX),
+  /** Why there are too few. */
+  problem: z.string().max(256).optional(),
+  /** Hosts that were replaced because their pool was full, with the wall clock of that. Absent when there are none. */
+  full: z
+    .array(z.strictObject({ hostId: z.int().min(1), atMs: z.number() }))
+    .max(FULL_HOSTS_MAX)
+    .optional(),
+});
+
 /** What users are told when they give a VM a limit for lost data. */
 export const LEASE_NOTE = 'with --max-loss, a VM runs under a lease: it is frozen while the cluster has no quorum';
 

@@ -33,6 +33,8 @@ export const snapshotPartSchema = z.strictObject({
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
   madeAs: nameSchema.optional(),
+  /** MiB of data in it. Absent until it was taken, and if it was taken before format 6. */
+  usedMib: z.int().min(0).optional(),
 });
 /** One volume in a snapshot. */
 export type SnapshotPart = z.infer<typeof snapshotPartSchema>;
@@ -68,6 +70,8 @@ export const snapshotTargetSchema = z.strictObject({
   since: z.int().min(1),
   /** Why its attempts fail. It tries again. */
   problem: z.string().max(256).optional(),
+  /** Wall clock since when its pool has lacked room. Partial progress does not end that. */
+  fullSinceMs: z.number().optional(),
 });
 /** A host that must fetch a snapshot. */
 export type SnapshotTarget = z.infer<typeof snapshotTargetSchema>;

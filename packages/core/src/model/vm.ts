@@ -10,7 +10,7 @@ import { SHAPES } from './link-profile.ts';
 import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from './names.ts';
 import { placementSchema } from './placement.ts';
-import { maxLossSecondsSchema, REPLICAS_MAX } from './protection.ts';
+import { maxLossSecondsSchema, replicationSchema } from './protection.ts';
 import { evaluatedSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { vmSecretsSchema } from './secret.ts';
 import { standbyHostsSchema } from './standby.ts';
@@ -229,9 +229,7 @@ export const vmSchema = z.strictObject({
   /** Its volumes, in the order of the spec; absent when n3x manages none for it. */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
   /** The hosts that get its replicas, and why there are too few. Absent when it is not replicated. */
-  replication: z
-    .strictObject({ hostIds: z.array(z.int().min(1)).max(REPLICAS_MAX), problem: z.string().max(256).optional() })
-    .optional(),
+  replication: replicationSchema.optional(),
   /** The hosts that hold its runner for a failover; absent when there are none. */
   standbyHosts: standbyHostsSchema.optional(),
   /** Absent until a backup was tried. */

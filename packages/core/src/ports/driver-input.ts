@@ -6,7 +6,7 @@ import type { NetworkFacts, ObservedNetwork } from './networks.ts';
 import type { ObservedSnapshot } from './snapshots.ts';
 import type { HeldRunner } from './standby.ts';
 import type { ObservedSystem, SystemOutcome } from './system.ts';
-import type { ObservedCopy, ObservedVolume, VolumeOutcome } from './volumes.ts';
+import type { FoundVolumes, VolumeOutcome } from './volumes.ts';
 
 /** The end of an action, or an observation. */
 export type DriverInput =
@@ -14,14 +14,9 @@ export type DriverInput =
   /** The driver's observation: all VMs on the host. */
   | { readonly type: 'observed'; readonly vms: readonly ObservedVm[] }
   | { readonly type: 'volumeDone'; readonly token: number; readonly outcome: VolumeOutcome }
-  /** The contents of the host's pools: all volumes, and all copies that are not volumes yet. */
-  | {
-      readonly type: 'volumesObserved';
-      readonly volumes: readonly ObservedVolume[];
-      readonly copies: readonly ObservedCopy[];
-    }
+  | ({ readonly type: 'volumesObserved' } & FoundVolumes)
   | { readonly type: 'snapshotDone'; readonly token: number; readonly outcome: VolumeOutcome }
-  /** All snapshots in the host's pools. */
+  /** All snapshots in the host's pools, as far as these can be read. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
   /** `bytes` is how much of volumes the action has read or written so far. */
   | { readonly type: 'backupMoved'; readonly token: number; readonly bytes: number }

@@ -15,6 +15,15 @@ export interface PartRef {
   readonly uid: string;
 }
 
+/** A volume of a snapshot that is taken or fetched. */
+export interface SnapshotVolume extends HostVolume {
+  /** MiB beyond its reserve that the pool must keep free for guests if data is copied. Default: none. */
+  readonly promisedMib?: number;
+}
+
+/** The reason of an action that has failed for lack of room. */
+export const DISK_FULL = 'DiskFull';
+
 /** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow the others. */
 export type SnapshotAction =
   /**
@@ -27,7 +36,7 @@ export type SnapshotAction =
   | {
       readonly type: 'take';
       readonly id: string;
-      readonly volumes: readonly (HostVolume & { readonly writer: number })[];
+      readonly volumes: readonly (SnapshotVolume & { readonly writer: number })[];
       /** The VM that may be writing to them. */
       readonly vm?: string;
       readonly quiesce?: true;
@@ -41,7 +50,7 @@ export type SnapshotAction =
   | {
       readonly type: 'fetch';
       readonly id: string;
-      readonly volumes: readonly (HostVolume & { readonly base?: PartRef })[];
+      readonly volumes: readonly (SnapshotVolume & { readonly base?: PartRef })[];
       readonly sourceId: NodeId;
     }
   /** Delete a snapshot, whole or not. It first aborts a `fetch` or `take` of it. Volumes that were made from it stay. */
@@ -56,6 +65,8 @@ export interface ObservedSnapshot {
   readonly copiedBytes: number;
   /** Present when it is whole and this host took it. */
   readonly moment?: Moment;
+  /** MiB of data in each volume. Present with `moment`, if the host has measured them. */
+  readonly used?: readonly { readonly uid: string; readonly mib: number }[];
   /** Who put it there. Several clusters may have left snapshots with the same id. */
   readonly mark?: Mark;
 }

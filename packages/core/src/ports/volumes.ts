@@ -3,6 +3,7 @@
  * its last writer. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as a
  * `volumeDone` input, after a `volumesObserved` input that shows the effect. Every action is idempotent.
  */
+import type { PoolFacts } from '../model/pool.ts';
 import type { HostVolume } from '../model/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
@@ -71,6 +72,25 @@ export interface ObservedCopy {
   readonly isWhole: boolean;
   /** Who is creating it, as for a volume. */
   readonly mark?: Mark;
+}
+
+/** A pool that its host cannot use. It may hold more than was found in it. */
+export interface FailedPool {
+  readonly pool: string;
+  /** The cause, in one line. */
+  readonly message: string;
+}
+
+/** The contents of a host's pools. The optional lists are absent when they are empty. */
+export interface FoundVolumes {
+  readonly volumes: readonly ObservedVolume[];
+  /** Copies that are not volumes yet. */
+  readonly copies: readonly ObservedCopy[];
+  readonly failed?: readonly FailedPool[];
+  /** Uids of volumes and copies that exist but cannot be read, unless they are known to belong to others. */
+  readonly unreadable?: readonly string[];
+  /** New facts of pools that have come back. The facts from the start of the daemon may describe another disk. */
+  readonly measured?: readonly PoolFacts[];
 }
 
 /** What the host must implement to manage volumes. */

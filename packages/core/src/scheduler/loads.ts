@@ -38,6 +38,10 @@ export class PassLoads implements Loads {
     return this.#state.indexes.stored(hostId, pool);
   }
 
+  get snapshots(): Loads['snapshots'] {
+    return this.#state.indexes.snapshots;
+  }
+
   /** Ids of the hosts that received VMs in this pass, in order. */
   get log(): readonly number[] {
     return this.#placed;

@@ -73,6 +73,10 @@ class Later implements Loads {
     return this.#now.stored(hostId, pool);
   }
 
+  get snapshots(): Loads['snapshots'] {
+    return this.#now.snapshots;
+  }
+
   #change(host: Host, change: (occupancy: Occupancy) => void): void {
     const there = this.#hosts.get(host.id) ?? new Occupancy('host', this.#now.of(host.id));
     this.#hosts.set(host.id, there);

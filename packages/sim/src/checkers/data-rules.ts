@@ -5,6 +5,7 @@ import { DataHistory } from './data-history.ts';
 import { whyDataNotSettled } from './data-settled.ts';
 import { FailoverTimes } from './failover-time.ts';
 import { FailoverRules } from './failovers.ts';
+import { PoolRules } from './pools.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 import { ReplicaRules } from './replicas.ts';
 import { type DataWorld, SnapshotRules } from './snapshots.ts';
@@ -16,6 +17,7 @@ export class DataRules {
   readonly #snapshots: SnapshotRules;
   readonly #replicas: ReplicaRules;
   readonly #failovers: FailoverRules;
+  readonly #pools: PoolRules;
   readonly #leavers = new Set<number>();
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a VM may outlive its lease. */
@@ -23,6 +25,7 @@ export class DataRules {
     this.#view = { ...view, history: new DataHistory(nowMs), hasLeft: (hostId) => this.#leavers.has(hostId) };
     this.#snapshots = new SnapshotRules(this.#view);
     this.#failovers = new FailoverRules(this.#view.history, isLeaseTrusted);
+    this.#pools = new PoolRules(this.#view);
     this.#replicas = new ReplicaRules(this.#view, this.#failovers);
   }
 
@@ -33,7 +36,7 @@ export class DataRules {
 
   /** How often the run has reached what the rules are about. */
   get counts(): Readonly<Record<string, number>> {
-    return { ...this.#snapshots.counts, ...this.#replicas.counts, ...this.#failovers.counts };
+    return { ...this.#snapshots.counts, ...this.#replicas.counts, ...this.#failovers.counts, ...this.#pools.counts };
   }
 
   /** An entry was applied. */
@@ -46,6 +49,7 @@ export class DataRules {
     if (command?.type === 'hostRemove') this.#leavers.delete(state.hostByName(command.name)?.id ?? 0);
     this.#snapshots.applied(state, changes, command);
     this.#replicas.applied(state, changes, proposal);
+    this.#pools.applied(state, changes, proposal);
     if (applied?.result.ok === false) this.#replicas.refused(state, applied.proposal);
   }
 

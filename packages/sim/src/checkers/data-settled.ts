@@ -4,7 +4,7 @@
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
-import { poolAbilities } from '@n3x/core/model/pool';
+import { poolAbilities, poolFailure } from '@n3x/core/model/pool';
 import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
 import { holds, isPending, type Snapshot } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
@@ -82,6 +82,9 @@ function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | und
 }
 
 function whyDisk({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
+  const host = state.host(hostId);
+  if (host !== undefined && poolFailure(host, DEFAULT_POOL) !== undefined)
+    return `the pool of ${name} counts as failed`;
   return first(volumes.disk.snapshots.keys(), (id) => {
     const known = state.table('snapshot').get(id);
     const wanted = [...(known?.holders ?? []), ...(known?.targets ?? [])];

@@ -36,7 +36,7 @@ function isAccepted(proposal: Proposal): boolean {
 export class FailoverRules implements WorldObserver {
   readonly counts = {
     ...{ failoversByThemselves: 0, failoversByHand: 0, failoversInARow: 0, failoversAmongSeveral: 0 },
-    ...{ refusedWhileRunning: 0, refusedOlderReplica: 0, refusedBeyondLimit: 0 },
+    ...{ refusedWhileRunning: 0, refusedOlderReplica: 0, refusedBeyondLimit: 0, failoversAfterStop: 0 },
   };
   readonly #history: DataHistory;
   readonly #isLeaseTrusted: boolean;
@@ -87,6 +87,8 @@ export class FailoverRules implements WorldObserver {
     }
     this.counts[isOfUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
     if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;
+    if (before.assignment !== null && before.power === 'stopped' && home?.reachable === false)
+      this.counts.failoversAfterStop += 1;
     if (replicas.length > 1) this.counts.failoversAmongSeveral += 1;
   }
 

@@ -10,6 +10,7 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 import { Outages } from './outages.ts';
+import { PoolFaults } from './pool-faults.ts';
 
 /** Chances in permille. */
 export interface AimedRates {
@@ -29,6 +30,8 @@ export interface AimedRates {
   readonly step?: number;
   /** Hosts of VMs with replicas are away for longer than a lease, and replicas fall behind. */
   readonly outages?: true;
+  /** Pools fail or are full for a long time. */
+  readonly pools?: true;
 }
 
 /** Maximum time in ms from the message to the failure, and from the failure to the restart. */
@@ -49,6 +52,7 @@ export class AimedFaults implements WorldObserver {
   readonly #later: (delayMs: number, fault: Fault) => void;
   readonly #names: () => readonly { readonly id: NodeId; readonly name: string }[];
   readonly #outages: Outages | undefined;
+  readonly #pools: PoolFaults | undefined;
   #isOn = false;
 
   /** `later` schedules a fault, `names` lists all hosts, and `nowMs` is the true time. */
@@ -64,6 +68,7 @@ export class AimedFaults implements WorldObserver {
     this.#later = later;
     this.#names = names;
     this.#outages = rates.outages && new Outages(random.fork('outages'), nowMs, later);
+    this.#pools = rates.pools && new PoolFaults(random.fork('pools'), nowMs, later);
   }
 
   /** Switches the aiming on or off. */
@@ -99,13 +104,15 @@ export class AimedFaults implements WorldObserver {
   snapshot(host: ObservedHost, { type, id }: SnapshotEvent): void {
     if (!this.#isOn) return;
     if (type === 'fetched') this.#outages?.fetched(host, id);
+    if (type === 'fetched') this.#pools?.fetched(host);
     if (type !== 'incremental') this.#disturb(host);
   }
 
-  volume(host: ObservedHost, _uid: string, event: VolumeEvent): void {
+  volume(host: ObservedHost, uid: string, event: VolumeEvent): void {
     if (!this.#isOn) return;
     if (event === 'written') this.#outages?.written(host);
     if (event === 'restored') this.#outages?.restored(host);
+    if (event === 'copied') this.#pools?.copied(host, uid);
     if (event === 'restored' || event === 'copied') this.#disturb(host);
   }
 

@@ -51,6 +51,8 @@ export const LASTING_FAULTS = [
   'full-driver',
   /** The dead-man's switch takes no new deadline. */
   'broken-switch',
+  /** The daemon can neither read nor write its pool. */
+  'broken-pool',
 ] as const;
 
 /** Faults of one host that happen at one moment. */

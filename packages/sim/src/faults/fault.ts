@@ -42,6 +42,7 @@ export const FAULT_FORMS: Readonly<Record<Fault['type'], string>> = {
   'hanging-driver': 'hanging-driver n1 for 30s',
   'full-driver': 'full-driver n1 for 30s',
   'broken-switch': 'broken-switch n1 for 30s',
+  'broken-pool': 'broken-pool n1 for 30s',
   restart: 'restart n1',
   rot: 'rot n1',
   wipe: 'wipe n1',

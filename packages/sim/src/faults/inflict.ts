@@ -205,6 +205,9 @@ export class Nemesis {
       case 'broken-switch':
         this.#lasts(this.#others, host.fence.break(), fault.forMs);
         return;
+      case 'broken-pool':
+        this.#lasts(this.#others, host.volumes.break(), fault.forMs);
+        return;
       case 'rot':
         if (this.#help.mayLose(host)) host.disk.rot();
         return;

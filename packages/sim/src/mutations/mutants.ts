@@ -21,6 +21,7 @@ import { NETWORK_MUTATIONS } from './networks.ts';
 import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
+import { POOL_MUTATIONS } from './pools.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTECTED_MUTATIONS } from './protected.ts';
 import { PROTOCOL_MUTATIONS } from './protocol.ts';
@@ -78,6 +79,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...COLLECTION_MUTATIONS,
   ...VOLUME_SNAPSHOT_MUTATIONS,
   ...REPLICA_MUTATIONS,
+  ...POOL_MUTATIONS,
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,

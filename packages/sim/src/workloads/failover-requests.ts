@@ -21,10 +21,13 @@ export class FailoverRequests {
   readonly #random: Random;
   /** Requests that were decided and not yet sent, by the turn in which they are sent. */
   readonly #held = new Map<number, Command>();
+  readonly #stops: boolean;
   #turn = 0;
 
-  constructor(random: Random) {
+  /** With `stops`, they stop a VM first, even if its host cannot hear that. */
+  constructor(random: Random, stops = false) {
     this.#random = random;
+    this.#stops = stops;
   }
 
   /** The requests of the next turn. They concern only `vms`. */
@@ -41,6 +44,7 @@ export class FailoverRequests {
 
   /** It names any snapshot that was made as a replica of the VM, even if no other host has it. */
   #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
+    if (this.#stops && vm.power === 'running') return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
     const lines = vmVolumes(vm).map(lineOf);
     const rounds = [...state.table('snapshot').all()].filter(
       ({ purpose, parts }) => purpose === 'replica' && parts.some(({ line }) => lines.includes(line)),

@@ -115,6 +115,8 @@ export interface Workload {
   readonly backups?: true;
   /** With `data`: adds an admin who keeps the quotas of disk and snapshots tight. */
   readonly quotas?: true;
+  /** With `data`: these users also stop the VMs that they want to fail over. */
+  readonly stops?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */

@@ -245,11 +245,11 @@ export function snapshotUsers(
   world: World,
   random: Random,
   trace: Trace,
-  about: Workload['data'] = 'snapshots',
-  hasQuotas = false,
+  { data: about = 'snapshots', quotas, stops }: Workload,
 ): Asker<Command> {
+  const hasQuotas = quotas === true;
   let made = 0;
-  const failovers = new FailoverRequests(random);
+  const failovers = new FailoverRequests(random, stops);
   const wish = (state: ClusterState, pick: Pick): Command[] => {
     const number = random.below(FAILOVERS[about].length);
     const vm = state.vm(`db-${number}`);

@@ -444,4 +444,17 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'protected', summary: 'VMs that are protected while users try to delete them and their data' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'protected', next: vmRead },
   },
+  'snapshot-pools': {
+    ...{ name: 'snapshot-pools', summary: 'like snapshots, while pools fail or are full for a long time' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'snapshots', aims: { pools: true }, next: vmRead },
+  },
+  'replica-pools': {
+    ...{ name: 'replica-pools', summary: 'VMs with replicas, while pools fail or are full for a long time' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', aims: { pools: true }, next: vmRead },
+  },
+  'replica-stops': {
+    ...{ name: 'replica-stops', summary: 'VMs with replicas that are stopped before or after their hosts fail' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', stops: true, next: vmRead },
+    aims: { outages: true },
+  },
 };

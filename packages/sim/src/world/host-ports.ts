@@ -22,7 +22,8 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
   };
   const driver = parts.sources?.attach(host.driver, listener) ?? host.driver.attach(listener);
   const volumes = host.volumes.attach({
-    observed: (volumes, copies) => deliver({ type: 'volumesObserved', volumes, copies }),
+    observed: (volumes, copies, failed) =>
+      deliver({ type: 'volumesObserved', volumes, copies, ...(failed && { failed }) }),
     done: (token, outcome) => deliver({ type: 'volumeDone', token, outcome }),
   });
   const snapshots = run.snapshots?.attach({

@@ -48,6 +48,8 @@ export const TORN = -1_000_000;
 
 /** A host recognises its pools, and creates nothing in a directory where a disk should be mounted. */
 export const NOT_MOUNTED: VolumeOutcome = refusal('PoolMissing', 'the disk of the simulated pool is not mounted');
+/** The outcome of every action in a pool whose disk gives errors. */
+export const BROKEN: VolumeOutcome = refusal('HostError', 'the disk of the simulated pool gives errors');
 /** The outcome of an action that finds no room. */
 export const NO_ROOM: VolumeOutcome = refusal('DiskFull', 'the simulated disk is full');
 

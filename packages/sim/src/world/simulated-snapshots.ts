@@ -14,7 +14,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
 import type { DriverTime } from './driver-parts.ts';
 import type { SnapshotEvent } from './observer.ts';
-import { NO_ROOM, NOT_MOUNTED, received, type Source, type StoredSnapshot } from './pool-disk.ts';
+import { NO_ROOM, received, type Source, type StoredSnapshot } from './pool-disk.ts';
 import type { SimulatedVolumes } from './simulated-volumes.ts';
 
 /** Callbacks to the loop. */
@@ -161,7 +161,7 @@ export class SimulatedSnapshots {
     const { id, vm, quiesce } = action;
     const { volumes, can, runs, wallMs } = this.#machine;
     yield CLONE_MS;
-    if (!volumes.isMounted) return NOT_MOUNTED;
+    if (volumes.failure !== undefined) return volumes.failure;
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
     const isUp = (): boolean => vm !== undefined && runs(vm);
     const isLiveCopy = can === 'copy' && isUp();
@@ -198,7 +198,7 @@ export class SimulatedSnapshots {
     for (;;) {
       yield PIECE_MS;
       if (fetch.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
-      if (!volumes.isMounted) return NOT_MOUNTED;
+      if (volumes.failure !== undefined) return volumes.failure;
       const snapshot = volumes.visible.snapshots.get(id) ?? this.#begin(id);
       if (snapshot.isWhole) return DONE;
       const next = wanted.find(({ uid }) => !snapshot.volumes.has(uid));

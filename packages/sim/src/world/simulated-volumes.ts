@@ -1,25 +1,43 @@
 /**
  * The volumes of one host in virtual time: images with a stamp. Instead of data they have a counter, which every writer
  * increases. They outlive the daemon and power cuts. After a power cut, the disk with the volumes may be mounted only
- * after the daemon has started. Until then, an empty directory is in its place.
+ * after the daemon has started. Until then, an empty directory is in its place. A pool may also break at any time.
+ * Then the daemon finds nothing in it, while guests go on with the images that they have open.
  *
  * A copy is read in parts from a reachable source, each part in its current state. Parts from an earlier attempt are
  * compared. If parts differ, the copy is torn: its content never existed.
  */
 import type { Random } from '@n3x/core/base/random';
-import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
+import { type AttachedVolume, DEFAULT_POOL, type HostVolume } from '@n3x/core/model/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
-import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
+import type {
+  FailedPool,
+  ObservedCopy,
+  ObservedVolume,
+  VolumeAction,
+  VolumeOutcome,
+  VolumePort,
+} from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
 import type { DriverTime } from './driver-parts.ts';
 import type { VolumeEvent } from './observer.ts';
-import { type Copy, Directory, type Image, NO_ROOM, NOT_MOUNTED, received, type Source, TORN } from './pool-disk.ts';
+import {
+  BROKEN,
+  type Copy,
+  Directory,
+  type Image,
+  NO_ROOM,
+  NOT_MOUNTED,
+  received,
+  type Source,
+  TORN,
+} from './pool-disk.ts';
 import { NOBODY, type Tenant } from './tenant.ts';
 
 /** Callbacks to the loop. */
 export interface VolumeListener {
-  observed(volumes: readonly ObservedVolume[], copies: readonly ObservedCopy[]): void;
+  observed(volumes: readonly ObservedVolume[], copies: readonly ObservedCopy[], failed?: readonly FailedPool[]): void;
   done(token: number, outcome: VolumeOutcome): void;
 }
 
@@ -50,6 +68,8 @@ export class SimulatedVolumes {
   /** The content of the directory itself, visible while the disk is not mounted. */
   readonly #beneath = new Directory();
   #isMounted = true;
+  /** Number of faults that keep the pool broken. */
+  #breaks = 0;
   #listener: VolumeListener | undefined;
   #incarnation = 0;
   #power = 0;
@@ -128,11 +148,26 @@ export class SimulatedVolumes {
 
   /** What the daemon finds in the place of its pools. */
   get visible(): Directory {
+    return this.#breaks > 0 ? new Directory() : this.#mounted;
+  }
+
+  /** What a runner finds there. */
+  get #mounted(): Directory {
     return this.#isMounted ? this.#disk : this.#beneath;
   }
 
-  get isMounted(): boolean {
-    return this.#isMounted;
+  /** The outcome of every action while the pool cannot be used; undefined while it can. */
+  get failure(): VolumeOutcome | undefined {
+    if (this.#breaks > 0) return BROKEN;
+    return this.#isMounted ? undefined : NOT_MOUNTED;
+  }
+
+  /** Breaks the pool, which the daemon notices at its next look. Returns a function that mends it. */
+  break(): () => void {
+    this.#breaks += 1;
+    return () => {
+      this.#breaks -= 1;
+    };
   }
 
   /** Whether the next write finds no room. That also happens by chance. */
@@ -168,11 +203,11 @@ export class SimulatedVolumes {
   open(volumes: readonly AttachedVolume[], epoch: number): void {
     for (const { uid, pool, sizeMib } of volumes) {
       const { mark } = this.tenant;
-      const { images, others } = this.visible;
+      const { images, others } = this.#mounted;
       const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };
       const image = images.get(uid) ?? this.#other(uid, others.images) ?? empty;
       image.epoch = epoch;
-      this.visible.images.set(uid, image);
+      images.set(uid, image);
       this.#onData(uid, 'found', image.content);
     }
     this.#tell();
@@ -181,7 +216,7 @@ export class SimulatedVolumes {
   /** The guest writes to its volumes. */
   write(volumes: readonly AttachedVolume[]): void {
     for (const { uid } of volumes) {
-      const image = this.visible.images.get(uid);
+      const image = this.#mounted.images.get(uid);
       if (image === undefined) continue;
       image.content += 1;
       this.#onData(uid, 'written', image.content);
@@ -190,7 +225,7 @@ export class SimulatedVolumes {
 
   /** Creates volumes with data from outside, all or none. Existing ones stay as they are. */
   fill(volumes: readonly HostVolume[], contents: readonly number[]): VolumeOutcome {
-    if (!this.#isMounted) return NOT_MOUNTED;
+    if (this.failure !== undefined) return this.failure;
     if (this.lacksRoom()) return NO_ROOM;
     for (const [position, { uid, pool, sizeMib }] of volumes.entries()) {
       const content = contents[position] ?? 0;
@@ -222,6 +257,7 @@ export class SimulatedVolumes {
 
   #tell(): void {
     const { images, copies, others } = this.visible;
+    const { failure } = this;
     this.#listener?.observed(
       [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib }) => ({
         ...{ mark, uid, pool, epoch, sizeMib, usedBytes: Math.max(0, content) },
@@ -229,6 +265,7 @@ export class SimulatedVolumes {
       [...copies.values(), ...others.copies].map(({ mark, uid, pool, move, epoch, parts }) => ({
         ...{ mark, uid, pool, move, epoch, copiedBytes: parts, isWhole: parts === COPY_PARTS },
       })),
+      failure?.ok === false ? [{ pool: DEFAULT_POOL, message: failure.message }] : undefined,
     );
   }
 
@@ -241,7 +278,7 @@ export class SimulatedVolumes {
     this.#time.after(this.#between(ACTION_MS), () => {
       if (power !== this.#power) return;
       const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
-      const outcome = fails ? NO_ROOM : this.#do(action);
+      const outcome = fails ? NO_ROOM : (this.failure ?? this.#do(action));
       if (outcome.ok) this.#tell();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
@@ -258,8 +295,8 @@ export class SimulatedVolumes {
     this.#time.after(this.#between(PART_MS), () => {
       // The daemon does the copying. When it ends, so does the copy, but existing parts stay.
       if (incarnation !== this.#incarnation) return;
-      if (!this.#isMounted || this.isFull()) {
-        end(this.#isMounted ? NO_ROOM : NOT_MOUNTED);
+      if (this.failure !== undefined || this.isFull()) {
+        end(this.failure ?? NO_ROOM);
         return;
       }
       const source = this.#read(sourceId, uid, move, base);
@@ -291,7 +328,6 @@ export class SimulatedVolumes {
   /** Creates an image, but never overwrites one. */
   #make(action: Extract<VolumeAction, { type: 'create' | 'restore' }>): VolumeOutcome {
     const { uid, pool, sizeMib } = action.volume;
-    if (!this.#isMounted) return NOT_MOUNTED;
     if (this.#disk.images.has(uid)) return { ok: true };
     if (this.isFull()) return NO_ROOM;
     const data = action.type === 'create' ? { content: 0, sizeMib } : this.#disk.part(action.from);

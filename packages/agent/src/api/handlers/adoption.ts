@@ -38,7 +38,10 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
   const other = await elsewhere(call, call.params.name);
   if (other !== undefined) return (await pass(call, other)) as RouteResult<'listOrphans'>;
   const { adoption } = call.backend;
-  return { host: call.params.name, items: await adoption.orphans(interfacesHere(call)), left: await adoption.left() };
+  const [items, left] = [await adoption.orphans(interfacesHere(call)), await adoption.left()];
+  const pools = call.stateNow().hostByName(call.params.name)?.facts?.pools ?? [];
+  const failedPools = pools.flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
+  return { host: call.params.name, items, left, ...(failedPools.length > 0 && { failedPools }) };
 }
 
 /** `POST /v1/hosts/:name/orphans/clean` */

@@ -129,8 +129,8 @@ function listVolumes(call: Call<'listVolumes'>): Promise<RouteResult<'listVolume
 function listPools(call: Call<'listPools'>): Promise<RouteResult<'listPools'>> {
   return call.list(call.query, (state) =>
     [...state.hosts()].flatMap((host) =>
-      poolViews(state, host).map(({ name, can, replicateSeconds, replicas }) => {
-        return { host: host.name, name, can, replicateSeconds, replicas };
+      poolViews(state, host).map(({ name, can, failure, replicateSeconds, replicas }) => {
+        return { host: host.name, name, can, failure, replicateSeconds, replicas };
       }),
     ),
   );

@@ -1,13 +1,15 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
 
 import { volumeProblem } from '@n3x/core/host/volumes/gate';
+import type { PoolFacts } from '@n3x/core/model/pool';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
-import type { VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
+import type { FoundVolumes, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
+import { KeyedQueue } from '../../base/keyed-queue.ts';
 import type { MemberView } from '../../base/mark.ts';
 import { Slots } from '../../base/slots.ts';
 import { Watcher } from '../../base/watcher.ts';
@@ -18,10 +20,12 @@ import { logReceived } from './copy/range-receiver.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
 import type { Pool } from './pools/pool.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
+import type { PoolReads } from './pools/pool-reads.ts';
 import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
+import { measurePools } from './volumes/pool-sizes.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
-import { type FoundVolumes, VolumeStore } from './volumes/volume-store.ts';
+import { VolumeStore } from './volumes/volume-store.ts';
 
 /** Time in ms between two checks of the pools. */
 const LOOK_MS = 5_000;
@@ -49,6 +53,8 @@ export interface VolumeDriverOptions {
   /** Has the devices of mirrored volumes. */
   readonly mirrors?: Pick<MirrorDriver, 'device'>;
   readonly exec?: Exec;
+  /** Limits the time of reads. */
+  readonly reads?: PoolReads;
 }
 
 /** The volume driver. */
@@ -57,9 +63,13 @@ export class VolumeDriver implements VolumePort {
   readonly snapshots: SnapshotStore;
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
+  /** Names of the pools that had failed at the last look. */
+  #failed: readonly string[] = [];
+  /** The facts of pools that have come back, by name. */
+  readonly #measured = new Map<string, PoolFacts>();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
-    look: () => this.store.list((uid, error) => this.#isUnreadable(uid, error)),
+    look: () => this.#look(),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) }),
     pollMs: LOOK_MS,
@@ -67,16 +77,19 @@ export class VolumeDriver implements VolumePort {
   readonly #slots = new Slots(MAX_COPIES);
   /** Separate, so that a stopped VM never waits for replicas. */
   readonly #fetchSlots = new Slots(MAX_COPIES);
+  /** By pool. */
+  readonly #admissions = new KeyedQueue();
   readonly #copies = new Set<Promise<void>>();
   #copying = new AbortController();
 
   constructor(options: VolumeDriverOptions) {
     this.#options = options;
-    const { pools, own, marks, member } = options;
+    const { pools, own, marks, member, reads } = options;
     this.store = new VolumeStore({
       ...{ pools, exec: options.exec ?? exec, own },
       ...(marks === undefined ? {} : { marks }),
       ...(member === undefined ? {} : { member }),
+      ...(reads === undefined ? {} : { reads }),
     });
     this.snapshots = new SnapshotStore(this.store, member);
   }
@@ -141,7 +154,7 @@ export class VolumeDriver implements VolumePort {
   fetch(action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal): Promise<void> {
     const { source, journal, member, pools } = this.#options;
     const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
-    const options = { action, signal, journal, pools, isForMove, images: this.snapshots };
+    const options = { action, signal, journal, pools, isForMove, images: this.snapshots, admissions: this.#admissions };
     return this.#fetchSlots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
@@ -158,6 +171,23 @@ export class VolumeDriver implements VolumePort {
     void this.#watcher.stop();
     await this.abortCopies();
     await Promise.all(this.#working);
+  }
+
+  async #look(): Promise<FoundVolumes> {
+    const { pools, journal } = this.#options;
+    const found = await this.store.list((uid, error) => this.#isUnreadable(uid, error));
+    const before = this.#failed;
+    this.#failed = found.failed?.map(({ pool }) => pool) ?? [];
+    for (const failed of found.failed ?? []) {
+      if (!before.includes(failed.pool)) journal.log('error', 'volume.poolFailed', { ...failed });
+    }
+    const back = pools.filter(({ name }) => before.includes(name) && !this.#failed.includes(name));
+    for (const facts of await measurePools(back, journal, this.store.reads)) {
+      journal.log('info', 'volume.poolBack', { pool: facts.name });
+      this.#measured.set(facts.name, facts);
+    }
+    if (back.length > 0) void this.#sweep();
+    return this.#measured.size === 0 ? found : { ...found, measured: [...this.#measured.values()] };
   }
 
   async #perform(token: number, action: VolumeAction): Promise<void> {

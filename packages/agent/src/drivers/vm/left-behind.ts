@@ -1,6 +1,6 @@
 /**
- * MicroVMs and volumes that another cluster or host left on this host's disks. n3x shows them and deletes them only by
- * name.
+ * MicroVMs and volumes that another cluster or host left on this host's disks, and volumes that its own cluster has
+ * forgotten. n3x shows them and deletes them only by name.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,7 +20,11 @@ export interface LeftBehind extends LeftVolume {
   readonly usedBy?: string;
 }
 
-/** Volumes and snapshots that other clusters or hosts left. */
+function leftBy({ mark, isOwn }: LeftVolume): string {
+  return isOwn === true ? 'this host, but the cluster no longer knows it' : markText(mark);
+}
+
+/** Volumes and snapshots that other clusters or hosts left, or that the cluster has forgotten. */
 export async function findLeftVolumes(
   layout: Layout,
   store: VolumeStore,
@@ -31,7 +35,7 @@ export async function findLeftVolumes(
   const images = await linkedImages(layout);
   return volumes.map((volume) => {
     const usedBy = images.find(({ target }) => target.startsWith(`${volume.path}/`))?.vm;
-    return { ...volume, leftBy: markText(volume.mark), ...(usedBy === undefined ? {} : { usedBy }) };
+    return { ...volume, leftBy: leftBy(volume), ...(usedBy === undefined ? {} : { usedBy }) };
   });
 }
 
@@ -61,7 +65,7 @@ export async function cleanLeft(
   const snapshot = (await snapshots?.left())?.find((one) => one.what === what);
   if (snapshot !== undefined) {
     await snapshots?.erase(snapshot.pool, snapshot.path);
-    return { kind: 'image', what, why: `was left by ${markText(snapshot.mark)}`, ours: true };
+    return { kind: 'image', what, why: `was left by ${leftBy(snapshot)}`, ours: true };
   }
   if (what.includes('/')) {
     const volume = (await findLeftVolumes(layout, store)).find((one) => one.what === what);

@@ -71,6 +71,9 @@ t.test('copies are fine, late, or out of reach, and a channel lacks its file', a
   const urlFile = join(subject.root, 'url');
   lab.run({ type: 'channelCreate', name: 'ops', settings: { type: 'webhook', urlFile, afterSeconds: 60 } });
   t.match(await finding(subject, 'notify'), /^warn: this host cannot send to channel ops: the file \S+ does not exist/);
+  t.match(await finding(subject, 'pools'), /^ok/);
+  lab.pool(1, { failure: 'EIO' });
+  t.match(await finding(subject, 'pools'), /^bad: pool default has failed: EIO \$ findmnt/);
 });
 
 t.test('a full pool of block devices is found, although its directory has room', async (t) => {

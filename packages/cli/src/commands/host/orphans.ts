@@ -15,7 +15,7 @@ interface HostOrphans {
   readonly host: string;
   readonly orphans: readonly OrphanView[];
   readonly unmanaged: readonly FoundVmView[];
-  /** Volumes that another cluster or another host left. */
+  /** Volumes that another cluster or another host left, or that the cluster has forgotten. */
   readonly left: readonly LeftVolumeView[];
 }
 
@@ -92,6 +92,7 @@ async function look(context: Context, host: string): Promise<HostOrphans> {
   const params = { name: host };
   const orphans = await context.call('listOrphans', { deadline, params });
   const unmanaged = await context.call('listFound', { deadline, params });
+  for (const pool of orphans.failedPools ?? []) context.note(`pool ${pool} of ${host} has failed, and may hold more`);
   return { host, orphans: orphans.items, unmanaged: unmanaged.items, left: orphans.left ?? [] };
 }
 

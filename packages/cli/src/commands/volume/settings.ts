@@ -78,7 +78,9 @@ async function poolsOfHosts(context: Context, name: string | undefined): Promise
   const items = hosts.flatMap((host) => {
     const rooms = measured.find((one) => one.name === host.name)?.pools;
     return host.pools.map((pool) => {
-      const freeBytes = rooms?.find((room) => room.name === pool.name)?.freeBytes ?? null;
+      // A file system that has shut down still tells its last figures.
+      const room = pool.failure === undefined ? rooms?.find(({ name }) => name === pool.name) : undefined;
+      const freeBytes = room?.freeBytes ?? null;
       return { host: host.name, ...pool, freeBytes };
     });
   });

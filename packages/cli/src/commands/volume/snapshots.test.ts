@@ -245,6 +245,16 @@ t.test('--max-loss says when a pool cannot make replicas', async (t) => {
   t.match(await ctl('vm update web --max-loss 5m'), noted);
 });
 
+t.test('a pool that has failed is shown with its cause', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  const { addresses, settings, facts } = data.state.host(2) ?? {};
+  if (addresses === undefined || settings === undefined || facts === undefined) throw new Error('no such host');
+  const pools = (facts.pools ?? []).map((pool) => ({ ...pool, failure: { message: 'EIO', sinceMs: 1 } }));
+  lab.must({ type: 'hostReport', hostId: 2, addresses, settings, facts: { ...facts, pools } });
+  t.match((await ctl('volume pool list')).stdout, /^n2 +default .* - +no .* failed: EIO$/m);
+  t.match((await ctl('host show n2')).stdout, /because it has failed: EIO/);
+});
+
 t.test('a pool that no host has is pointed out', async (t) => {
   const { ctl } = await setUp(t);
   const create = async (name: string, pool: string) =>

@@ -2,15 +2,18 @@
  * The reconciler of a host's snapshots. It takes and fetches what the log asks for, reports what is on the disks, and
  * deletes a snapshot only when the log no longer wants it here. Pure and level-triggered.
  */
+import { inForce } from '../../machine/in-force.ts';
 import type { SnapshotCommand } from '../../machine/snapshot/commands.ts';
 import { commonBase, holdersOf, snapshotsOf } from '../../machine/snapshot/find.ts';
 import { canBeTaken } from '../../machine/snapshot/keeping.ts';
 import { holderRecord } from '../../machine/snapshot/snapshot.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import { promisedMib } from '../../machine/volume/room.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { holds, isPending, type Snapshot, type SnapshotTarget, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
+import { lineOf, type VmVolume } from '../../model/volume.ts';
+import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
 import { hostVolume } from '../volumes/copies.ts';
@@ -48,19 +51,40 @@ export interface SnapshotSteps {
   readonly reports: SnapshotCommand<'snapshotTaken' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'>[];
 }
 
-function take({ state, hostId, observed, running, trouble }: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
-  const { id, parts, quiesce } = snapshot;
+/** The room of a pool that a snapshot must leave to volumes. It may use the room of those that get their data from it. */
+function promised({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snapshot, pool: string) {
+  const host = state.host(hostId);
+  const isFilled = (volume: VmVolume): boolean =>
+    volume.origin?.type === 'snapshot'
+      ? volume.origin.snapshot === id
+      : purpose !== 'user' &&
+        purpose !== 'schedule' &&
+        volume.place?.hostId !== hostId &&
+        parts.some(({ line }) => line === lineOf(volume));
+  const mib = host === undefined ? 0 : promisedMib(state, host, pool, isFilled);
+  return mib === 0 ? {} : { promisedMib: mib };
+}
+
+function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
+  const { state, hostId, observed, running, trouble } = input;
+  const { id, purpose, parts, quiesce } = snapshot;
   if (running.has(id) || !canBeTaken(state, snapshot)) return;
   const moment = observed.get(id)?.isWhole === true ? observed.get(id)?.moment : undefined;
   const failed = trouble(id);
   if (moment !== undefined) {
-    steps.reports.push({ type: 'snapshotTaken', hostId, id, moment });
+    const used = observed.get(id)?.used;
+    steps.reports.push({ type: 'snapshotTaken', hostId, id, moment, ...(used && { used: [...used] }) });
   } else if (failed?.type === 'take') {
     // Another attempt would be another moment. Whoever asked decides about that.
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: failureText(failed.failure) });
   } else {
     const owned = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
-    const volumes = owned.map(({ volume }) => ({ ...hostVolume(volume), writer: volume.writer }));
+    // Other snapshots soon give their room back, and a backup must not fail for room that no guest uses yet.
+    const isKept = purpose === 'user' || purpose === 'schedule';
+    const volumes = owned.map(({ volume }) => ({
+      ...{ ...hostVolume(volume), writer: volume.writer },
+      ...(isKept && promised(input, snapshot, volume.pool)),
+    }));
     const owner = owned.find((one) => one.vm !== undefined)?.vm;
     const vm = owner?.name;
     const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
@@ -74,15 +98,23 @@ function take({ state, hostId, observed, running, trouble }: SnapshotInput, snap
 }
 
 /** The problem to report about a fetch. It is empty once the fetch makes progress, and undefined without news. */
-function fetchNews({ observed, trouble }: SnapshotInput, id: string, target: SnapshotTarget): string | undefined {
+function fetchNews(
+  { state, observed, trouble }: SnapshotInput,
+  id: string,
+  target: SnapshotTarget,
+): { readonly problem: string; readonly isFull?: true } | undefined {
   const failed = trouble(id)?.type === 'fetch' ? trouble(id) : undefined;
-  if ((observed.get(id)?.copiedBytes ?? 0) > (failed?.copiedBytes ?? 0)) return target.problem && '';
+  if ((observed.get(id)?.copiedBytes ?? 0) > (failed?.copiedBytes ?? 0))
+    return target.problem === undefined ? undefined : { problem: '' };
   if (failed === undefined || failed.attempts < QUIET_ATTEMPTS) return undefined;
   const problem = failureText(failed.failure);
-  return problem === target.problem ? undefined : problem;
+  const isFull = failed.failure.reason === DISK_FULL && inForce(state, 6);
+  if (problem === target.problem && isFull === (target.fullSinceMs !== undefined)) return undefined;
+  return isFull ? { problem, isFull } : { problem };
 }
 
-function fetchAction({ state, hostId, trouble }: SnapshotInput, snapshot: Snapshot): SnapshotAction | undefined {
+function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction | undefined {
+  const { state, hostId, trouble } = input;
   const { id, parts } = snapshot;
   const failed = trouble(id);
   const sources = holdersOf(state, snapshot).filter((host) => host.reachable && host.id !== hostId);
@@ -91,7 +123,7 @@ function fetchAction({ state, hostId, trouble }: SnapshotInput, snapshot: Snapsh
   if (sourceId === undefined || failed?.isDue === false) return undefined;
   const volumes = parts.map((part) => {
     const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
-    return { ...hostVolume(part), ...(base === undefined ? {} : { base }) };
+    return { ...hostVolume(part), ...promised(input, snapshot, part.pool), ...(base === undefined ? {} : { base }) };
   });
   return { type: 'fetch', id, volumes, sourceId };
 }
@@ -141,9 +173,8 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
     } else if (isThere) {
       steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since });
     } else {
-      const problem = fetchNews(input, id, target);
-      if (problem !== undefined)
-        steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, problem });
+      const news = fetchNews(input, id, target);
+      if (news !== undefined) steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, ...news });
       const isFree = action === undefined && !linesOf(id).some((line) => busyLines.has(line));
       const fetch = isFree ? fetchAction(input, snapshot) : undefined;
       if (fetch === undefined) continue;

@@ -105,7 +105,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   protected reconcile({ state, current, nowMs, wallMs, lease }: WholeTurn): void {
-    if (current) this.#reportHost(state, lease);
+    if (current) this.#reportHost(state, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
     if (this.#observed === null) return;
@@ -165,18 +165,21 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.wake();
   }
 
-  #reportHost(state: ClusterState, { isBroken, problem }: LeaseState): void {
+  #reportHost(state: ClusterState, { isBroken, problem }: LeaseState, wallMs: number): void {
     const host = state.host(this.host.id);
     if (host === undefined || this.#info === null || state.cluster === undefined) return;
     const others = this.#others(state) ?? host.facts?.others;
     const { commandFormat } = state.cluster;
-    const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, JSON.stringify(others)];
+    const pools = this.#info.facts.pools && this.#volumes.poolFacts(this.#info.facts.pools, host, wallMs);
+    const found = JSON.stringify([others, pools]);
+    const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
     if (from.every((part, at) => part === this.#agreed[at])) return;
     // A restart of n3xd must not make the host lose its trunk or its switch for a moment.
     const trunk = host.facts?.trunk;
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
     const facts = {
       ...this.#info.facts,
+      ...(pools === undefined ? {} : { pools }),
       ...(fence === undefined ? {} : { fence }),
       ...(others === undefined || others === 'none' ? {} : { others }),
       ...(this.#networks.facts ?? (trunk === undefined ? {} : { trunk })),

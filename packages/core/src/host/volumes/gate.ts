@@ -7,7 +7,7 @@ import { originProblem } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { AttachedVolume, VmVolume } from '../../model/volume.ts';
-import type { ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
+import type { FailedPool, ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
 import type { ActionFailure } from '../attempts.ts';
 import { copyToAccept } from './copies.ts';
 
@@ -17,6 +17,8 @@ export interface VolumeView {
   readonly observed: ReadonlyMap<string, ObservedVolume> | null;
   /** Copies that are not volumes yet, by uid. */
   readonly copies: ReadonlyMap<string, ObservedCopy>;
+  /** The pools that do not work. */
+  readonly failed?: readonly FailedPool[] | undefined;
   /** Why the last attempt to create a volume, or to turn a copy into the volume, failed. */
   failure(uid: string): ActionFailure | undefined;
 }
@@ -93,6 +95,11 @@ function holdOf(
     return { phase: 'building', reason: 'CopyingVolumes', message };
   }
   const found = view.observed.get(volume.uid);
+  const failed = view.failed?.find(({ pool }) => pool === volume.pool);
+  if (found === undefined && failed !== undefined) {
+    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failed.message}. Bring it back, or, ${wayOut(vm.name, volume.name)}`;
+    return { phase: 'failed', reason: 'VolumeMissing', message };
+  }
   // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.
   const grows = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
   if (grows && view.failure(volume.uid) === undefined) {

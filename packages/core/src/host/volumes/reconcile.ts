@@ -5,6 +5,8 @@
  * It deletes only data that nobody needs: volumes that the log marks as deleted; images that were never written and are
  * not wanted here; old copies, once a newer one was written elsewhere; and the source of a copy. The source is deleted
  * once a VM has run with the copy. If the volume has no VM, it is deleted once the new host has found the copy.
+ *
+ * A volume counts as removed only when its pool works and has nothing of it. A pool that has failed may still have it.
  */
 
 import type { Command } from '../../machine/command.ts';
@@ -14,7 +16,7 @@ import { poolEngine } from '../../model/mirror.ts';
 import { isLeaving } from '../../model/move.ts';
 import { vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
-import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
+import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
 import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, isWanted, reconcileCopies } from './copies.ts';
@@ -29,7 +31,7 @@ export interface VolumeProposal {
 }
 
 /** Input of a reconciliation. */
-export interface VolumeInput extends CopyInput, ChangeInput {
+export interface VolumeInput extends CopyInput, ChangeInput, Pick<FoundVolumes, 'failed' | 'unreadable'> {
   /** Whether the disk usage of a volume may be reported again. */
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
 }
@@ -42,6 +44,7 @@ export interface VolumeReconciliation {
 
 /** Most volumes in one report. */
 const REPORTS_PER_COMMAND = 256;
+const MIB = 1_048_576;
 
 type Report = Extract<Command, { type: 'volumeReport' }>['reports'][number];
 
@@ -71,7 +74,7 @@ function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>)
 
 /** Runs one reconciliation for one host. */
 export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
-  const { state, hostId, observed, copies, isBusy } = input;
+  const { state, hostId, observed, copies, failed = [], unreadable = [], isBusy } = input;
   const steps = reconcileCopies(input);
   const actions: VolumeAction[] = [...steps.actions];
   const proposals: VolumeProposal[] = [...steps.proposals];
@@ -82,6 +85,11 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   const removeOld = (volume: Pick<HostVolume, 'uid' | 'pool'>): void => {
     const copy = copies.get(volume.uid);
     if (copy === undefined || !isWanted(state, hostId, copy)) offer({ type: 'remove', volume });
+  };
+  const isHere = (uid: string): boolean => observed.has(uid) || unreadable.includes(uid);
+  const reportRemoved = ({ uid, pool }: HostVolume): void => {
+    if (failed.some((one) => one.pool === pool)) return;
+    proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
   };
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.assignment === null || vm.deleting || isLeaving(vm)) continue;
@@ -101,14 +109,14 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   for (const volume of state.table('volume').all()) {
     if (volume.deleting !== true || volume.place?.hostId !== hostId) continue;
     const { uid } = volume;
-    if (observed.has(uid) || copies.has(uid)) offer({ type: 'remove', volume: hostVolume(volume) });
-    else proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
+    if (isHere(uid) || copies.has(uid)) offer({ type: 'remove', volume: hostVolume(volume) });
+    else reportRemoved(volume);
   }
   for (const uid of state.indexes.formerOn(hostId)) {
     const found = volumeOf(state, uid);
     if (found?.volume.former?.hostId !== hostId || isNewestKnown(found)) continue;
-    if (observed.has(uid)) removeOld(hostVolume(found.volume));
-    else proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
+    if (isHere(uid)) removeOld(hostVolume(found.volume));
+    else reportRemoved(found.volume);
   }
   const changes = reconcileChanges(input);
   for (const action of changes.actions) offer(action);
@@ -129,14 +137,17 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
 function usage({ state, hostId, observed, mayReport }: VolumeInput): VolumeProposal[] {
   const reports: Report[] = [];
   for (const { uid, epoch, usedBytes } of observed.values()) {
-    const known = volumeOf(state, uid)?.volume;
+    const { volume: known, vm } = volumeOf(state, uid) ?? {};
     if (known?.place === undefined || !known.created) continue;
     const isHere = known.place.hostId === hostId;
     const isBack = known.place.host === state.host(hostId)?.name && state.host(known.place.hostId) === undefined;
     if (!isHere && !isBack) continue;
     const change = Math.abs(usedBytes - (known.usedBytes ?? 0));
     const isNew = epoch > known.writer || known.usedBytes === undefined || isBack;
-    if (isNew || (change > 0 && mayReport(uid, change, known.sizeMib))) reports.push({ uid, epoch, usedBytes });
+    // A restore may follow a stop, and needs to know how much data it keeps.
+    const isFinal = vm?.status.phase === 'stopped' && change >= MIB;
+    if (isNew || isFinal || (change > 0 && mayReport(uid, change, known.sizeMib)))
+      reports.push({ uid, epoch, usedBytes });
   }
   const proposals: VolumeProposal[] = [];
   for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {

@@ -2,8 +2,17 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
+import type { Host } from '../../model/host.ts';
+import { type PoolFacts, poolFailure } from '../../model/pool.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome } from '../../ports/volumes.ts';
+import type {
+  FailedPool,
+  FoundVolumes,
+  ObservedCopy,
+  ObservedVolume,
+  VolumeAction,
+  VolumeOutcome,
+} from '../../ports/volumes.ts';
 import { type ActionFailure, Attempts } from '../attempts.ts';
 import { ownVolumes } from '../marks.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
@@ -30,11 +39,13 @@ function purposeOf(action: VolumeAction): string {
 /** One action at a time for each volume. */
 export class VolumeWorker extends Worker<'volumes', VolumeAction> implements VolumeView {
   readonly #attempts = new Attempts<Omit<CopyTrouble, 'attempts'>>();
+  /** Actions that have just succeeded. If the next look does not show their effect, they must not repeat at once. */
+  readonly #successes = new Attempts<object>();
   readonly #reportedMs = new Map<string, number>();
   /** When progress was last reported, by uid of the moving VM or volume. */
   readonly #toldMs = new Map<string, number>();
   /** Everything on the disks, whoever left it; null before the first look. */
-  #found: { readonly volumes: readonly ObservedVolume[]; readonly copies: readonly ObservedCopy[] } | null = null;
+  #found: FoundVolumes | null = null;
   /** The part that belongs to this host. */
   #observed: ReadonlyMap<string, ObservedVolume> | null = null;
   #copies: ReadonlyMap<string, ObservedCopy> = new Map();
@@ -55,6 +66,22 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     return this.#copies;
   }
 
+  get failed(): readonly FailedPool[] | undefined {
+    return this.#found?.failed;
+  }
+
+  /** The facts of the host's pools, brought up to date. Until the first look, a failure that the log knows stays. */
+  poolFacts(atStart: readonly PoolFacts[], host: Host, wallMs: number): PoolFacts[] {
+    return atStart.map((old) => {
+      const facts = this.#found?.measured?.find(({ name }) => name === old.name) ?? old;
+      const known = poolFailure(host, old.name);
+      const message =
+        this.#found === null ? known?.message : this.failed?.find(({ pool }) => pool === old.name)?.message;
+      if (message === undefined) return facts;
+      return { ...facts, failure: { message: message.slice(0, 256), sinceMs: known?.sinceMs ?? wallMs } };
+    });
+  }
+
   failure(uid: string): ActionFailure | undefined {
     return this.#attempts.get(uid)?.failure;
   }
@@ -73,6 +100,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     const fields = { volume: uid, action: action.type };
     if (outcome.ok) {
       this.#attempts.delete(uid);
+      if (action.type !== 'grow') this.#successes.record(uid, purposeOf(action), nowMs, {});
       this.host.ports.journal.log('info', 'host.volumeDone', fields);
       return;
     }
@@ -91,7 +119,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     const running = this.lanes(({ volume }) => volume.uid);
     this.#observed = ownVolumes(state, this.host.id, this.#found.volumes);
     this.#copies = ownVolumes(state, this.host.id, this.#found.copies);
-    const found = this.#found.volumes.length + this.#found.copies.length;
+    const { volumes, copies, failed = [], unreadable = [] } = this.#found;
+    const found = volumes.length + copies.length;
     this.#others = found - this.#observed.size - this.#copies.size;
     if (!current) return;
     const { actions, proposals } = reconcileVolumes({
@@ -99,7 +128,10 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       hostId: this.host.id,
       observed: this.#observed,
       copies: this.#copies,
-      isBusy: (uid, action) => running.has(uid) || this.#attempts.isWaiting(uid, purposeOf(action), nowMs),
+      ...{ failed, unreadable },
+      isBusy: (uid, action) =>
+        running.has(uid) ||
+        [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),
       failure: (uid) => this.failure(uid),
       trouble: (uid, move) => this.#attempts.of(uid, `copy/${move}`),
       mayTell: (uid) => nowMs - (this.#toldMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= TELL_MS,
@@ -115,6 +147,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       if (tells) this.#toldMs.set(command.uid, nowMs);
       this.host.offer(key, command);
     }
+    const busy = this.lanes(({ volume }) => volume.uid);
+    this.#successes.forget((uid, { notBeforeMs }) => !busy.has(uid) && nowMs >= notBeforeMs);
     this.#forget(state);
   }
 

@@ -6,6 +6,7 @@ import type { Cluster, Token } from '../../model/cluster.ts';
 import { type Host, hostLabels } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
+import { poolFailure } from '../../model/pool.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
@@ -196,6 +197,12 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
     ];
     const message = `left alone, since another cluster or another host made them: ${found.join(', ')}`;
     tx.event(aboutHost(host), 'OthersFound', message.slice(0, 1024), 'warning');
+  }
+  for (const { name, failure } of command.facts.pools ?? []) {
+    const hadFailed = poolFailure(host, name) !== undefined;
+    if (failure === undefined && hadFailed) tx.event(aboutHost(host), 'PoolBack', `its pool ${name} works again`);
+    if (failure === undefined || hadFailed) continue;
+    tx.event(aboutHost(host), 'PoolFailed', `cannot use its pool ${name}: ${failure.message}`, 'warning');
   }
   if (upgraded) tx.event(aboutHost(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
   if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported other settings or addresses');

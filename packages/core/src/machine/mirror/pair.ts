@@ -2,7 +2,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { FIRST_MINOR, MIRROR_PORTS, type Mirror, mirrorAddressSchema, poolEngine } from '../../model/mirror.ts';
-import { poolCapacity } from '../../model/pool.ts';
+import { poolCapacity, poolFailure } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
@@ -26,6 +26,7 @@ export function announcedAddress({ addresses }: Host): string | undefined {
 
 /** Free MiB in a host's pool. Images of mirrors count from the moment they are planned. */
 function freeMib(state: ClusterState, host: Host, pool: string): number {
+  if (poolFailure(host, pool) !== undefined) return 0;
   let planned = state.indexes.of(host.id).disk(pool);
   for (const mirror of state.table('mirror').all()) {
     const volume = volumeOf(state, mirror.volume)?.volume;

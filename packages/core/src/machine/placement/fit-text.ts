@@ -50,11 +50,16 @@ export function describeMisfit(misfit: Misfit): string {
         ? `does not have its data, which is on ${misfit.on}`
         : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
     case 'pool':
-      return `has no pool ${misfit.pool}, but ${misfit.has.join(', ')}`;
+      return misfit.failure === undefined
+        ? `has no pool ${misfit.pool}, but ${misfit.has.join(', ')}`
+        : `cannot use its pool ${misfit.pool}: ${misfit.failure}`;
     case 'snapshots':
       return `cannot replicate a running VM from its pool ${misfit.pool} on ${misfit.backend}`;
-    case 'disk':
-      return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}`;
+    case 'disk': {
+      const copies =
+        misfit.copies === undefined ? '' : `, where full copies of the snapshots take ${size(misfit.copies)} more`;
+      return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}${copies}`;
+    }
     case 'apart':
       return misfit.asked
         ? `has a VM with ${misfit.label}, which it keeps apart from`
@@ -108,10 +113,15 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'data':
       return `migrate it to ${host}`;
     case 'pool':
-      return `give ${host} a pool ${misfit.pool}`;
+      return misfit.failure === undefined
+        ? `give ${host} a pool ${misfit.pool}`
+        : `repair the pool ${misfit.pool} of ${host}`;
     case 'snapshots':
       return `put the pool ${misfit.pool} of ${host} on XFS, btrfs, ZFS or LVM thin, or remove --max-loss`;
     case 'disk':
+      if (misfit.copies !== undefined && misfit.needed - misfit.copies <= misfit.free) {
+        return `delete ${size(misfit.needed - misfit.free)} of its snapshots, or free that in the pool ${misfit.pool} on ${host}`;
+      }
       return misfit.needed > misfit.capacity
         ? `ask for volumes ${size(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`
         : `free ${size(misfit.needed - misfit.free)} of the pool ${misfit.pool} on ${host}`;

@@ -7,12 +7,13 @@ import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS
 import { canTakeOver } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
-import { blocksReplicas, poolAbilities, poolCapacity, poolNames } from '../../model/pool.ts';
+import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
 import { isFenced, mayLoseData, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere } from '../../model/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
+import { assignedMib, snapshotCopiesMib } from '../volume/room.ts';
 
 /** A rule that excludes a host for a VM. */
 export type Misfit =
@@ -36,13 +37,16 @@ export type Misfit =
   | { readonly rule: 'memory'; readonly needed: number; readonly free: number; readonly capacity: number }
   /** `volume` is empty for data that n3x does not manage. */
   | { readonly rule: 'data'; readonly volume: string; readonly on: string }
-  | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[] }
+  /** The host lacks the pool, or cannot use it because of `failure`. */
+  | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[]; readonly failure?: string }
   /** The VM has a limit for lost data, and would get no replicas in this pool. */
   | { readonly rule: 'snapshots'; readonly pool: string; readonly backend: string }
   | {
       readonly rule: 'disk';
       readonly pool: string;
       readonly needed: number;
+      /** The part of `needed` that is for full copies of snapshots. Absent when there are none. */
+      readonly copies?: number;
       readonly free: number;
       readonly capacity: number;
     }
@@ -174,7 +178,7 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
   if (vm.home !== undefined && vm.home.hostId !== host.id && !mayLeave) {
     add({ rule: 'data', volume: '', on: vm.home.host });
   }
-  const needed = new Map<string, number>();
+  const needed = new Map<string, { mib: number; copies: number }>();
   // A host that gets the replicas of a VM has reserved room for its volumes.
   const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
@@ -184,7 +188,12 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
     const isCopied = volume.mirror === undefined && place !== undefined && place.hostId === vm.assignment?.hostId;
     const comes = mayLeave || isCopied;
     if (isElsewhere(volume, host.id) && !comes) add({ rule: 'data', volume: name, on: place?.host ?? 'no host' });
-    else if (!created || (place?.hostId !== host.id && !hasRoom)) needed.set(pool, (needed.get(pool) ?? 0) + sizeMib);
+    else if (!created || place?.hostId !== host.id) {
+      const sum = needed.get(pool) ?? { mib: 0, copies: 0 };
+      if (!created || !hasRoom) sum.mib += sizeMib;
+      if (created && !mayLeave) sum.copies += snapshotCopiesMib(loads, host, volume);
+      if (sum.mib + sum.copies > 0 || poolFailure(host, pool) !== undefined) needed.set(pool, sum);
+    }
   }
   if (vm.spec.maxLossSeconds !== undefined) {
     // Data that is on the host already may run there: that is better than not running.
@@ -192,14 +201,16 @@ function volumeMisfits(vm: Vm, host: Host, loads: Loads, add: (misfit: Misfit) =
     const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
     if (pool !== undefined) add({ rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
   }
-  for (const [pool, mib] of needed) {
+  for (const [pool, { mib, copies }] of needed) {
+    const failure = poolFailure(host, pool)?.message;
     const capacity = poolCapacity(host, pool);
-    if (capacity === undefined) {
-      add({ rule: 'pool', pool, has: poolNames(host) });
+    if (capacity === undefined || failure !== undefined) {
+      add({ rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
       continue;
     }
-    const free = capacity - loads.stored(host.id, pool) - loads.of(host.id).disk(pool);
-    if (mib > free) add({ rule: 'disk', pool, needed: mib, free, capacity });
+    const free = capacity - assignedMib(loads, host, pool);
+    if (mib + copies > free)
+      add({ rule: 'disk', pool, needed: mib + copies, free, capacity, ...(copies > 0 && { copies }) });
   }
 }
 

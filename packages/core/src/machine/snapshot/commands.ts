@@ -64,8 +64,17 @@ export const SNAPSHOT_COMMANDS = [
   z.strictObject({ type: z.literal('snapshotExpire'), id }),
   /** The leader updates the targets of a snapshot, and releases the holders that no longer need it. */
   z.strictObject({ type: z.literal('snapshotSpread'), id }),
-  /** The host has taken a snapshot. */
-  z.strictObject({ type: z.literal('snapshotTaken'), hostId, id, moment: momentSchema }),
+  /** The host has taken a snapshot. `used` has the MiB of data in each of its volumes. */
+  z.strictObject({
+    type: z.literal('snapshotTaken'),
+    hostId,
+    id,
+    moment: momentSchema,
+    used: z
+      .array(z.strictObject({ uid: volumeUidSchema, mib: z.int().min(0) }))
+      .max(16)
+      .optional(),
+  }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
   /** A target has the whole snapshot, or says with `problem` why not. An empty text takes that back. */
@@ -75,6 +84,8 @@ export const SNAPSHOT_COMMANDS = [
     id,
     since: z.int().min(1),
     problem: z.string().max(256).optional(),
+    /** Set when the problem is a lack of room. */
+    isFull: z.literal(true).optional(),
   }),
   /** A holder has lost sight of a snapshot, or has found it again. */
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),

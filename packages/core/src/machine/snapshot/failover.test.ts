@@ -261,6 +261,26 @@ t.test('a stopped VM whose disk is lost continues without loss', async (t) => {
   t.match(lab.apply({ type: 'vmUseReplica', name: 'db', snapshot: replica }), { values: { hostId: 2, lossMs: 0 } });
 });
 
+t.test('a stop that its host has confirmed is proof enough, even if the host dies afterwards', async (t) => {
+  const replicated = (): DataCluster => {
+    const lab = new DataCluster();
+    lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 300 } });
+    return lab;
+  };
+  const [confirmed, unheard, again] = [replicated(), replicated(), replicated()];
+  for (const lab of [confirmed, again]) lab.stop();
+  for (const lab of [confirmed, unheard, again]) lab.reach(1, false);
+  again.run({ type: 'vmSetPower', name: 'db', power: 'running' });
+  t.match(use(again, { acceptLoss: true }), /may still run on n1/);
+  for (const lab of [unheard, again]) {
+    lab.run({ type: 'vmSetPower', name: 'db', power: 'stopped' });
+    t.match(use(lab, { acceptLoss: true }), /may still run on n1/);
+  }
+  t.match(use(confirmed), /--accept-loss/);
+  t.equal(use(confirmed, { acceptLoss: true }), 'ok');
+  t.match(confirmed.db, { power: 'stopped', assignment: { hostId: 2 } });
+});
+
 t.test('a limit for lost data needs a lease and replicas', async (t) => {
   const lab = new DataCluster(MOVES);
   t.match(said(lab.create('other', { maxLossSeconds: 60, failover: 'stay' })), /needs --failover restart/);

@@ -7,9 +7,11 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { roughDuration } from '../../model/duration.ts';
 import type { Host } from '../../model/host.ts';
 import { poolAbilities } from '../../model/pool.ts';
+import { FULL_HOSTS_MAX } from '../../model/protection.ts';
 import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';
 import { assign } from '../placement/assign.ts';
@@ -22,11 +24,11 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { awaitsBoot } from '../vm/failover.ts';
 import { unknownVm } from '../vm/vm.ts';
-import { notStoppedRefusal } from '../volume/quiet.ts';
-import { roomProblem } from '../volume/room.ts';
+import { isStoppedOnSilentHost, notStoppedRefusal } from '../volume/quiet.ts';
+import { failureProblem, roomProblem } from '../volume/room.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
-import { dataHostId, lossMs, newestReplica, type Replica } from './replicas.ts';
+import { dataHostId, fullSinceMs, lossMs, newestReplica, type Replica } from './replicas.ts';
 import { keepReplaced, type Replacement, replacements, withReplaced } from './restore.ts';
 
 /** Why a host cannot hold replicas of a VM, as text to follow its name; undefined when it can. */
@@ -44,7 +46,8 @@ function targetProblem(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Ho
   if (host.id === dataHostId(vm)) return 'is the host that it leaves';
   const there = withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
   const against = misfits(there, host, vm.assignment === null ? state.indexes : loadsWithout(state, vm));
-  return against.length > 0 ? against.map(describeMisfit).join(' and ') : replicaHostProblem(state, vm, host);
+  if (against.length > 0) return against.map(describeMisfit).join(' and ');
+  return failureProblem(host, vmVolumes(vm)) ?? replicaHostProblem(state, vm, host);
 }
 
 /** Why the VM may still be writing to its volumes; undefined when it surely is not. */
@@ -53,6 +56,7 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
   if (vm.deleting) return 'it is being deleted';
   // A VM loses its host only when the lease has ended, the host has confirmed it, or a user has removed the host.
   if (assignment === null || notStoppedRefusal(state, vm, '') === undefined) return undefined;
+  if (inForce(state, 6) && isStoppedOnSilentHost(state, vm)) return undefined;
   const host = state.host(assignment.hostId);
   if (host?.reachable === true) {
     return `its host ${host.name} is up. To move it without loss: \`n3xctl vm migrate ${name}\`. If its disk is lost, stop the VM first`;
@@ -179,7 +183,12 @@ export function applyVmReplicate(tx: Transaction, command: SnapshotCommand<'vmRe
     return no(ERROR_CODES.conflict, `a host cannot hold the replicas of VM ${name} any more`, { name });
   }
   const isOff = hostIds.length === 0 && problem === undefined;
-  tx.put(isOff ? rest : { ...rest, replication: problem === undefined ? { hostIds } : { hostIds, problem } });
+  const filled = (before?.hostIds ?? []).filter((hostId) => fullSinceMs(tx.state, vm, hostId) !== undefined);
+  const full = [...(before?.full ?? []), ...filled.map((hostId) => ({ hostId, atMs: tx.atMs }))]
+    .filter(({ hostId }) => !hostIds.includes(hostId))
+    .slice(-FULL_HOSTS_MAX);
+  const replication = { hostIds, ...(problem !== undefined && { problem }), ...(full.length > 0 && { full }) };
+  tx.put(isOff ? rest : { ...rest, replication });
   const to = hosts.length === 0 ? 'is not replicated' : `is replicated to ${hosts.map((one) => one.name).join(', ')}`;
   if (problem === undefined) tx.event({ kind: 'vm', name }, isOff ? 'ReplicationEnded' : 'Replicating', to);
   else tx.event({ kind: 'vm', name }, 'TooFewReplicas', `${to}: ${problem}`, 'warning');

@@ -23,6 +23,9 @@ function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapsh
   if (vm === undefined) return [whole, hoped];
   // The next round goes to each host as the difference to the last round it has.
   const bases = (vm.replication?.hostIds ?? []).map((hostId) => rounds.find((round) => holds(round, hostId)));
+  // The next round takes over from this one since when a host has been full.
+  const taken = rounds.find(({ moment }) => moment !== undefined);
+  if (taken?.targets.some(({ fullSinceMs }) => fullSinceMs !== undefined) === true) bases.push(taken);
   return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];
 }
 

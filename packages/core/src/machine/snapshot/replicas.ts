@@ -48,6 +48,13 @@ export function replicaRounds(state: ClusterState, vm: Vm): Snapshot[] {
   return first === undefined ? [] : snapshotsOf(state, first, 'replica').filter((round) => covers(round, vm));
 }
 
+/** Wall clock since when a host has had no room for the replicas of a VM; undefined unless it says so now. */
+export function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | undefined {
+  const round = replicaRounds(state, vm).find(({ moment }) => moment !== undefined);
+  const target = round?.targets.find((one) => one.hostId === hostId);
+  return target?.problem === undefined ? undefined : target.fullSinceMs;
+}
+
 /** A replica, and the hosts that have it. */
 export interface Replica {
   readonly snapshot: Snapshot;

@@ -1,7 +1,7 @@
 /** Requests for snapshots. The host with the data takes each one later, and reports it. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isLeaving } from '../../model/move.ts';
-import { poolAbilities } from '../../model/pool.ts';
+import { poolAbilities, poolFailure } from '../../model/pool.ts';
 import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
@@ -52,6 +52,8 @@ export function poolProblem(state: ClusterState, { place, pool }: VmVolume, runs
   if (host === undefined) return `its host ${place?.host} has left the cluster`;
   const can = poolAbilities(host, pool);
   const where = `pool ${pool} of ${host.name}`;
+  const failure = poolFailure(host, pool);
+  if (failure !== undefined) return `${where} has failed: ${failure.message}`;
   if (can === undefined) return `${where} has not reported what it can do: check that it exists and is mounted`;
   if (can.snapshots === 'none') return `${where} cannot take snapshots: ${can.note ?? `it is on ${can.backend}`}`;
   if (can.snapshots === 'instant' || !runs) return undefined;
@@ -66,6 +68,8 @@ export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): 
   const host = state.host(volume.place?.hostId ?? 0);
   const can = host && poolAbilities(host, volume.pool);
   if (can?.snapshots !== 'copy' || !inForce(state, 6)) return poolProblem(state, volume, true);
+  const failed = poolProblem(state, volume, false);
+  if (failed !== undefined) return failed;
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
   if (source.kind !== 'inline' || source.hypervisor === 'qemu') return undefined;

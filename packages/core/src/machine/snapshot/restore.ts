@@ -8,6 +8,7 @@ import { isPending, type Snapshot, type SnapshotPart } from '../../model/snapsho
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { lineOf, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import { dataRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -15,7 +16,7 @@ import { done, no, type Verdict } from '../verdict.ts';
 import { draftUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { roomProblem } from '../volume/room.ts';
+import { failureProblem, idleMib, moreRoomText, shortage, usedMib } from '../volume/room.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { ownVolume } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
@@ -117,9 +118,21 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
   const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
   if (over !== undefined) return over;
   const replaced = replacements(tx.index, snapshot, volumes, host);
-  const full = roomProblem(tx.state, host, volumes);
+  const broken = failureProblem(host, volumes);
+  if (broken !== undefined) return refuse(snapshot, `${host.name} ${broken}`);
+  // Each new volume takes over the room of the old one. No guest writes to a replaced volume, so only its data counts.
+  const data = volumes.map((volume) => ({ pool: volume.pool, sizeMib: usedMib(volume) }));
+  const spareMib = (pool: string): number => idleMib(tx.state, host, pool, (one) => one.replaced !== undefined);
+  const full = inForce(tx.state, 6) ? shortage(tx.state, host, data, spareMib) : shortage(tx.state, host, volumes);
   if (full === undefined) return replaced;
-  return refuse(snapshot, `the current data is kept beside it, and ${host.name} ${full}. Delete a volume there`);
+  return refuse(
+    snapshot,
+    `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(tx.state, host)}`,
+  );
+}
+
+function roomAdvice(state: ClusterState, host: Host | undefined): string {
+  return host === undefined || !inForce(state, 6) ? 'Delete a volume there' : `To make room, ${moreRoomText(host)}`;
 }
 
 function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, snapshot: Snapshot, kept: string[]) {
@@ -146,9 +159,13 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib: part.sizeMib } });
   if (over !== undefined) return over;
   const hosts = [tx.state.host(near ?? 0), ...holdersOf(tx.state, snapshot)];
-  const host = hosts.find((one) => one?.reachable === true);
-  const full = host === undefined ? 'is unreachable' : roomProblem(tx.state, host, [part]);
-  if (host === undefined || full !== undefined) return refuse(snapshot, `${host?.name} ${full}. Delete a volume there`);
+  const usable = hosts.flatMap((one) => (one?.reachable === true ? [one] : []));
+  const host = usable.find((one) => failureProblem(one, [part]) === undefined) ?? usable[0];
+  const broken = host && failureProblem(host, [part]);
+  if (broken !== undefined) return refuse(snapshot, `${host?.name} ${broken}`);
+  const full = host === undefined ? 'is unreachable' : shortage(tx.state, host, [part]);
+  if (host === undefined || full !== undefined)
+    return refuse(snapshot, `${host?.name} ${full}. ${roomAdvice(tx.state, host)}`);
   for (const other of tx.state.table('volume').all()) {
     if (other.name !== as || other.deleting === true || projectOf(other.formerVm) !== projectOf(snapshot.vm)) continue;
     return refuse(snapshot, `volume ${other.uid} has the name ${as}: choose another name`);

@@ -103,6 +103,8 @@ t.test('a restore that finds no room changes nothing', async (t) => {
   lab.run({ type: 'vmSnapshot', name: 'db' });
   lab.stop();
   lab.pool(1, { sizeMib: 350 });
+  const reports = [0, 1].map((at) => ({ uid: lab.uid(at), epoch: 0, usedBytes: 100 * 1_048_576 }));
+  lab.must(lab.apply({ type: 'volumeReport', hostId: 1, reports }));
   const before = lab.db;
   t.match(
     said(lab.apply({ type: 'vmRestore', name: 'db', snapshot: only(lab) })),

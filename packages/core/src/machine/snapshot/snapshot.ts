@@ -42,7 +42,8 @@ function withHolder(snapshot: Snapshot, holder: Holder): Snapshot {
 }
 
 /** `snapshotTaken`. */
-export function applySnapshotTaken(tx: Transaction, { hostId, id, moment }: SnapshotCommand<'snapshotTaken'>): Verdict {
+export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'snapshotTaken'>): Verdict {
+  const { hostId, id, moment, used } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const host = tx.state.host(hostId);
   if (snapshot === undefined || host === undefined || snapshot.hostId !== hostId) return unchanged();
@@ -50,7 +51,11 @@ export function applySnapshotTaken(tx: Transaction, { hostId, id, moment }: Snap
   if (!isPending(snapshot) || !canBeTaken(tx.state, snapshot)) return unchanged();
   const before = previous(tx.state, snapshot);
   const targets = (before?.targets ?? []).map((target) => ({ ...target, since: tx.index }));
-  putSpread(tx, withHolder({ ...snapshot, moment, targets }, { hostId, host: host.name }));
+  const parts = snapshot.parts.map((part) => {
+    const mib = used?.find(({ uid }) => uid === part.uid)?.mib;
+    return mib === undefined ? part : { ...part, usedMib: Math.min(mib, part.sizeMib) };
+  });
+  putSpread(tx, withHolder({ ...snapshot, parts, moment, targets }, { hostId, host: host.name }));
   if (snapshot.purpose === 'user' || before?.failure !== undefined) {
     const note = moment.note === undefined ? '' : `; ${moment.note}`;
     tx.event(about(snapshot), 'SnapshotTaken', `${host.name} has taken ${title(snapshot)}${note}`);
@@ -73,7 +78,7 @@ export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'s
 
 /** `snapshotFetched`. From this entry on, the copy counts as a replica. */
 export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'snapshotFetched'>): Verdict {
-  const { hostId, id, since, problem } = command;
+  const { hostId, id, since, problem, isFull } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const host = tx.state.host(hostId);
   const target = snapshot?.targets.find((one) => one.hostId === hostId);
@@ -85,8 +90,10 @@ export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'
       tx.event(about(snapshot), 'SnapshotCopied', `${host.name} has ${title(snapshot)}`);
     return done();
   }
-  if (problem === (target.problem ?? '')) return unchanged();
-  const next = problem === '' ? { hostId, since } : { hostId, since, problem };
+  const fullSinceMs =
+    isFull === true ? (target.fullSinceMs ?? tx.atMs) : problem === '' ? target.fullSinceMs : undefined;
+  if (problem === (target.problem ?? '') && fullSinceMs === target.fullSinceMs) return unchanged();
+  const next = { hostId, since, ...(problem !== '' && { problem }), ...(fullSinceMs !== undefined && { fullSinceMs }) };
   tx.put({ ...snapshot, targets: snapshot.targets.map((one) => (one === target ? next : one)) });
   if (target.problem === undefined) {
     const message = `${host.name} cannot copy ${title(snapshot)}, and keeps trying: ${problem}`;

@@ -2,7 +2,7 @@
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { reconcileSnapshots } from '../../host/snapshots/reconcile.ts';
 import { reconcileVolumes } from '../../host/volumes/reconcile.ts';
-import type { PoolAbilities } from '../../model/pool.ts';
+import type { PoolAbilities, PoolSettings } from '../../model/pool.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
@@ -28,6 +28,8 @@ export class DataCluster extends JudgedCluster {
   readonly actions: (SnapshotAction & { hostId: number })[] = [];
   /** Types of the commands that have changed something. */
   readonly effects = new Set<string>();
+  /** MiB of data that hosts find in each volume of a new snapshot. Undefined: they do not measure it. */
+  usedMib: number | undefined;
   /** Hosts that do nothing. */
   readonly idle = new Set<number>();
 
@@ -75,13 +77,15 @@ export class DataCluster extends JudgedCluster {
     return [...this.state.table('snapshot').all()].filter((one) => purpose === undefined || one.purpose === purpose);
   }
 
-  /** Changes the default pool of a host. */
+  /** Changes the default pool of a host. With `failure`, it fails now. */
   pool(
     hostId: number,
-    { can = XFS, sizeMib = 1000, ...rest }: { can?: PoolAbilities; sizeMib?: number; replicateSeconds?: number },
+    changes: { can?: PoolAbilities; sizeMib?: number; failure?: string } & Partial<PoolSettings>,
   ): void {
+    const { can = XFS, sizeMib = 1000, failure: message, ...rest } = changes;
+    const failure = message === undefined ? {} : { failure: { message, sinceMs: this.wallMs } };
     const settings = sampleSettings({ pools: [{ name: 'default', path: '/pool', reserveMib: 0, ...rest }] });
-    const facts = sampleFacts({ pools: [{ name: 'default', sizeMib, can }] });
+    const facts = sampleFacts({ pools: [{ name: 'default', sizeMib, can, ...failure }] });
     this.must(this.apply({ type: 'hostReport', hostId, addresses: [], settings, facts }));
   }
 
@@ -129,8 +133,11 @@ export class DataCluster extends JudgedCluster {
     for (const action of steps.actions) {
       this.actions.push({ ...action, hostId });
       const moment = action.type === 'take' ? { moment: { atMs: this.wallMs, consistency: 'running' as const } } : {};
+      const mib = this.usedMib;
+      const used = action.type === 'take' &&
+        mib !== undefined && { used: action.volumes.map(({ uid }) => ({ uid, mib })) };
       if (action.type === 'drop') observed.delete(action.id);
-      else observed.set(action.id, { id: action.id, isWhole: true, copiedBytes: 0, ...moment });
+      else observed.set(action.id, { id: action.id, isWhole: true, copiedBytes: 0, ...moment, ...used });
     }
     for (const report of steps.reports) this.apply(report);
     const volumes = this.volumes.get(hostId) ?? new Map<string, ObservedVolume>();

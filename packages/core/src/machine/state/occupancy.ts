@@ -8,6 +8,7 @@ import { heldResources, type Vm, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere } from '../../model/volume.ts';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
 import { inProject, pairsInProject } from './label-scope.ts';
+import type { SnapshotIndexes } from './snapshot-indexes.ts';
 
 /** Protocol and port on a host, as in `tcp/8080`. */
 export type PortKey = string;
@@ -216,6 +217,8 @@ export interface Loads {
    * MiB used in a pool of a host: by volumes, by old copies after a move, and reserved for volumes on their way there.
    */
   stored(hostId: number, pool: string): number;
+  /** The data in snapshots. */
+  readonly snapshots: Pick<SnapshotIndexes, 'keptMib' | 'followingMib'>;
 }
 
 /** Resource usage without this VM, on both its current host and its move target. */
@@ -233,6 +236,7 @@ export function withoutVm(
     zone: (name) => nowhere.zone(name),
     stored: (id, pool) => loads.stored(id, pool) - (id === held.hostId ? comingMib(vm, id, pool) : 0),
     placed: (pair) => there.placed(pair),
+    snapshots: loads.snapshots,
   };
 }
 
@@ -258,6 +262,7 @@ export function withVms(loads: Loads, hostId: number, zone: string, vms: readonl
       const coming = id === hostId ? vms.reduce((sum, vm) => sum + comingMib(vm, id, pool), 0) : 0;
       return loads.stored(id, pool) + coming;
     },
+    snapshots: loads.snapshots,
     placed: (pair) => loads.placed(pair) + vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };
 }
@@ -274,6 +279,7 @@ export function withoutVms(loads: Loads, hostId: number, zone: string, vms: read
     of: (id) => (id === hostId ? host : loads.of(id)),
     zone: (name) => (name === zone ? inZone : loads.zone(name)),
     stored: (id, pool) => loads.stored(id, pool),
+    snapshots: loads.snapshots,
     placed: (pair) => loads.placed(pair) - vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };
 }

@@ -20,6 +20,21 @@ class Counted<Key> {
   }
 }
 
+/** Sums by key. */
+class Sums {
+  readonly #sums = new Map<string, number>();
+
+  add(key: string, amount: number): void {
+    const sum = this.of(key) + amount;
+    if (sum === 0) this.#sums.delete(key);
+    else this.#sums.set(key, sum);
+  }
+
+  of(key: string): number {
+    return this.#sums.get(key) ?? 0;
+  }
+}
+
 const newestFirst = (a: string, b: string): number => snapshotIndex(b) - snapshotIndex(a);
 
 /** Indexes over snapshots and lines. Every answer is sorted, so it is the same on all hosts. */
@@ -29,6 +44,10 @@ export class SnapshotIndexes {
   readonly #volumeOfLine = new Counted<string>();
   readonly #users = new Counted<string>();
   readonly #restoring = new Counted<number>();
+  /** MiB of data in the snapshots that stay with their volumes: by line, by host and line, and by host and pool. */
+  readonly #lineMib = new Sums();
+  readonly #heldMib = new Sums();
+  readonly #poolMib = new Sums();
 
   /** Ids of the snapshots of a line, newest first. */
   ofLine(line: string): string[] {
@@ -55,12 +74,31 @@ export class SnapshotIndexes {
     return this.#restoring.of(hostId).sort();
   }
 
+  /** MiB of data in the manual and scheduled snapshots that a pool holds or fetches, as if none shared any blocks. */
+  keptMib(hostId: number, pool: string): number {
+    return this.#poolMib.of(`${hostId}/${pool}`);
+  }
+
+  /** The same for the snapshots that would follow the volume of a line to a host. */
+  followingMib(line: string, hostId: number): number {
+    return this.#lineMib.of(line) - this.#heldMib.of(`${hostId}/${line}`);
+  }
+
   /** Adds or removes a snapshot. */
   countSnapshot(snapshot: Snapshot | undefined, by: 1 | -1): void {
     if (snapshot === undefined) return;
-    const { id, parts, holders, targets } = snapshot;
+    const { id, purpose, parts, holders, targets } = snapshot;
     for (const { line } of parts) this.#ofLine.count(line, id, by);
     for (const { hostId } of [snapshot, ...holders, ...targets]) this.#onHost.count(hostId, id, by);
+    if (purpose !== 'user' && purpose !== 'schedule') return;
+    const hostIds = new Set([...holders, ...targets].map(({ hostId }) => hostId));
+    for (const { line, pool, usedMib = 0 } of parts) {
+      this.#lineMib.add(line, by * usedMib);
+      for (const hostId of hostIds) {
+        this.#heldMib.add(`${hostId}/${line}`, by * usedMib);
+        this.#poolMib.add(`${hostId}/${pool}`, by * usedMib);
+      }
+    }
   }
 
   /** Adds or removes a volume that has data. */

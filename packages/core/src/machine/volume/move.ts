@@ -12,7 +12,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
-import { roomProblem } from './room.ts';
+import { roomProblem, snapshotCopiesMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 function about(uid: string): { kind: 'volume'; name: string } {
@@ -24,7 +24,10 @@ function targetProblem(state: ClusterState, target: Host, volume: StoredVolume):
   if (target.membership === 'joining' || target.membership === 'leaving') return `is ${target.membership}`;
   if (!target.reachable) return 'is not heard from';
   if (target.cordonedSinceMs !== undefined) return 'is cordoned';
-  return roomProblem(state, target, [volume]);
+  const copiesMib = snapshotCopiesMib(state.indexes, target, volume);
+  const problem = roomProblem(state, target, [{ pool: volume.pool, sizeMib: volume.sizeMib + copiesMib }]);
+  if (problem === undefined || roomProblem(state, target, [volume]) !== undefined) return problem;
+  return `${problem}, because each snapshot becomes a full copy there: delete some, or choose another host`;
 }
 
 /** The volume to move, or the reason why it cannot move to any host. */

@@ -8,6 +8,12 @@ import { no, type Verdict } from '../verdict.ts';
 /** Phases in which a process may have the images open. */
 const MAY_WRITE: ReadonlySet<VmPhase> = new Set<VmPhase>(['starting', 'running', 'unhealthy', 'stopping']);
 
+/** Whether the last report says that the VM is stopped, and comes from after the last request to start or stop it. */
+function hasConfirmedStop(vm: Vm): boolean {
+  const { status } = vm;
+  return status.phase === 'stopped' && status.observedGeneration >= wishGeneration(vm);
+}
+
 /** Why a VM's volumes must not be touched now, according to its last report. */
 function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | undefined {
   const { name } = vm;
@@ -41,8 +47,20 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
     const message = `VM ${name} is ${status.phase} and shall run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
-  if (status.phase === 'stopped' && status.observedGeneration >= wishGeneration(vm)) return undefined;
+  if (hasConfirmedStop(vm)) return undefined;
   const host = state.host(vm.assignment.hostId)?.name ?? 'its host';
   const message = `VM ${name} is to be stopped, and ${host} has not said yet that it is: its volumes can be ${deed} then`;
   return no(ERROR_CODES.refused, message, { name });
+}
+
+/**
+ * Whether the host of a VM confirmed its stop before it fell silent. That still holds: the host starts the VM only for a
+ * later entry, and this state has none. Alone, it acts only on a state with every order that it has followed. But a
+ * recovery may have lost such an entry, so the word of a host that has not returned from one does not count.
+ */
+export function isStoppedOnSilentHost(state: ClusterState, vm: Vm): boolean {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host?.reachable !== false || host.membership === 'lost' || host.membership === 'joining') return false;
+  if (vm.moving !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside')) return false;
+  return vm.power === 'stopped' && hasConfirmedStop(vm);
 }

@@ -1,28 +1,118 @@
-/** Whether the pools of a host have room for more volumes. */
+/** Whether the pools of a host have room for more volumes, and how much of it snapshots must leave to the volumes. */
 import type { Host } from '../../model/host.ts';
-import { poolCapacity, poolNames } from '../../model/pool.ts';
+import { copiesSnapshots, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
+import { vmVolumes } from '../../model/vm.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** MiB of a pool that no volume or replica has reserved; undefined when the host has no such pool. */
-export function freeMib({ indexes }: ClusterState, host: Host, pool: string): number | undefined {
-  const capacity = poolCapacity(host, pool);
-  return capacity === undefined ? undefined : capacity - indexes.stored(host.id, pool) - indexes.of(host.id).disk(pool);
+const MIB = 1_048_576;
+
+/** A volume, or a change of its size, that needs room. */
+interface Needed {
+  readonly pool: string;
+  readonly sizeMib: number;
 }
 
-/** Why a host has no room for these volumes, as text to follow its name; undefined when it has. */
-export function roomProblem(
+/** MiB of a pool that are assigned: to volumes, to replicas, and to snapshots that are full copies. */
+export function assignedMib(loads: Loads, host: Host, pool: string): number {
+  const copies = copiesSnapshots(host, pool) ? loads.snapshots.keptMib(host.id, pool) : 0;
+  return loads.stored(host.id, pool) + loads.of(host.id).disk(pool) + copies;
+}
+
+/** MiB of the full copies that the snapshots of a volume would become if it moved to a host. */
+export function snapshotCopiesMib(loads: Loads, host: Host, volume: Pick<VmVolume, 'uid' | 'line' | 'pool'>): number {
+  return copiesSnapshots(host, volume.pool) ? loads.snapshots.followingMib(lineOf(volume), host.id) : 0;
+}
+
+/** MiB of a pool that are not assigned; undefined when the host has no such pool. */
+export function freeMib({ indexes }: ClusterState, host: Host, pool: string): number | undefined {
+  const capacity = poolCapacity(host, pool);
+  return capacity === undefined ? undefined : capacity - assignedMib(indexes, host, pool);
+}
+
+/** MiB of data in a volume, as last reported. Without a report, it counts as full. */
+export function usedMib({ usedBytes, sizeMib }: Pick<VmVolume, 'usedBytes' | 'sizeMib'>): number {
+  return usedBytes === undefined ? sizeMib : Math.min(sizeMib, Math.ceil(usedBytes / MIB));
+}
+
+/** MiB of a pool that are assigned to some volumes without a VM, and empty. No guest can fill them. */
+export function idleMib(
   state: ClusterState,
   host: Host,
-  volumes: readonly { readonly pool: string; readonly sizeMib: number }[],
+  pool: string,
+  counts: (volume: StoredVolume) => boolean = () => true,
+): number {
+  let mib = 0;
+  for (const volume of state.table('volume').all()) {
+    const isHere = volume.created && volume.place?.hostId === host.id && volume.pool === pool;
+    if (isHere && counts(volume)) mib += volume.sizeMib - usedMib(volume);
+  }
+  return mib;
+}
+
+/** The failure of a pool that these volumes need, as text to follow the host's name; undefined when all work. */
+export function failureProblem(host: Host, volumes: readonly Pick<Needed, 'pool'>[]): string | undefined {
+  for (const { pool } of volumes) {
+    const failure = poolFailure(host, pool);
+    if (failure !== undefined) return `cannot use its pool ${pool}: ${failure.message}`;
+  }
+  return undefined;
+}
+
+/** Like {@link roomProblem}, but it ignores failed pools. `spareMib` is room of a pool that may be assigned again. */
+export function shortage(
+  state: ClusterState,
+  host: Host,
+  volumes: readonly Needed[],
+  spareMib: (pool: string) => number = () => 0,
 ): string | undefined {
   for (const { pool } of volumes) {
-    const free = freeMib(state, host, pool);
-    if (free === undefined) return `has no pool ${pool}, but ${poolNames(host).join(', ')}`;
+    const unassigned = freeMib(state, host, pool);
+    if (unassigned === undefined) return `has no pool ${pool}, but ${poolNames(host).join(', ')}`;
+    const free = unassigned + spareMib(pool);
     const needed = volumes.reduce((sum, one) => sum + (one.pool === pool ? one.sizeMib : 0), 0);
     if (needed <= free) continue;
     const capacity = formatSizeMib(poolCapacity(host, pool) ?? 0);
     return `has ${formatSizeMib(Math.max(0, free))} free of ${capacity} in its pool ${pool}, and ${formatSizeMib(needed)} are needed`;
   }
   return undefined;
+}
+
+/** Why a host has no room for these volumes, as text to follow its name; undefined when it has. */
+export function roomProblem(state: ClusterState, host: Host, volumes: readonly Needed[]): string | undefined {
+  return failureProblem(host, volumes) ?? shortage(state, host, volumes);
+}
+
+/** The ways to get more room in a pool of a host. */
+export function moreRoomText({ name }: Host): string {
+  return `move or delete other volumes of ${name}, or enlarge the pool or raise its \`overcommit\`, and restart n3xd there`;
+}
+
+/**
+ * MiB that the guests of a host may still write to a pool, including those on their way there. An overcommitted pool
+ * promises each volume only its share. `isFilled` names volumes that get their data from the snapshot in question.
+ */
+export function promisedMib(
+  state: ClusterState,
+  host: Host,
+  pool: string,
+  isFilled: (volume: VmVolume | StoredVolume) => boolean,
+): number {
+  const stored = [...state.table('volume').all()].filter(
+    ({ place, moving, deleting, replaced }) =>
+      (place?.hostId === host.id || moving?.targetId === host.id) && deleting !== true && replaced === undefined,
+  );
+  const ofVms = [...state.vmsOnHost(host.id), ...state.vmsMovingTo(host.id)].flatMap(vmVolumes);
+  let [size, used] = [0, 0];
+  for (const volume of [...ofVms, ...stored]) {
+    if (volume.pool !== pool || isFilled(volume)) continue;
+    size += volume.sizeMib;
+    if (volume.place?.hostId === host.id) used += Math.min(volume.sizeMib, (volume.usedBytes ?? 0) / MIB);
+  }
+  const reserveMib = host.settings.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0;
+  const realMib = (host.facts?.pools?.find(({ name }) => name === pool)?.sizeMib ?? 0) - reserveMib;
+  const share = Math.min(1, realMib / Math.max(1, poolCapacity(host, pool) ?? 0));
+  return Math.max(0, Math.floor(size * share - used));
 }

@@ -15,7 +15,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
-import { roomProblem } from './room.ts';
+import { roomProblem, shortage } from './room.ts';
 import { sourceOf } from './source.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
@@ -68,7 +68,8 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if (state.host(hostId) === undefined) return `its host ${volume.place?.host} has left the cluster`;
   const more = [{ pool: volume.pool, sizeMib: sizeMib - volume.sizeMib }];
   for (const host of [hostId, ...(vm?.replication?.hostIds ?? [])].flatMap((id) => state.host(id) ?? [])) {
-    const full = roomProblem(state, host, more);
+    // A failed pool of another host must not hold the volume back.
+    const full = (host.id === hostId ? roomProblem : shortage)(state, host, more);
     if (full !== undefined) return `${host.name}${host.id === hostId ? '' : ', which holds its replicas,'} ${full}`;
   }
   return undefined;

@@ -15,6 +15,7 @@ import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
+import { freeMib, idleMib, moreRoomText, usedMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 /** The volumes in a spec. */
@@ -60,6 +61,19 @@ export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'ke
   return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
+/** Why no guest may fill a volume without a VM: a restore has given the empty part of such volumes to another one. */
+function lentProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
+  const host = state.host(volume.place?.hostId ?? 0);
+  const free = host && freeMib(state, host, volume.pool);
+  if (host === undefined || free === undefined || free >= 0 || !inForce(state, 6)) return undefined;
+  const spare = free + idleMib(state, host, volume.pool);
+  const empty = volume.sizeMib - usedMib(volume);
+  // Below 0, the pool is too small for other reasons, and this volume changes nothing about that.
+  if (spare < 0 || empty <= spare) return undefined;
+  const lack = `a guest could write ${formatSizeMib(empty)} more to it, and the pool ${volume.pool} of ${host.name} has ${formatSizeMib(spare)} left`;
+  return `${lack}. Move it with \`n3xctl volume move\`, detach another volume there, or ${moreRoomText(host)}`;
+}
+
 /** Why an existing volume cannot become the one in a spec. */
 export function takeRefusal(state: ClusterState, vm: string, asked: Volume, uid: string): Verdict | undefined {
   const found = volumeOf(state, uid);
@@ -77,7 +91,8 @@ export function takeRefusal(state: ClusterState, vm: string, asked: Volume, uid:
   }
   if (volume.fsType !== asked.fsType) return refuse(`its file system is ${volume.fsType}, not ${asked.fsType}`);
   if ((asked.pool ?? volume.pool) !== volume.pool) return refuse(`it is in the pool ${volume.pool}`);
-  return undefined;
+  const lent = lentProblem(state, volume);
+  return lent === undefined ? undefined : refuse(lent);
 }
 
 /** The volumes of a new VM. */

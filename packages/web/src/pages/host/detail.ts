@@ -116,7 +116,8 @@ function overview(host: HostView): View {
   const { name, facts, used, capacity, reserved } = host;
   const pools = host.pools.map((pool) => [
     `Pool ${pool.name}`,
-    pool.capacityMib === null ? 'not measured' : meter(pool.usedMib, pool.capacityMib, roughSizeMib),
+    (pool.failure && `failed: ${pool.failure.message}`) ??
+      (pool.capacityMib === null ? 'not measured' : meter(pool.usedMib, pool.capacityMib, roughSizeMib)),
   ]);
   return [
     host.reachable

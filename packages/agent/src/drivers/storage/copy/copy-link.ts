@@ -111,9 +111,11 @@ function interrupted(what: string, host: string, why: string): DriverFailure {
 
 const MIB = 1_048_576;
 
-/** Throws `DiskFull` unless a pool has room for what a copy needs. */
-export function needRoom(what: string, pool: string, freeBytes: number, neededBytes: number): void {
-  if (freeBytes >= neededBytes) return;
-  const figures = `${Math.floor(freeBytes / MIB)} MiB free, but needs up to ${Math.ceil(neededBytes / MIB)} MiB for ${what}`;
-  throw new DriverFailure('DiskFull', `pool ${pool} of this host has ${figures}: free some space there`, true);
+/** Throws `DiskFull` unless a pool has room for what a copy needs, beside the `keptBytes` that must stay free. */
+export function needRoom(what: string, pool: string, freeBytes: number, neededBytes: number, keptBytes = 0): void {
+  const spareBytes = Math.max(0, freeBytes - keptBytes);
+  if (spareBytes >= neededBytes) return;
+  const figures = `${Math.floor(spareBytes / MIB)} MiB free, but needs up to ${Math.ceil(neededBytes / MIB)} MiB for ${what}`;
+  const kept = keptBytes === 0 ? '' : `. It keeps ${Math.ceil(keptBytes / MIB)} MiB for its volumes and its reserve`;
+  throw new DriverFailure('DiskFull', `pool ${pool} of this host has ${figures}: free some space there${kept}`, true);
 }

@@ -129,7 +129,7 @@ t.test('a copy that does not match its record starts again', async (t) => {
   await half();
   await writeFile(here.path('.v5-0.copy', COPY_FILE), 'not json');
   const told: string[] = [];
-  t.same(await here.store.list((uid) => told.push(uid)), { volumes: [], copies: [] });
+  t.same(await here.store.list((uid) => told.push(uid)), { volumes: [], copies: [], unreadable: ['v5-0'] });
   t.same(told, ['v5-0']);
   await isNew('its record is damaged');
   await half();

@@ -9,6 +9,7 @@ import type { PartRef } from '@n3x/core/ports/snapshots';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode } from '../../../base/files.ts';
+import type { KeyedQueue } from '../../../base/keyed-queue.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { type CopyLink, needRoom } from './copy-link.ts';
@@ -47,6 +48,8 @@ export interface Receiving {
   readonly pool: string;
   /** Bytes that the copy must leave free in the pool. Default: none. */
   readonly reserveBytes?: number;
+  /** Lets the copies into a pool check for room and clone their base one at a time, so that no two count on the same room. */
+  readonly admissions?: KeyedQueue | undefined;
   /** An older state of the image on this host. */
   readonly base?: (PooledImage & { readonly ref: PartRef }) | undefined;
   /** One of `TRUST_MS`. A few samples of the unchanged data are compared in any case. */
@@ -80,7 +83,8 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   await link.send(encode('open', { image: wanted, base: base?.ref, key: key.toString('hex') }));
   const facts = decode('facts', await link.next());
   try {
-    const receipt = await link.during(prepare({ ...receiving, base }, facts));
+    const admit = () => prepare({ ...receiving, base }, facts);
+    const receipt = await link.during(receiving.admissions?.run(pool, admit) ?? admit());
     await using file = await link.during(ImageFile.open(image, 'r+'));
     return await new Transfer({ ...receiving, base }, key, facts, receipt, file).run();
   } catch (error) {
@@ -109,26 +113,36 @@ export function logReceived(
   journal.log('warn', 'copy.baseDiffered', { ...what, message });
 }
 
+/** Rejects with `DiskFull` unless the pool can take `bytes` more. They are 0 when nobody knows, so it must have some room. */
+async function checkRoom({ link, pool, image, reserveBytes = 0 }: Receiving, bytes: number): Promise<void> {
+  const { freeBytes } = await image.driver.room();
+  needRoom(link.what, pool, freeBytes, reserveBytes > 0 ? Math.max(1, bytes) : bytes, reserveBytes);
+}
+
+/** Bytes that an image takes if it begins as a clone of `base`. Without instant snapshots, that clone is a full copy. */
+async function bytesFrom({ driver, directory }: PooledImage, facts: ImageFacts): Promise<number> {
+  if ((await driver.abilities()).snapshots !== 'copy') return facts.base?.changedBytes ?? 0;
+  return Math.max(facts.usedBytes, (await driver.size(directory))?.usedBytes ?? 0);
+}
+
 /** Keeps the image of an earlier attempt, or makes a new one. */
 async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt> {
-  const { link, pool, image, base } = receiving;
+  const { image, base } = receiving;
   const { driver, directory } = image;
   const { imageBytes, usedBytes } = facts;
-  const freeBytes = async () => Math.max(0, (await driver.room()).freeBytes - (receiving.reserveBytes ?? 0));
   await receiving.begin?.(facts);
   const earlier = await readReceipt(directory);
   const size = earlier && (await driver.size(directory));
   if (earlier?.imageBytes === imageBytes && size?.bytes === imageBytes) {
     // A clone does not show how much of it is new.
     const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
-    needRoom(link.what, pool, await freeBytes(), needed);
+    await checkRoom(receiving, needed);
     return earlier;
   }
   await removeReceipt(directory);
   await driver.remove(directory);
   const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
-  const needed = from === undefined ? usedBytes : (facts.base?.changedBytes ?? 0);
-  needRoom(link.what, pool, await freeBytes(), needed);
+  await checkRoom(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
   if (from === undefined) await driver.create(directory, imageBytes);
   else {
     await driver.clone({ from: from.directory, to: directory });
@@ -289,6 +303,10 @@ class Transfer {
     const { sentBytes, atMs } = this.#synced;
     if (this.#sentBytes - sentBytes < DURABLE_BYTES && performance.now() - atMs < DURABLE_MS) return;
     await this.#receiving.link.during(this.#syncing);
+    // Guests and other copies take room too, and the source may not have known how much has changed.
+    const isLimited =
+      (this.#receiving.reserveBytes ?? 0) > 0 && this.#sentBytes > sentBytes && reached < this.#facts.imageBytes;
+    if (isLimited) await checkRoom(this.#receiving, 0);
     this.#synced = { sentBytes: this.#sentBytes, atMs: performance.now() };
     this.#syncing = this.#sync();
     // Its failure is handled by whoever waits for it next.

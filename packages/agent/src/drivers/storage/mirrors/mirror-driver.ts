@@ -38,6 +38,9 @@ export interface MirrorDriverOptions {
 export class MirrorDriver implements MirrorPort {
   readonly #options: MirrorDriverOptions;
   readonly #pools = new Map<string, { readonly engine: Engine; readonly type: string; readonly path: string }>();
+  /** What each pool had when it could last be read, and the pools that cannot be read now. */
+  readonly #lastSeen = new Map<string, readonly ObservedMirror[]>();
+  readonly #failing = new Set<string>();
   readonly #watcher = new Watcher({
     look: () => this.#look(),
     report: (found) => this.#options.onObserved(found),
@@ -112,10 +115,21 @@ export class MirrorDriver implements MirrorPort {
 
   async #look(): Promise<FoundMirrors> {
     const mirrors: ObservedMirror[] = [];
-    for (const { engine } of this.#pools.values()) {
-      for (const { device: _, ...found } of await engine.look()) {
-        mirrors.push(found);
+    for (const [pool, { engine }] of this.#pools) {
+      try {
+        this.#lastSeen.set(
+          pool,
+          (await engine.look()).map(({ device: _, ...found }) => found),
+        );
+        this.#failing.delete(pool);
+      } catch (error) {
+        // A pool that was never read must not count as empty.
+        if (!this.#lastSeen.has(pool)) throw error;
+        if (!this.#failing.has(pool))
+          this.#options.journal.log('error', 'mirror.lookFailed', { pool, error: String(error) });
+        this.#failing.add(pool);
       }
+      mirrors.push(...(this.#lastSeen.get(pool) ?? []));
     }
     const { storage } = this.#options;
     return { mirrors, ...(storage === null ? {} : { storageAddress: addressOf(storage) }) };

@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isMissing, unlessMissing } from '../../../base/files.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import type { Pool } from './pool.ts';
 
 /** Name of the mark in a pool's directory. */
@@ -37,7 +38,7 @@ async function write(path: string, id: string): Promise<void> {
 /** The marks of a host's pools. */
 export class PoolMarks {
   readonly #directory: string;
-  #last: Promise<void> = Promise.resolve();
+  readonly #queue = new KeyedQueue();
 
   /** `directory` belongs to this host, on a disk that is always mounted. It is created when needed. */
   constructor(directory: string) {
@@ -49,21 +50,27 @@ export class PoolMarks {
    * it. Rejects with `DriverFailure` `PoolMissing`, which calls the pool `what`.
    */
   async check(pool: Pool, what = `the pool ${pool.name}`): Promise<void> {
-    // Run one check at a time. Two simultaneous ones would each create a mark.
-    const checked = this.#last.then(() => this.#check(pool, what));
-    this.#last = checked.catch(() => undefined);
-    await checked;
+    // Run one check of a directory at a time. Two simultaneous ones would each create a mark.
+    await this.#queue.run(pool.path, () => this.#check(pool, what));
+  }
+
+  /** Like {@link check}, but writes nothing. Resolves with whether this host has used the pool. */
+  async verify(pool: Pool, what = `the pool ${pool.name}`): Promise<boolean> {
+    const own = join(this.#directory, `${pool.name}.json`);
+    // This copy is written last, so it is read first.
+    const known = await read(own);
+    if (known === undefined) return false;
+    const found = await read(join(pool.path, MARK_FILE));
+    if (found === known) return true;
+    const state = found === undefined ? 'is not there' : 'is another one';
+    const message = `${what} that this host has used ${state} in ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
+    throw new DriverFailure('PoolMissing', message, true);
   }
 
   async #check(pool: Pool, what: string): Promise<void> {
+    if (await this.verify(pool, what)) return;
     const [there, own] = [join(pool.path, MARK_FILE), join(this.#directory, `${pool.name}.json`)];
-    const [found, known] = [await read(there), await read(own)];
-    if (found !== undefined && found === known) return;
-    if (known !== undefined) {
-      const state = found === undefined ? 'is not there' : 'is another one';
-      const message = `${what} that this host has used ${state} in ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
-      throw new DriverFailure('PoolMissing', message, true);
-    }
+    const found = await read(there);
     const id = found ?? randomBytes(16).toString('hex');
     if (found === undefined) {
       await mkdir(pool.path, { recursive: true });

@@ -1,6 +1,7 @@
 /** Copies a snapshot from another host, one volume after the other. */
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef, SnapshotAction } from '@n3x/core/ports/snapshots';
+import type { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { readReceipt, TRUST_MS } from '../copy/copy-receipt.ts';
 import { logReceived, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
@@ -15,6 +16,8 @@ export interface FetchOptions extends LinkOptions {
   readonly isForMove: boolean;
   /** The pools. Snapshots leave their reserve to the guests. */
   readonly pools?: readonly Pool[];
+  /** See `Receiving`. */
+  readonly admissions?: KeyedQueue;
   readonly journal: JournalPort;
 }
 
@@ -38,7 +41,7 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
   if (places === undefined) return;
   let wholeBytes = 0;
   const onDurable = (bytes: number): Promise<void> => images.progress(id, wholeBytes + bytes);
-  for (const [index, { uid, pool, base }] of volumes.entries()) {
+  for (const [index, { uid, pool, base, promisedMib = 0 }] of volumes.entries()) {
     const image = places[index];
     if (image === undefined) throw new Error(`snapshot ${id} has no place for volume ${uid}`);
     const receipt = await readReceipt(image.directory);
@@ -51,7 +54,8 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
       if (!link.hasRanges) throw link.refused('its n3xd is too old for snapshots: upgrade it', true);
       return await receiveRanges({
         ...{ link, image, pool, onDurable, wanted: { snapshot: id, uid }, base: await baseIn(images, base) },
-        reserveBytes: (options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576,
+        reserveBytes: ((options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) + promisedMib) * 1_048_576,
+        admissions: options.admissions,
         trustMs: options.isForMove ? TRUST_MS.beforeMove : TRUST_MS.replica,
       });
     });

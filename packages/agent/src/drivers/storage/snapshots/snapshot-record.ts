@@ -19,6 +19,8 @@ const recordSchema = z.object({
   state: z.enum(['partial', 'received', 'whole']),
   copiedBytes: z.int().min(0),
   moment: momentSchema.optional(),
+  /** MiB of data in each volume when this host took it. */
+  used: z.array(z.object({ uid: volumeUidSchema, mib: z.int().min(0) })).optional(),
 });
 /** The record of a snapshot. */
 export type SnapshotRecord = z.infer<typeof recordSchema>;

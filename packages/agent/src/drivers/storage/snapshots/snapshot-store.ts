@@ -10,10 +10,14 @@
  * A snapshot has such a directory in each pool of its volumes. It is whole when all their records say so. They are
  * written after all images are durable, and deleted before any image. So a crash never leaves half a snapshot that
  * counts.
+ *
+ * A pool that cannot be read is passed over, so its snapshots are not found. Nothing is written without checking the pools
+ * that it needs.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { isForgottenSnapshot } from '@n3x/core/host/marks';
 import type { Moment } from '@n3x/core/model/snapshot';
 import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
@@ -22,7 +26,9 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
+import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import type { PoolReads } from '../pools/pool-reads.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
@@ -50,7 +56,10 @@ interface Found {
 export class SnapshotStore implements SnapshotImages {
   readonly #volumes: VolumeStore;
   readonly #marks: VolumePlaces;
+  readonly #member: MemberView | undefined;
   readonly #queue = new KeyedQueue();
+  /** The ids in each pool when it could last be read. */
+  readonly #lastSeen = new Map<string, readonly string[]>();
   /** Called when a fetch has made progress. */
   onProgress: () => void = () => undefined;
 
@@ -58,15 +67,19 @@ export class SnapshotStore implements SnapshotImages {
   constructor(volumes: VolumeStore, member?: MemberView) {
     this.#volumes = volumes;
     this.#marks = new VolumePlaces(member);
+    this.#member = member;
   }
 
   /** All snapshots, whoever created them. An unreadable one goes to `onError` and is left out. */
   async list(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
     const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: Place[] }>();
-    for (const place of await this.#places()) {
+    const onFailed = (pool: string, error: unknown): void => {
+      for (const id of this.#lastSeen.get(pool) ?? []) onError(id, error);
+    };
+    for (const place of await this.#places(onFailed)) {
       try {
-        const mark = await readMark(place.path);
-        const isOwn = await this.#marks.isOwn(place.path);
+        const mark = await this.#volumes.reads.run(place.pool, () => readMark(place.path));
+        const isOwn = await this.#isOwn(place);
         if (mark === undefined && !isOwn) continue;
         const key = isOwn ? place.id : `${place.id} ${mark?.cluster} ${mark?.host}`;
         const group = groups.get(key) ?? { observed: { id: place.id, ...(mark && { mark }) }, places: [] };
@@ -79,10 +92,11 @@ export class SnapshotStore implements SnapshotImages {
     const snapshots: ObservedSnapshot[] = [];
     for (const { observed, places } of groups.values()) {
       try {
-        const { record } = await examine(places);
+        const { record } = await examine(this.#volumes.reads, places);
         const isWhole = record?.state === 'whole';
         const moment = isWhole && record.moment !== undefined ? { moment: record.moment } : {};
-        snapshots.push({ ...observed, isWhole, copiedBytes: record?.copiedBytes ?? 0, ...moment });
+        const used = isWhole && record.used !== undefined ? { used: record.used } : {};
+        snapshots.push({ ...observed, isWhole, copiedBytes: record?.copiedBytes ?? 0, ...moment, ...used });
       } catch (error) {
         onError(observed.id, error);
       }
@@ -112,11 +126,11 @@ export class SnapshotStore implements SnapshotImages {
   ): Promise<void> {
     return this.#queue.run(id, async () => {
       await this.#checkPools(volumes);
-      if (await this.has(id)) return;
+      if ((await this.#find(id, volumes)).record?.state === 'whole') return;
       try {
         const { places, record } = await this.#begin(id, volumes);
         const moment = await fill(volumes.map((volume) => this.#image(places, volume)));
-        await writeRecords(places, { ...record, state: 'whole', moment });
+        await writeRecords(places, { ...record, state: 'whole', moment, used: await this.#used(volumes) });
       } catch (error) {
         await this.#drop(id);
         throw error;
@@ -127,7 +141,7 @@ export class SnapshotStore implements SnapshotImages {
   receive(id: string, volumes: readonly HostVolume[]): Promise<readonly PooledImage[] | undefined> {
     return this.#queue.run(id, async () => {
       await this.#checkPools(volumes);
-      let found = await this.#find(id);
+      let found = await this.#find(id, volumes);
       if (found.record !== undefined && found.record.state !== 'partial') {
         await this.#seal(found.places, found.record);
         return undefined;
@@ -163,28 +177,40 @@ export class SnapshotStore implements SnapshotImages {
     return this.#queue.run(id, () => this.#drop(id));
   }
 
-  /** Rejects with `DiskFull` unless a pool keeps its reserve after `bytes` more. */
-  async checkRoom(pool: string, bytes: number): Promise<void> {
+  /** Rejects with `DiskFull` unless a pool keeps its reserve, and `promisedMib` for its volumes, after `bytes` more. */
+  async checkRoom(pool: string, bytes: number, promisedMib = 0): Promise<void> {
     const reserveMib = this.#volumes.pools.find(({ name }) => name === pool)?.reserveMib ?? 0;
     const freeMib = Math.floor((await this.#volumes.freeBytes({ pool })) / MIB);
     const neededMib = Math.ceil(bytes / MIB);
-    if (freeMib - neededMib >= reserveMib) return;
+    if (freeMib - neededMib >= reserveMib + promisedMib) return;
+    const promised = promisedMib === 0 ? '' : ` and ${promisedMib} MiB for its volumes`;
     const needs = neededMib === 0 ? '' : `, and the snapshot needs ${neededMib} MiB`;
-    const message = `the pool ${pool} has ${freeMib} MiB free and keeps ${reserveMib} MiB in reserve${needs}: delete snapshots or volumes`;
+    const message = `the pool ${pool} has ${freeMib} MiB free and keeps ${reserveMib} MiB in reserve${promised}${needs}: delete snapshots or volumes`;
     throw new DriverFailure('DiskFull', message, true);
   }
 
-  /** The snapshots that others left in the pools, whole or not. */
+  /** The snapshots that others left in the pools, whole or not, and those that the cluster has forgotten. */
   async left(): Promise<LeftVolume[]> {
     const found: LeftVolume[] = [];
-    for (const { pool, path } of await this.#places()) {
-      const mark = await readMark(path).catch(() => undefined);
-      if (mark === undefined || (await this.#marks.isOwn(path))) continue;
+    const state = this.#member?.()?.state;
+    for (const place of await this.#places()) {
+      const { id, pool, path } = place;
+      const mark = await this.#volumes.reads.run(pool, () => readMark(path)).catch(() => undefined);
+      if (mark === undefined) continue;
+      const isOwn = await this.#isOwn(place);
+      if (isOwn && (state === undefined || !isForgottenSnapshot(state, id))) continue;
       let usedBytes = 0;
       for (const part of await partsIn(path))
-        usedBytes += (await this.#volumes.driver(pool).size(part))?.usedBytes ?? 0;
+        usedBytes +=
+          (
+            await this.#volumes
+              .driver(pool)
+              .size(part)
+              .catch(() => undefined)
+          )?.usedBytes ?? 0;
       const name = (await readRecord(path).catch(() => undefined))?.parts.find((part) => part.pool === pool)?.name;
-      found.push({ what: `${pool}/${FOLDER}/${basename(path)}`, pool, path, usedBytes, mark, ...(name && { name }) });
+      const what = `${pool}/${FOLDER}/${basename(path)}`;
+      found.push({ what, pool, path, usedBytes, mark, ...(name && { name }), ...(isOwn && { isOwn }) });
     }
     return found;
   }
@@ -202,12 +228,26 @@ export class SnapshotStore implements SnapshotImages {
 
   /** Removes the empty directories that a crash left before their mark. */
   async sweep(): Promise<void> {
-    for (const { id, path } of await this.#places()) {
-      await this.#queue.run(id, async () => {
-        if ((await namesIn(path)).every((name) => name.endsWith('.tmp')))
-          await rm(path, { recursive: true, force: true });
-      });
+    const places = await this.#places();
+    const sweepPool = async (name: string): Promise<void> => {
+      for (const { id, pool, path } of places.filter((place) => place.pool === name)) {
+        await this.#queue.run(id, async () => {
+          const names = await this.#volumes.reads.run(pool, () => namesIn(path));
+          if (names.every((name) => name.endsWith('.tmp'))) await rm(path, { recursive: true, force: true });
+        });
+      }
+    };
+    await Promise.all([...poolsOf(places)].map(sweepPool));
+  }
+
+  /** The data in the volumes. Not every pool can tell that of a snapshot. */
+  async #used(volumes: readonly HostVolume[]): Promise<NonNullable<SnapshotRecord['used']>> {
+    const used = [];
+    for (const volume of volumes) {
+      const found = await this.#volumes.find(volume);
+      if (found !== undefined) used.push({ uid: volume.uid, mib: Math.ceil(found.usedBytes / MIB) });
     }
+    return used;
   }
 
   /** An unmounted pool would make a whole snapshot look like the rest of an attempt. */
@@ -264,26 +304,44 @@ export class SnapshotStore implements SnapshotImages {
     return { directory: join(place.path, uid), driver: this.#volumes.driver(pool) };
   }
 
-  async #find(id: string): Promise<Found> {
-    return await examine(await this.#own(id));
+  /** Rejects if a pool of `volumes` cannot be read. */
+  async #find(id: string, volumes: readonly HostVolume[] = []): Promise<Found> {
+    return await examine(this.#volumes.reads, await this.#own(id, volumes));
   }
 
-  async #own(id: string): Promise<Place[]> {
+  async #own(id: string, volumes: readonly HostVolume[] = []): Promise<Place[]> {
+    const places = await this.#places((pool, error) => {
+      if (poolsOf(volumes).has(pool)) throw error;
+    });
     const own: Place[] = [];
-    for (const place of await this.#places())
-      if (place.id === id && (await this.#marks.isOwn(place.path))) own.push(place);
+    for (const place of places) if (place.id === id && (await this.#isOwn(place))) own.push(place);
     return own;
   }
 
-  async #places(): Promise<Place[]> {
-    const places: Place[] = [];
-    for (const { name: pool, path } of this.#volumes.pools) {
-      for (const name of await namesIn(join(path, FOLDER))) {
-        const id = ENTRY.exec(name)?.[1];
-        if (id !== undefined) places.push({ id, pool, path: join(path, FOLDER, name) });
+  #isOwn({ pool, path }: Place): Promise<boolean> {
+    return this.#volumes.reads.run(pool, () => this.#marks.isOwn(path));
+  }
+
+  /** The directories in all pools that can be read. The others go to `onFailed`, and the volume driver reports them. */
+  async #places(onFailed?: (pool: string, error: unknown) => void): Promise<Place[]> {
+    const placesIn = async ({ name: pool, path }: Pool): Promise<Place[]> => {
+      try {
+        const names = await this.#volumes.reads.run(pool, () => namesIn(join(path, FOLDER)));
+        const places = names.flatMap((name) => {
+          const id = ENTRY.exec(name)?.[1];
+          return id === undefined ? [] : [{ id, pool, path: join(path, FOLDER, name) }];
+        });
+        this.#lastSeen.set(
+          pool,
+          places.map(({ id }) => id),
+        );
+        return places;
+      } catch (error) {
+        onFailed?.(pool, error);
+        return [];
       }
-    }
-    return places;
+    };
+    return (await Promise.all(this.#volumes.pools.map(placesIn))).flat();
   }
 }
 
@@ -300,10 +358,10 @@ async function writeRecords(places: readonly Place[], record: SnapshotRecord): P
 }
 
 /** Joins the records of one snapshot. It is as far as the pool that is furthest behind. */
-async function examine(places: readonly Place[]): Promise<Found> {
+async function examine(reads: PoolReads, places: readonly Place[]): Promise<Found> {
   const records = new Map<string, { record: SnapshotRecord; path: string }>();
   for (const { pool, path } of places) {
-    const record = await readRecord(path);
+    const record = await reads.run(pool, () => readRecord(path));
     if (record !== undefined) records.set(pool, { record, path });
   }
   let [{ record } = { record: undefined }] = records.values();
@@ -312,7 +370,7 @@ async function examine(places: readonly Place[]): Promise<Found> {
     if (other === undefined || other.record.attempt !== record?.attempt) return { places, record: undefined };
     if (other.record.state === 'partial' || record.state === 'whole') record = other.record;
     // Somebody has deleted the image by hand.
-    if (other.record.state !== 'partial' && !(await exists(join(other.path, uid, IMAGE_FILE)))) {
+    if (other.record.state !== 'partial' && !(await reads.run(pool, () => exists(join(other.path, uid, IMAGE_FILE))))) {
       return { places, record: undefined };
     }
   }

@@ -49,7 +49,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   for (const { pool } of action.volumes) await context.volumes.poolToFill(pool);
   await snapshots.drop(id);
   const found = await findVolumes(context.volumes, action);
-  const copyPools = await checkPools(snapshots, found);
+  const copyPools = await checkPools(snapshots, found, action);
   const partsOf = (targets: readonly PooledImage[]): Part[] =>
     found.flatMap((from, at) => (targets[at] === undefined ? [] : { from, to: targets[at] }));
   if (vm !== undefined && copyPools.size > 0) {
@@ -117,7 +117,7 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
 }
 
 /** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. */
-async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[]): Promise<Set<string>> {
+async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[], action: Take): Promise<Set<string>> {
   const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
     const volumes = found.filter((volume) => volume.pool === pool);
@@ -128,7 +128,8 @@ async function checkPools(snapshots: SnapshotStore, found: readonly FoundVolume[
     }
     if (can.snapshots === 'copy') copying.add(pool);
     const usedBytes = volumes.reduce((sum, volume) => sum + volume.usedBytes, 0);
-    await snapshots.checkRoom(pool, can.snapshots === 'copy' ? usedBytes : 0);
+    const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
+    await (can.snapshots === 'copy' ? snapshots.checkRoom(pool, usedBytes, promisedMib) : snapshots.checkRoom(pool, 0));
   }
   return copying;
 }

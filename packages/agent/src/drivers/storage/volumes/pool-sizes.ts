@@ -1,29 +1,39 @@
 /** Measures a host's pools. */
 import { mkdir } from 'node:fs/promises';
+import { describeError } from '@n3x/core/base/errors';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { exec } from '../../../base/exec.ts';
 import type { Pool } from '../pools/pool.ts';
+import { PoolReads } from '../pools/pool-reads.ts';
 import { poolDriver } from './pool-types.ts';
 
 const MIB = 1_048_576;
 
-/** The size of each pool, and what it can do. A missing pool has size 0 and is logged. */
-export async function measurePools(pools: readonly Pool[], journal: JournalPort): Promise<PoolFacts[]> {
-  const facts: PoolFacts[] = [];
-  for (const pool of pools) {
+/** The size of each pool, and what it can do. A pool that is missing or hangs has size 0 and is logged. */
+export function measurePools(
+  pools: readonly Pool[],
+  journal: JournalPort,
+  reads = new PoolReads(),
+): Promise<PoolFacts[]> {
+  const measure = async (pool: Pool): Promise<PoolFacts> => {
     const { name, path } = pool;
     const driver = poolDriver(pool, exec);
     let sizeMib = 0;
     try {
       // Create only the default pool. A configured directory may be a disk that is not mounted.
-      if (name === DEFAULT_POOL) await mkdir(path, { recursive: true });
-      sizeMib = Math.floor((await driver.room()).sizeBytes / MIB);
+      if (name === DEFAULT_POOL) await reads.run(name, () => mkdir(path, { recursive: true }));
+      sizeMib = Math.floor((await reads.run(name, () => driver.room())).sizeBytes / MIB);
     } catch (error) {
       journal.log('error', 'volume.poolMissing', { pool: name, path, error: String(error) });
     }
-    facts.push({ name, sizeMib, can: await driver.abilities() });
-  }
-  return facts;
+    try {
+      return { name, sizeMib, can: await reads.run(name, () => driver.abilities()) };
+    } catch (error) {
+      const [backend, note] = [pool.keys?.type ?? 'directory', describeError(error).slice(0, 256)];
+      return { name, sizeMib, can: { backend, snapshots: 'none', changes: false, note } };
+    }
+  };
+  return Promise.all(pools.map(measure));
 }

@@ -117,13 +117,13 @@ t.test('removal leaves nothing', async (t) => {
   t.throws(() => store.pool('fast'), { reason: 'PoolMissing', message: /this host has no pool fast, only default/ });
 });
 
-t.test('a volume with a damaged stamp is reported and counts as missing', async (t) => {
+t.test('a volume with a damaged stamp is reported as unreadable', async (t) => {
   const directory = await scratch(t);
   const store = storeIn(directory);
   await store.create(VOLUME);
   await writeFile(join(directory, 'pool/v5-0/stamp.json'), 'not json');
   const told: string[] = [];
-  t.same(await store.list((uid) => told.push(uid)), { volumes: [], copies: [] });
+  t.same(await store.list((uid) => told.push(uid)), { volumes: [], copies: [], unreadable: ['v5-0'] });
   t.same(told, ['v5-0']);
 });
 

@@ -17,9 +17,10 @@
  */
 import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { isForgottenVolume } from '@n3x/core/host/marks';
 import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
 import type { Mark } from '@n3x/core/ports/mark';
-import type { ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
+import type { FoundVolumes, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { closeToOthers } from '../../../base/close-file.ts';
 import type { Exec } from '../../../base/exec.ts';
@@ -27,15 +28,17 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isMissing } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
-import { COPY_FILE, CopyImage, observedCopy, readCopy } from '../copy/copy-store.ts';
+import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE, LENT_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
+import { PoolReads } from '../pools/pool-reads.ts';
+import { surveyPools } from './pool-survey.ts';
 import { poolDriver } from './pool-types.ts';
 import { readStamp, type Stamp, writeStamp } from './stamp.ts';
-import { type PlaceKind, VolumePlaces } from './volume-places.ts';
+import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
 
 const VOLUME_DIRECTORY = /^v\d{1,16}-\d{1,4}$/;
 const MIB = 1_048_576;
@@ -50,6 +53,8 @@ export interface VolumeStoreOptions {
   readonly marks?: PoolMarks;
   /** Tells what this host created from what others left. Without it, everything belongs to this host. */
   readonly member?: MemberView;
+  /** Limits the time of reads. */
+  readonly reads?: PoolReads;
 }
 
 /** A volume on the disk. */
@@ -63,7 +68,7 @@ export interface FoundVolume extends ObservedVolume {
   readonly sizeMib: number;
 }
 
-/** A volume that another cluster or host left. */
+/** A volume that another cluster or host left, or that the cluster has forgotten. */
 export interface LeftVolume {
   /** Its pool and the name of its directory there. */
   readonly what: string;
@@ -73,16 +78,14 @@ export interface LeftVolume {
   readonly name?: string;
   readonly usedBytes: number;
   readonly mark: Mark | undefined;
-}
-
-/** The content of a host's pools. */
-export interface FoundVolumes {
-  readonly volumes: readonly ObservedVolume[];
-  readonly copies: readonly ObservedCopy[];
+  /** Set when this host created it. */
+  readonly isOwn?: true;
 }
 
 /** The volumes of a host. */
 export class VolumeStore {
+  /** Whoever looks through all pools must do it with these, so that one pool cannot hold up the others. */
+  readonly reads: PoolReads;
   readonly #options: VolumeStoreOptions;
   readonly #places: VolumePlaces;
   readonly #drivers = new Map<string, PoolDriver>();
@@ -92,6 +95,7 @@ export class VolumeStore {
 
   constructor(options: VolumeStoreOptions) {
     this.#options = options;
+    this.reads = options.reads ?? new PoolReads();
     this.#places = new VolumePlaces(options.member);
   }
 
@@ -121,13 +125,15 @@ export class VolumeStore {
   /** Path of this host's directory for a volume. It may not exist yet. */
   async directory({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, kind: PlaceKind = 'volume'): Promise<string> {
     if (!VOLUME_DIRECTORY.test(uid)) throw new DriverFailure('HostError', `${uid} is not a volume uid`, false);
-    return await this.#places.ownOrFree(this.pool(pool), uid, kind);
+    return await this.reads.run(pool, () => this.#places.ownOrFree(this.pool(pool), uid, kind));
   }
 
   /** Directory of a pool for new content. Rejects with `PoolMissing` when its disk is not mounted. */
   async poolToFill(name: string): Promise<string> {
     const path = this.pool(name);
-    await this.#options.marks?.check({ name, path });
+    const { marks } = this.#options;
+    if (!(await this.reads.run(name, async () => await marks?.verify({ name, path }))))
+      await marks?.check({ name, path });
     await mkdir(path, { recursive: true });
     return path;
   }
@@ -148,44 +154,45 @@ export class VolumeStore {
     return { uid, pool, epoch: stamp.epoch, ...sizes, image: join(directory, IMAGE_FILE), stamp, directory, driver };
   }
 
-  /** Everything in the pools. Unreadable volumes go to `onError` and are left out. */
-  async list(onError: (uid: string, error: unknown) => void): Promise<FoundVolumes> {
-    const volumes: ObservedVolume[] = [];
-    const copies: ObservedCopy[] = [];
-    for (const pool of this.#options.pools) {
-      await this.#nameOld(pool);
-      for (const { uid, kind, path } of await this.#places.all(pool.path)) {
-        if (kind !== 'volume' && kind !== 'copy') continue;
-        try {
-          const mark = await readMark(path);
-          const by = mark === undefined ? {} : { mark };
-          if (kind === 'volume') {
-            const found = await this.#read({ uid, pool: pool.name }, path);
-            if (found === undefined) continue;
-            const { epoch, usedBytes, sizeMib } = found;
-            volumes.push({ uid, pool: pool.name, epoch, usedBytes, sizeMib, ...by });
-          } else {
-            const copy = await readCopy(path);
-            if (copy?.uid === uid) copies.push({ ...observedCopy(pool.name, copy), ...by });
-          }
-        } catch (error) {
-          onError(uid, error);
-        }
-      }
-    }
-    return { volumes, copies };
+  /** Everything in the pools. Unreadable volumes go to `onError`. Never rejects. */
+  list(onError: (uid: string, error: unknown) => void): Promise<FoundVolumes> {
+    const read = async (pool: string, { uid, path }: Place): Promise<ObservedVolume | undefined> => {
+      const found = await this.#read({ uid, pool }, path);
+      return found && { uid, pool, epoch: found.epoch, usedBytes: found.usedBytes, sizeMib: found.sizeMib };
+    };
+    const parts = { reads: this.reads, places: this.#places, marks: this.#options.marks, read, onError };
+    return surveyPools(
+      { ...parts, driver: (pool) => this.driver(pool), prepare: (pool) => this.#nameOld(pool) },
+      this.pools,
+    );
   }
 
-  /** Everything that others left in the pools, complete or not. */
+  /** The directories in a pool. None if it has failed, which {@link list} reports. */
+  #placesIn({ name, path }: Pool): Promise<Place[]> {
+    return this.reads.run(name, () => this.#places.all(path)).catch(() => []);
+  }
+
+  /** Everything that others left in the pools, complete or not, and the volumes that the cluster has forgotten. */
   async left(): Promise<LeftVolume[]> {
     const found: LeftVolume[] = [];
-    for (const { name: pool, path: poolPath } of this.#options.pools) {
-      for (const { uid, path } of await this.#places.all(poolPath)) {
-        if (await this.#places.isOwn(path)) continue;
-        const volume = await this.#read({ uid, pool }, path).catch(() => undefined);
-        const name = volume === undefined ? {} : { name: volume.stamp.name };
-        const mark = await readMark(path).catch(() => undefined);
-        found.push({ what: `${pool}/${basename(path)}`, pool, path, ...name, usedBytes: volume?.usedBytes ?? 0, mark });
+    const state = this.#options.member?.()?.state;
+    for (const configured of this.pools) {
+      const { name: pool } = configured;
+      const tried = <T>(read: () => Promise<T>) => this.reads.run(pool, read).catch(() => undefined);
+      for (const { uid, kind, path } of await this.#placesIn(configured)) {
+        const isOwn = await tried(() => this.#places.isOwn(path));
+        const isForgotten = kind === 'volume' && state !== undefined && isForgottenVolume(state, uid);
+        // If its mark cannot be read, it may be a volume of this host.
+        if (isOwn !== false && !isForgotten) continue;
+        const volume = await tried(() => this.#read({ uid, pool }, path));
+        found.push({
+          ...{ what: `${pool}/${basename(path)}`, pool, path, usedBytes: volume?.usedBytes ?? 0 },
+          ...{
+            mark: await tried(() => readMark(path)),
+            ...(volume && { name: volume.stamp.name }),
+            ...(isOwn && { isOwn }),
+          },
+        });
       }
     }
     return found;
@@ -369,20 +376,22 @@ export class VolumeStore {
 
   /** Removes anything that a crash has left half created or half removed. Closes images that every user could read. */
   async sweep(): Promise<void> {
-    for (const { name: pool, path: poolPath } of this.#options.pools) {
-      for (const { uid, kind, path } of await this.#places.all(poolPath)) {
-        if (kind !== 'removed' && kind !== 'new') {
-          await closeToOthers(join(path, IMAGE_FILE));
-          await rm(join(path, LENT_FILE), { force: true });
-          continue;
-        }
-        // Wait for its turn: a volume that is being created right now is not a leftover.
-        await this.#queue.run(uid, async () => {
-          await this.#removeRests({ uid, pool }, ['removed', 'new']);
-          // It is empty if the crash came before its mark.
-          await rmdir(path).catch(() => undefined);
-        });
+    await Promise.all(this.pools.map((pool) => this.#sweep(pool)));
+  }
+
+  async #sweep(pool: Pool): Promise<void> {
+    for (const { uid, kind, path } of await this.#placesIn(pool)) {
+      if (kind !== 'removed' && kind !== 'new') {
+        await closeToOthers(join(path, IMAGE_FILE));
+        await rm(join(path, LENT_FILE), { force: true });
+        continue;
       }
+      // Wait for its turn: a volume that is being created right now is not a leftover.
+      await this.#queue.run(uid, async () => {
+        await this.#removeRests({ uid, pool: pool.name }, ['removed', 'new']);
+        // It is empty if the crash came before its mark.
+        await rmdir(path).catch(() => undefined);
+      });
     }
   }
 
@@ -406,7 +415,7 @@ export class VolumeStore {
 
   async #removeRests({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, rests: readonly PlaceKind[]): Promise<void> {
     for (const rest of rests) {
-      const path = await this.#places.own(this.pool(pool), uid, rest);
+      const path = await this.reads.run(pool, () => this.#places.own(this.pool(pool), uid, rest));
       if (path !== undefined) await this.erase(pool, path);
     }
   }

@@ -2,8 +2,10 @@
 import type { StatsFs } from 'node:fs';
 import { constants, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import type { PoolFacts } from '@n3x/core/model/pool';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists } from '../../../base/files.ts';
+import { exists, hasCode } from '../../../base/files.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
 import type { Check, Survey } from '../survey/survey.ts';
@@ -95,19 +97,39 @@ export function spaceVerdicts(
   return found;
 }
 
-const diskSpace: Check = async ({ subject: { config, root, exec } }) => {
-  const pools = (config.settings.pools ?? []).map(({ path }) => path);
+/** The pools of this host as it has reported them. None without a running member. */
+function reportedPools({ subject: { running } }: Survey): readonly PoolFacts[] {
+  return running?.state?.host(running.local.hostId ?? 0)?.facts?.pools ?? [];
+}
+
+const poolsWork: Check = (survey) =>
+  reportedPools(survey).map(({ name, failure }) => {
+    if (failure === undefined) return ok('every pool can be used');
+    const path = survey.subject.config.pools.find((pool) => pool.name === name)?.path ?? '';
+    return bad(`pool ${name} has failed: ${failure.message}`, `findmnt --target ${word(path)}; journalctl -k -n 30`);
+  });
+
+const diskSpace: Check = async (survey) => {
+  const { config, root, exec } = survey.subject;
+  // A look at a pool that has failed may hang.
+  const failed = reportedPools(survey).flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
+  const pools = (config.settings.pools ?? []).flatMap(({ name, path }) => (failed.includes(name) ? [] : [path]));
   const free = new Map<number | string, number>();
   const found: Verdict[] = [];
   for (const path of [config.dataDir, join(root, 'nix/store'), config.microvm.stateDir, ...pools]) {
-    const place = await nearest(path);
-    const [{ dev }, disk] = [await stat(place), await statfs(place)];
-    if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
-    free.set(dev, disk.bavail * disk.bsize);
+    try {
+      const place = await nearest(path);
+      const [{ dev }, disk] = [await stat(place), await statfs(place)];
+      if (!free.has(dev)) found.push(...spaceVerdicts(place, disk));
+      free.set(dev, disk.bavail * disk.bsize);
+    } catch (error) {
+      if (!hasCode(error, 'EIO', 'ESTALE', 'ENOTCONN')) throw error;
+      found.push(bad(`${path} cannot be read: ${describeError(error)}`, 'journalctl -k -n 30'));
+    }
   }
   for (const pool of config.pools) {
     const remedy = STORAGE_COMMANDS.get(pool.keys?.type);
-    if (remedy === undefined) continue;
+    if (remedy === undefined || failed.includes(pool.name)) continue;
     try {
       const { freeBytes, sizeBytes } = await poolDriver(pool, exec).room();
       free.set(pool.name, freeBytes);
@@ -146,4 +168,4 @@ const buildDir: Check = async (survey) => {
 };
 
 /** The checks by id. */
-export const DISK_CHECKS = { 'disk-sync': diskSync, 'disk-space': diskSpace, 'build-dir': buildDir };
+export const DISK_CHECKS = { 'disk-sync': diskSync, 'disk-space': diskSpace, pools: poolsWork, 'build-dir': buildDir };

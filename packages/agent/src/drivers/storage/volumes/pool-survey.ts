@@ -1,0 +1,90 @@
+/** Looks through the pools of a host, each on its own. A pool that fails is reported, and never counts as empty. */
+import { access, constants } from 'node:fs/promises';
+import { describeError } from '@n3x/core/base/errors';
+import type { FailedPool, FoundVolumes, ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
+import { DriverFailure } from '../../../base/failure.ts';
+import { unlessMissing } from '../../../base/files.ts';
+import { readMark } from '../../../base/mark.ts';
+import { observedCopy, readCopy } from '../copy/copy-store.ts';
+import type { Pool } from '../pools/pool.ts';
+import type { PoolDriver } from '../pools/pool-driver.ts';
+import type { PoolMarks } from '../pools/pool-marks.ts';
+import type { PoolReads } from '../pools/pool-reads.ts';
+import type { Place, VolumePlaces } from './volume-places.ts';
+
+/** What a survey looks with. */
+export interface Surveyor {
+  readonly reads: PoolReads;
+  readonly places: VolumePlaces;
+  readonly marks: PoolMarks | undefined;
+  driver(pool: string): PoolDriver;
+  /** Runs before the directories of a pool are read. */
+  prepare(pool: Pool): Promise<void>;
+  /** The volume in a directory. Undefined when it is incomplete. */
+  read(pool: string, place: Place): Promise<ObservedVolume | undefined>;
+  /** Gets the error of each volume that cannot be read. */
+  onError(uid: string, error: unknown): void;
+}
+
+/** The findings so far. */
+interface Found {
+  readonly volumes: ObservedVolume[];
+  readonly copies: ObservedCopy[];
+  readonly unreadable: string[];
+}
+
+/** Everything in the pools. Never rejects. */
+export async function surveyPools(surveyor: Surveyor, pools: readonly Pool[]): Promise<FoundVolumes> {
+  const all = await Promise.all(pools.map((pool) => surveyPool(surveyor, pool)));
+  const failed = all.flatMap((one) => one.failure ?? []);
+  const unreadable = all.flatMap((one) => one.unreadable);
+  return {
+    volumes: all.flatMap((one) => one.volumes),
+    copies: all.flatMap((one) => one.copies),
+    ...(failed.length > 0 && { failed }),
+    ...(unreadable.length > 0 && { unreadable }),
+  };
+}
+
+async function surveyPool(surveyor: Surveyor, pool: Pool): Promise<Found & { readonly failure?: FailedPool }> {
+  const { reads, places, marks } = surveyor;
+  const found: Found = { volumes: [], copies: [], unreadable: [] };
+  const errors: unknown[] = [];
+  /** What can still be read is reported, so a step that fails does not end the survey. */
+  const step = <T>(work: () => Promise<T>) => reads.run(pool.name, work).catch((error) => void errors.push(error));
+  const verify = async () => await marks?.verify(pool);
+  // The disk may be mounted or unmounted during the survey, so its mark is read before and after.
+  await step(verify);
+  await step(() => surveyor.prepare(pool));
+  for (const place of (await step(() => places.all(pool.path))) ?? []) {
+    if (place.kind === 'volume' || place.kind === 'copy')
+      await step(() => readPlace(surveyor, pool.name, place, found));
+  }
+  await step(verify);
+  // ext4 turns read-only after errors of its disk.
+  await step(() => unlessMissing(access(pool.path, constants.W_OK), 'EACCES', 'EPERM'));
+  // The images of a block pool are on another disk than its directory.
+  if (found.unreadable.length > 0) await step(() => surveyor.driver(pool.name).room());
+  const [error] = errors;
+  if (error === undefined) return found;
+  const message = error instanceof DriverFailure ? error.message : `${describeError(error)}: check its disk`;
+  return { ...found, failure: { pool: pool.name, message } };
+}
+
+async function readPlace(surveyor: Surveyor, pool: string, place: Place, found: Found): Promise<void> {
+  const { uid, kind, path } = place;
+  try {
+    const mark = await readMark(path);
+    const by = mark === undefined ? {} : { mark };
+    if (kind === 'volume') {
+      const volume = await surveyor.read(pool, place);
+      if (volume !== undefined) found.volumes.push({ ...volume, ...by });
+    } else {
+      const copy = await readCopy(path);
+      if (copy?.uid === uid) found.copies.push({ ...observedCopy(pool, copy), ...by });
+    }
+  } catch (error) {
+    surveyor.onError(uid, error);
+    if (await surveyor.places.isOwn(path).catch(() => true)) found.unreadable.push(uid);
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * S7 for pools. What the log calls removed is gone from its disk. A pool that is known to have failed gets nothing new.
+ * Replicas leave a pool that stays failed or full, if another host can take them.
+ */
+import type { Proposal } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { snapshotIndex } from '@n3x/core/model/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { lineOf } from '@n3x/core/model/volume';
+import { Violation } from '../world/observer.ts';
+import type { DataWorld } from './snapshots.ts';
+
+/** Names of the rules. */
+export const REMOVED_GONE = 'S7 removed-gone';
+export const POOL_AVOIDED = 'S7 pool-avoided';
+export const REPLICA_HOST_REPLACED = 'S7 replica-host-replaced';
+
+/** The manual's time in ms after which a host is replaced, unless half of the VM's limit of loss is shorter. */
+const GRACE_MS = 300_000;
+/** Rounds of replicas that the leader may request in spite of a due replacement. It may have decided them earlier. */
+const LATE_ROUNDS = 2;
+
+/** Simulated hosts have one pool. */
+function failedSinceMs(host: Host | undefined): number | undefined {
+  return host?.facts?.pools?.[0]?.failure?.sinceMs;
+}
+
+function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | undefined {
+  const lines = vmVolumes(vm).map(lineOf);
+  const [newest] = [...state.table('snapshot').all()]
+    .filter(({ purpose, moment }) => purpose === 'replica' && moment !== undefined)
+    .filter(({ parts }) => lines.every((line) => parts.some((part) => part.line === line)))
+    .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
+  return newest?.targets.find((one) => one.hostId === hostId && one.problem !== undefined)?.fullSinceMs;
+}
+
+/** A host that nothing speaks against. */
+function spareHost(state: ClusterState, vm: Vm): Host | undefined {
+  const { hostIds = [], full = [] } = vm.replication ?? {};
+  const taken = [vmVolumes(vm)[0]?.place?.hostId, ...hostIds, ...full.map(({ hostId }) => hostId)];
+  return [...state.hosts()].find(
+    (host) =>
+      !taken.includes(host.id) &&
+      (host.membership === 'voter' || host.membership === 'learner') &&
+      host.reachable &&
+      host.cordonedSinceMs === undefined &&
+      host.facts?.pools?.[0]?.can !== undefined &&
+      failedSinceMs(host) === undefined,
+  );
+}
+
+/** Watches pools that fail. */
+export class PoolRules {
+  readonly counts = { poolsFailed: 0, removalsDelayed: 0, failedHostsReplaced: 0, fullHostsReplaced: 0 };
+  readonly #view: DataWorld;
+  /** Rounds in a row that were requested although a replacement was due, by uid of the VM. */
+  readonly #late = new Map<string, number>();
+  /** Uids of the volumes that had to be removed from a failed pool. */
+  readonly #delayed = new Set<string>();
+
+  constructor(view: DataWorld) {
+    this.#view = view;
+  }
+
+  /** An entry was applied. `proposal` is undefined unless it has a command that succeeded. */
+  applied(state: ClusterState, changes: readonly ObjectChange[], proposal: Proposal | undefined): void {
+    if (changes.length === 0) return;
+    const command = proposal?.command;
+    if (command?.type === 'volumeRemoved') this.#removed(command.hostId, command.uid);
+    for (const { object, before } of changes) {
+      if (object?.kind === 'vm' && before?.kind === 'vm') this.#checkNew(state, before, object);
+      if (object?.kind === 'host' && before?.kind === 'host' && failedSinceMs(before) === undefined) {
+        if (failedSinceMs(object) !== undefined) this.counts.poolsFailed += 1;
+      }
+      if (object?.kind === 'snapshot' && object.purpose === 'replica' && command?.type === 'snapshotDue') {
+        const vm = state.vm(object.vm);
+        if (vm !== undefined) this.#requested(state, vm, object.atMs);
+      }
+    }
+    for (const vm of state.vms()) {
+      if (spareHost(state, vm) === undefined) this.#late.delete(vm.uid);
+      for (const { uid, former } of vmVolumes(vm)) {
+        if (failedSinceMs(state.host(former?.hostId ?? 0)) !== undefined) this.#delayed.add(uid);
+      }
+    }
+  }
+
+  #removed(hostId: number, uid: string): void {
+    if (this.#delayed.delete(uid)) this.counts.removalsDelayed += 1;
+    const machine = this.#view.hosts().find(({ id, isRetired }) => id === hostId && !isRetired);
+    // An empty image may appear after the report, if its creation had begun. The host removes it unasked.
+    if (machine === undefined || (machine.volumes.disk.images.get(uid)?.epoch ?? 0) === 0) return;
+    throw new Violation(
+      REMOVED_GONE,
+      `the log says that ${machine.name} has removed volume ${uid}, but it is on its disk`,
+    );
+  }
+
+  #checkNew(state: ClusterState, before: Vm, vm: Vm): void {
+    const [old, now] = [before.replication?.hostIds ?? [], vm.replication?.hostIds ?? []];
+    const placed = vmVolumes(vm).flatMap(({ uid, place, created, origin }) => {
+      const known = vmVolumes(before).find((one) => one.uid === uid);
+      // A volume that a user attaches is there already, and one that is made anew stays with its VM.
+      const isNew =
+        known === undefined
+          ? created && origin !== undefined && place?.since === state.index
+          : known.place?.hostId !== place?.hostId;
+      const isBack = known?.place !== undefined && state.host(known.place.hostId) === undefined;
+      return isNew && !isBack ? (place?.hostId ?? []) : [];
+    });
+    const added = now.filter((id) => !old.includes(id));
+    const failed = [...placed, ...added].map((id) => state.host(id)).find((host) => failedSinceMs(host) !== undefined);
+    if (failed !== undefined) {
+      throw new Violation(POOL_AVOIDED, `VM ${vm.name} gets a volume or replicas in the failed pool of ${failed.name}`);
+    }
+    if (added.length === 0) return;
+    this.#late.delete(vm.uid);
+    for (const id of old.filter((one) => !now.includes(one))) {
+      if (failedSinceMs(state.host(id)) !== undefined) this.counts.failedHostsReplaced += 1;
+      else if (fullSinceMs(state, vm, id) !== undefined) this.counts.fullHostsReplaced += 1;
+    }
+  }
+
+  /** The leader has requested a round at `atMs`, so it has looked at the hosts of this VM. */
+  #requested(state: ClusterState, vm: Vm, atMs: number): void {
+    const graceMs = Math.min(GRACE_MS, (vm.spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
+    const stuck = vm.replication?.hostIds.find((id) => {
+      const sinceMs = failedSinceMs(state.host(id)) ?? fullSinceMs(state, vm, id);
+      return sinceMs !== undefined && atMs - sinceMs >= graceMs;
+    });
+    const spare = spareHost(state, vm);
+    const late = stuck === undefined || spare === undefined ? 0 : (this.#late.get(vm.uid) ?? 0) + 1;
+    this.#late.set(vm.uid, late);
+    if (late <= LATE_ROUNDS) return;
+    const message = `the replicas of VM ${vm.name} stay in the failed or full pool of ${state.host(stuck ?? 0)?.name}, although ${spare?.name} could take them`;
+    throw new Violation(REPLICA_HOST_REPLACED, message);
+  }
+}
