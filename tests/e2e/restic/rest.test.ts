@@ -81,9 +81,10 @@ withEachRestic('a transfer that stalls is ended', async (t) => {
 t.test('a slow transfer goes on, and a lost connection is no damage', async (t) => {
   const { start, save, meet } = await behindRelay(t);
   const restic = start({ stallMs: 5000 })();
+  await save(6 * MIB);
   // It takes at least 10 s.
-  meet(/^POST data/, 'slow');
-  await save(48 * MIB, restic);
+  meet(/^GET data\/\w/, 'slow');
+  await checkRepository(restic, true);
   meet(/^GET data\/\w/, 'cut');
   await t.rejects(checkRepository(restic, true), { code: 'N3X_DRIVER', message: /does not answer/ });
 });

@@ -132,8 +132,8 @@ export interface Relay {
   decide: (what: string) => Fate | Promise<Fate>;
 }
 
-/** Slow bodies share this many bytes per ms. */
-const SLOW_RATE = 5_000;
+/** Slow answers share this many bytes per ms. */
+const SLOW_RATE = 600;
 
 /** Starts a relay, which ends with the test. */
 export async function startRelay(t: Teardown, server: Server): Promise<Relay> {
@@ -154,12 +154,14 @@ export async function startRelay(t: Teardown, server: Server): Promise<Relay> {
     if (typeof fate === 'number') return void asked.resume().on('end', () => answer.writeHead(fate).end());
     const passed = request({ host: '127.0.0.1', port: server.port, method, path, headers, agent: false });
     const back = async (response: IncomingMessage): Promise<void> => {
-      await pipeline(response, answer.writeHead(response.statusCode ?? 502, response.headers));
+      await pipeline(
+        fate === 'slow' ? slowly(response) : response,
+        answer.writeHead(response.statusCode ?? 502, response.headers),
+      );
     };
-    await Promise.all([
-      pipeline(fate === 'slow' ? slowly(asked) : asked, passed),
-      once(passed, 'response').then(([response]) => back(response)),
-    ]).catch(() => answer.destroy());
+    await Promise.all([pipeline(asked, passed), once(passed, 'response').then(([response]) => back(response))]).catch(
+      () => answer.destroy(),
+    );
   });
   await once(front.listen(relay.port, '127.0.0.1'), 'listening');
   t.teardown(async () => {
