@@ -21,7 +21,7 @@ t.test('members reach only the backups that this cluster has made of their proje
       ...{ restic, stage: join(directory, 'stage'), manifest: sampleManifest(1, 'shop.db', cluster) },
       images: [await sampleImage(join(directory, 'image'), 1, writes)],
       ...{
-        facts: { cluster: 'c', schedule: null },
+        facts: { cluster: 'c', schedule: null, order: lab.one.host.state()?.index },
         parent: undefined,
         source: undefined,
         count: () => undefined,

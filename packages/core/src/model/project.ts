@@ -92,6 +92,8 @@ export const projectSchema = z.strictObject({
   name: projectNameSchema,
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
+  /** Absent if it was created before command format 6. */
+  createdIndex: z.int().min(1).optional(),
   quotas: quotasSchema,
   /** Placement strategy of VMs that do not name one. Default: the cluster's strategy. */
   strategy: strategySchema.optional(),

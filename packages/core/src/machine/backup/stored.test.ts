@@ -3,7 +3,7 @@ import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import type { Stored } from '../../model/stored-backup.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 import { Transaction } from '../state/transaction.ts';
-import { expired, newestFirst } from './stored.ts';
+import { expired, isOfLivingProject, newestFirst } from './stored.ts';
 
 const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
 
@@ -62,5 +62,18 @@ t.test('the log orders the backups of each cluster, whatever their clocks said',
   t.same(
     newestFirst(lab.state, stored).map(({ id }) => id),
     ['second', 'foreign second', 'first', 'of an earlier build, from the future', 'foreign first'],
+  );
+});
+
+t.test('the log says whether a backup is of a living project, whatever the clocks said', async (t) => {
+  const [slow, fast] = [
+    { vm: 'shop.db', atMs: 0 },
+    { vm: 'shop.db', atMs: 9e12 },
+  ];
+  const { lab, stored } = scene([slow, { ...fast, order: 1 }, { ...fast, order: undefined }]);
+  lab.apply({ type: 'projectCreate', name: 'shop', quotas: {} }, { atMs: 5_000 });
+  t.same(
+    stored.map((one) => isOfLivingProject(lab.state, one)),
+    [true, false, false],
   );
 });

@@ -15,10 +15,13 @@ export function isOwn({ cluster }: ClusterState, { clusterId }: Stored): boolean
 }
 
 /** Whether a backup is younger than its project. An earlier project with the same name had other members. */
-export function isOfLivingProject(state: ClusterState, { vm, atMs }: Stored): boolean {
-  const project = projectOf(vm);
-  if (project === DEFAULT_PROJECT) return true;
-  return atMs + SECOND_MS > (state.table('project').get(project)?.createdAtMs ?? Number.POSITIVE_INFINITY);
+export function isOfLivingProject(state: ClusterState, { vm, atMs, order }: Stored): boolean {
+  if (projectOf(vm) === DEFAULT_PROJECT) return true;
+  const project = state.table('project').get(projectOf(vm));
+  if (project === undefined) return false;
+  // A project without that index is older than every backup with an order.
+  if (order !== undefined || project.createdIndex !== undefined) return (order ?? 0) > (project.createdIndex ?? 0);
+  return atMs + SECOND_MS > project.createdAtMs;
 }
 
 /**

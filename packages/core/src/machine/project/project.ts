@@ -142,6 +142,7 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
   if (refusal !== undefined) return refusal;
   const project: Project = {
     ...{ kind: 'project', name, modifiedIndex: tx.index, createdAtMs: tx.atMs },
+    ...(inForce(tx.state, 6) ? { createdIndex: tx.index } : {}),
     ...settings,
   };
   tx.put(project);
