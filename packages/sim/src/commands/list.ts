@@ -25,6 +25,7 @@ import { DRAIN_WAITS, TARGET_STARTS } from '../checkers/moved-vms.ts';
 import { NOT_ENDED } from '../checkers/needless-ends.ts';
 import { NOTIFIED_ONCE } from '../checkers/notifications.ts';
 import { OTHERS_LEFT_ALONE } from '../checkers/others.ts';
+import { POOL_AVOIDED, REMOVED_GONE, REPLICA_HOST_REPLACED } from '../checkers/pools.ts';
 import { STAYS_PROTECTED } from '../checkers/protected-vms.ts';
 import { QUEUE_BOUNDS } from '../checkers/queue-bounds.ts';
 import { COMMIT_QUORUM, ELECTION_QUORUM } from '../checkers/quorums.ts';
@@ -113,6 +114,9 @@ export const RULES: Readonly<Record<string, string>> = {
   [REPLICA_FENCED]: 'a VM fails over with its data only after its process has ended',
   [REPLICA_REMAINS]: 'a VM that had a replica always has one',
   [REPLACED_KEPT]: 'a volume that a failover or a restore has replaced stays until a user deletes it',
+  [REMOVED_GONE]: 'a volume that the log calls removed is gone from its disk',
+  [POOL_AVOIDED]: 'a pool that is known to have failed gets no new volumes or replicas',
+  [REPLICA_HOST_REPLACED]: 'replicas leave a pool that stays failed or full, if another host can take them',
   [BACKUP_THERE]: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
   [BACKUP_KEPT]: 'a backup stays until its user or its own schedule gives it up',
   [BACKUP_NEWEST]: 'a restore by name takes the newest backup by the order of the log',

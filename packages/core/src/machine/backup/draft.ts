@@ -9,7 +9,7 @@ import { DEFAULT_READINESS } from '../../model/health.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { DEFAULT_HOLD_SECONDS } from '../../model/network.ts';
-import { blocksReplicas, poolNames } from '../../model/pool.ts';
+import { blocksReplicas, poolFailure, poolNames } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
@@ -164,7 +164,8 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
 
 /** Finds other pools for the volumes that do not fit into their own. A volume that fits nowhere stays, and is a misfit. */
 function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
-  const free = new Map(poolNames(host).map((pool) => [pool, freeMib(state, host, pool) ?? 0]));
+  const working = poolNames(host).filter((pool) => poolFailure(host, pool) === undefined);
+  const free = new Map(working.map((pool) => [pool, freeMib(state, host, pool) ?? 0]));
   const room = (pool: string): number => free.get(pool) ?? 0;
   const takes = (pool: string, sizeMib: number): boolean => {
     if (room(pool) < sizeMib) return false;
@@ -181,7 +182,9 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
   return homeless.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
     const pools = [...free.keys()].sort((a, b) => rank(a) - rank(b) || room(b) - room(a));
     const pool = pools.find((one) => takes(one, sizeMib));
-    const lacks = free.has(own) ? `no room for ${formatSizeMib(sizeMib)} in its pool` : 'no pool';
+    const lacks = free.has(own)
+      ? `no room for ${formatSizeMib(sizeMib)} in its pool`
+      : `no ${poolFailure(host, own) ? 'working ' : ''}pool`;
     return pool === undefined ? [] : dropPool(name, own, pool, `${host.name} has ${lacks} ${own}`);
   });
 }
