@@ -7,7 +7,8 @@ import { holds } from './holds.ts';
 t.setTimeout(30 * 60_000);
 
 t.test('old images are removed when their pool is back', async (t) => {
-  holds(t, 'snapshot-pools', ['calm', 'calm', 'default'], { poolsFailed: 3, removalsDelayed: 1 }, 30_000);
+  const profiles = ['calm', 'calm', 'default', 'calm', 'calm', 'calm'];
+  holds(t, 'snapshot-pools', profiles, { poolsFailed: 3, removalsDelayed: 1 }, 30_000);
 });
 
 t.test('replicas leave pools that fail or are full', async (t) => {

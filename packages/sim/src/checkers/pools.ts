@@ -81,9 +81,14 @@ export class PoolRules {
     }
     for (const vm of state.vms()) {
       if (spareHost(state, vm) === undefined) this.#late.delete(vm.uid);
-      for (const { uid, former } of vmVolumes(vm)) {
-        if (failedSinceMs(state.host(former?.hostId ?? 0)) !== undefined) this.#delayed.add(uid);
-      }
+    }
+    const stored = [...state.table('volume').all()];
+    const toRemove = [
+      ...[...[...state.vms()].flatMap(vmVolumes), ...stored].map(({ uid, former }) => ({ uid, place: former })),
+      ...stored.filter(({ deleting }) => deleting === true),
+    ];
+    for (const { uid, place } of toRemove) {
+      if (failedSinceMs(state.host(place?.hostId ?? 0)) !== undefined) this.#delayed.add(uid);
     }
   }
 

@@ -6,7 +6,7 @@ import type { Fault } from './fault.ts';
 
 /** Least and most time in ms of a fault. Many outlast the time after which a replica host is replaced. */
 const LASTING_MS = [6_000, 30_000] as const;
-/** Least time in ms between the starts of two faults. */
+/** Least time in ms from the start of a fault to one that follows a fetch. */
 const APART_MS = 7_000;
 
 /** Decides when a pool fails or is full. */
@@ -31,7 +31,10 @@ export class PoolFaults {
   /** This host has copied a volume. The source will soon have to remove the old image. */
   copied({ loop }: ObservedHost, uid: string): void {
     const source = loop && volumeOf(loop.state, uid)?.volume.place?.host;
-    if (source !== undefined) this.#plan('broken-pool', source);
+    if (source === undefined) return;
+    // Few moves get this far, so each gets its fault.
+    this.#nextMs = 0;
+    this.#plan('broken-pool', source);
   }
 
   #plan(type: 'broken-pool' | 'full-driver', host: string): void {
