@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { posix } from 'node:path';
-import { getCACertificates } from 'node:tls';
+import tls from 'node:tls';
 import { describeError } from '@n3x/core/base/errors';
 import { Tail } from '../base/exec.ts';
 import type { Reach, RepositoryFiles } from './repository-reach.ts';
@@ -32,7 +32,10 @@ async function sendDelete(reach: Reach, url: URL, headers: Record<string, string
   const proxyEnv = /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname) ? {} : access.env;
   const signal = AbortSignal.any([reach.signal, AbortSignal.timeout(REQUEST_MS)]);
   try {
-    const ca = caFile === undefined ? [...getCACertificates('system'), ...getCACertificates()] : await readFile(caFile);
+    // Node 20 knows only the authorities that it brings.
+    const system =
+      'getCACertificates' in tls ? [...tls.getCACertificates('system'), ...tls.getCACertificates()] : undefined;
+    const ca = caFile === undefined ? system : await readFile(caFile);
     const [request, agent] =
       url.protocol === 'https:'
         ? [httpsRequest, new HttpsAgent({ ca, proxyEnv })]

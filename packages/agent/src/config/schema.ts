@@ -105,7 +105,7 @@ const collectorUrl = z
   .string()
   .max(1024)
   .transform((text, context) => {
-    const url = /^https?:\/\//.test(text) ? URL.parse(text) : null;
+    const url = /^https?:\/\//.test(text) && URL.canParse(text) ? new URL(text) : null;
     if (url !== null && url.href === url.origin + url.pathname)
       return url.href.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
     const message =

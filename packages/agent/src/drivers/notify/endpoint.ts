@@ -31,7 +31,7 @@ async function readSmall(path: string): Promise<string> {
 /** Rejects with `N3X_REFUSED`. */
 export async function endpointOf({ type, urlFile, tokenFile, caFile }: HttpSettings): Promise<Endpoint> {
   const text = await readSmall(urlFile);
-  const url = /^https?:\/\/\S+$/.test(text) ? URL.parse(text) : null;
+  const url = /^https?:\/\/\S+$/.test(text) && URL.canParse(text) ? new URL(text) : null;
   if (url === null) throw wrong(urlFile, 'must contain one URL that begins with https:// or http://');
   if (/%(?![0-9a-f]{2})/i.test(url.username + url.password)) throw wrong(urlFile, 'must have %25 for a % in its login');
   // The pattern of topics is from server/server.go of ntfy.
