@@ -1,17 +1,24 @@
 /** The environment of a test run, and the removal of all that its tests leave behind. */
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { endMarked, waitForMarked } from '../processes/marked.ts';
 
 const MARK = 'N3X_TEST_RUN';
 
+/** Some tests run programs as another user, who must be able to pass through it. */
+function makeDirectory(): string {
+  const directory = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-t-')));
+  chmodSync(directory, 0o711);
+  return directory;
+}
+
 /** A temporary directory, and a mark that all processes of the run inherit. */
 export class Sandbox {
   readonly #id = randomUUID();
-  readonly #directory = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-t-')));
+  readonly #directory = makeDirectory();
 
   /** The environment for tests. */
   get environment(): NodeJS.ProcessEnv {
