@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-import { commandOf, processesIn } from './processes.ts';
+import { commandOf, isFrozen, processesIn } from './processes.ts';
 
 /** Time that a busy machine may take over what needs several builds and starts of processes, in ms. */
 const MOVES_MS = 160_000;
@@ -61,7 +61,8 @@ async function watch(): Promise<void> {
     const hosts = new Map<string, string>();
     for (const pid of await processesIn(cluster.directory)) {
       const directory = await readlink(`/proc/${pid}/cwd`).catch(() => '');
-      if (!/qemu-system/.test(await commandOf(pid))) continue;
+      // The VMs of a daemon that returns late are frozen, and stay until it has learned that others have them.
+      if ((await isFrozen(pid)) || !/qemu-system/.test(await commandOf(pid))) continue;
       const name = basename(directory);
       if (hosts.has(name) && hosts.get(name) !== directory) twice.push(name);
       hosts.set(name, directory);
