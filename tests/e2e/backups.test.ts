@@ -78,6 +78,7 @@ t.test('damaged data is refused, and leaves nothing behind', async (t) => {
     await flipByte(pack);
   }
   t.match(await ctl(second, 'backup verify'), { code: 1, stderr: /the repository of vault is damaged/ });
+  t.match(await ok(second, 'cluster status'), /BackupUnreadable of .* vault/);
   await onlyVm('db');
   t.match(await ok(second, `vm import ${file} --as whole --no-start`), /^vm whole: imported on n1, and stays stopped/);
 });

@@ -56,7 +56,7 @@ function failure(error: unknown, host: string): BackupOutcome {
   if (/^ERR_STREAM_(?:PREMATURE_CLOSE|DESTROYED|UNABLE_TO_PIPE)$/.test(code))
     return { ok: false, message: 'the client has disconnected' };
   const text = error instanceof Error ? error.message : describeError(error);
-  return { ok: false, message: text.replace(/\s*\n\s*/g, '; ') };
+  return { ok: false, message: text.replace(/\s*\n\s*/g, '; '), ...(code === 'N3X_CORRUPT' && { isUnreadable: true }) };
 }
 
 /** The backup driver of one member. */

@@ -1,6 +1,7 @@
 /** Backup targets: restic repositories. The log has the names of key files, and never their content. */
 import { z } from 'zod';
 import { nameSchema } from './names.ts';
+import { backupIdSchema } from './vm-backups.ts';
 
 const HOST = String.raw`(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.]+\])`;
 const USER = String.raw`(?:(?<user>\w[\w.-]*)@)?`;
@@ -59,6 +60,10 @@ export const backupTargetSchema = z.strictObject({
   settings: targetSettingsSchema,
   /** Present while it may hold data that nothing needs. `hostId` should prune it. */
   untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
+  /** Why its last prune has failed. */
+  pruneFailure: z.string().max(512).optional(),
+  /** Present since a job could not read its data. `backup` is set while that concerns only one backup. */
+  unreadable: z.strictObject({ message: z.string().max(512), backup: backupIdSchema.optional() }).optional(),
   createdAtMs: z.number(),
   modifiedIndex: z.int(),
 });

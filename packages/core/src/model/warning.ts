@@ -11,6 +11,7 @@ export const WARNING_CODES = {
   DrainExpired: 'warning',
   FenceFailing: 'warning',
   FirewallBlocks: 'warning',
+  PoolFailed: 'error',
   RolloutPaused: 'warning',
   ChannelFailing: 'warning',
   VmPending: 'warning',
@@ -19,6 +20,9 @@ export const WARNING_CODES = {
   VmLost: 'error',
   BackupFailed: 'warning',
   BackupOverdue: 'error',
+  BackupUnreadable: 'error',
+  BackupPruneFailed: 'warning',
+  MirrorDegraded: 'warning',
   TooFewReplicas: 'warning',
   ReplicaFailed: 'warning',
   ReplicaLate: 'error',
@@ -39,7 +43,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel']),
+  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget']),
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

@@ -60,7 +60,7 @@ export interface BackupResult {
 /** The end of an action. `message` is one line for users. */
 export type BackupOutcome =
   | ({ readonly ok: true } & BackupResult)
-  | { readonly ok: false; readonly message: string; readonly isPoolFull?: true };
+  | { readonly ok: false; readonly message: string; readonly isPoolFull?: true; readonly isUnreadable?: true };
 
 /** What the host must implement to do backup jobs. */
 export interface BackupPort {

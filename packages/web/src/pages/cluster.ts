@@ -96,7 +96,14 @@ function figures(all: readonly VmBrief[], hosts: readonly HostView[] | undefined
 /** The page. A user with roles in projects only sees their VMs and events. */
 export function ClusterPage(): View {
   const reading = useCell(cluster);
-  const warnings = useRead('listWarnings', { query: LOCAL }, ['host', 'vm', 'rollout', 'channel', 'clock']);
+  const warnings = useRead('listWarnings', { query: LOCAL }, [
+    'host',
+    'vm',
+    'rollout',
+    'channel',
+    'backuptarget',
+    'clock',
+  ]);
   const isLive = useCell(outage) === undefined;
   const coverage = useRead('getCoverage', seesCluster() ? { query: LOCAL } : null, ['host', 'clock']);
   const content = (all: readonly VmBrief[], status?: ClusterStatus) => [

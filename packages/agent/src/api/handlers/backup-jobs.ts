@@ -98,7 +98,11 @@ async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult
     .filter(({ name }) => fits('backup', name))
     .sort((a, b) => a.index - b.index)
     .map(jobView);
-  const warnings = warningViews(state, (one) => one.key === warningKey(one, 'backup') && fits('vm', one.name));
+  const warnings = warningViews(state, (one) =>
+    one.kind === 'backuptarget'
+      ? call.caller.sees(one.kind, one.name)
+      : one.key === warningKey(one, 'backup') && fits('vm', one.name),
+  );
   return { items, index: state.index, stale: consistency === 'stale', warnings };
 }
 

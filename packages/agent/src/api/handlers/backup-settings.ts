@@ -21,9 +21,10 @@ const NOTES_MAX = 5;
 /** `GET /v1/backup-targets` */
 function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult<'listBackupTargets'>> {
   return call.list(call.query, (state) =>
-    [...state.table('backuptarget').all()].map(({ settings, ...target }) =>
-      call.caller.sees('backuptarget', target.name) ? { ...target, settings } : target,
-    ),
+    [...state.table('backuptarget').all()].map((target) => {
+      const { settings: _settings, unreadable: _unreadable, pruneFailure: _pruneFailure, ...bare } = target;
+      return call.caller.sees('backuptarget', target.name) ? target : bare;
+    }),
   );
 }
 

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { vmSpecSchema } from '../../model/vm.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
+import { warningsOf } from '../warning/warnings.ts';
 import { activeJobs } from './queue.ts';
 
 const HOUR_MS = 3_600_000;
@@ -217,4 +218,37 @@ t.test('a restored VM has the state version of its data, and so has its next bac
   lab.end('restore');
   lab.run({ ...NOW, name: 'copy' });
   t.equal(activeJobs(lab.state).find(({ type }) => type === 'backup')?.saved?.stateVersion, '24.11');
+});
+
+t.test('damage is a warning until a check has read the same data', async (t) => {
+  const lab = new BackedUp();
+  const codes = () => warningsOf(lab.state, lab.wallMs).map(({ code }) => code);
+  const verify = (backup: string | undefined, end: { ok: boolean; isUnreadable?: true }) => {
+    if (backup === undefined) lab.run({ type: 'backupTargetVerify', on: 1, name: 'vault' });
+    else lab.run({ type: 'backupVerify', on: 1, of: { ...OF, backup: backup.repeat(64) } });
+    lab.run({ type: 'backupEnd', ...lab.job('verify'), message: 'so it went', bytes: 0, ...end });
+    return codes();
+  };
+  const [good, damaged] = [{ ok: true }, { ok: false, isUnreadable: true }] as const;
+  t.same(verify('a', { ok: false }), [], 'a lost connection is no damage');
+  t.same(verify('a', damaged), ['BackupUnreadable']);
+  lab.run(NOW);
+  lab.end('backup');
+  t.same(verify('b', good), ['BackupUnreadable']);
+  t.same(verify('a', good), []);
+  for (const backup of ['a', 'b']) verify(backup, damaged);
+  t.same(verify('b', good), ['BackupUnreadable']);
+  t.same(verify(undefined, good), []);
+});
+
+t.test('a failed prune is a warning until one goes well', async (t) => {
+  const lab = new BackedUp();
+  for (const ok of [false, true]) {
+    lab.run({ type: 'backupTargetPrune', on: 1, name: 'vault' });
+    lab.end('prune', ok);
+    t.same(
+      warningsOf(lab.state, lab.wallMs).map(({ key }) => key),
+      ok ? [] : ['backuptarget/vault/prune'],
+    );
+  }
 });

@@ -60,11 +60,12 @@ export const BACKUP_COMMANDS = [
   /**
    * The host has ended a job. `made` is the new backup. With `isBase`, its snapshot stays for the next backup. With
    * `isUntidy`, the repository has unfinished backups to prune. With `isPoolFull`, it has failed for lack of room on
-   * the host.
+   * the host. With `isUnreadable`, stored data was wrong or missing.
    */
   z.strictObject({
     type: z.literal('backupEnd'),
     ...{ hostId, job, bytes, ok: z.boolean(), message: z.string().max(512), isUntidy: yes, isPoolFull: yes },
+    isUnreadable: yes,
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /** The leader ends the jobs of lost hosts, and deletes unneeded snapshots of backups. */

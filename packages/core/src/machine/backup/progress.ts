@@ -15,6 +15,7 @@ import { abandonedJobs } from './due.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
 import { activeJobs, mayStart } from './queue.ts';
 import { backupsOf, noteFailure, putBackups, putScheduled, scheduledOf } from './record.ts';
+import { noteTargetProblems } from './target-problems.ts';
 import { unknown } from './unknown.ts';
 
 /** A job fails when n3xd has ended this often during it. */
@@ -181,6 +182,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   const job = ownJob(tx, command);
   if (job === undefined) return unchanged();
   endJob(tx, { ...job, bytes: command.bytes }, command);
+  noteTargetProblems(tx, job, command);
   const { type, target, hostId } = job;
   const isUntidy = type === 'backup' ? command.isUntidy === true : !command.ok && mayLeaveData(job);
   const isMarked = isUntidy && inForce(tx.state, 6);

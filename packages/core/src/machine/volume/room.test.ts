@@ -2,6 +2,7 @@
 import t from 'tap';
 import { schedule } from '../../scheduler/schedule.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
+import { clusterWarnings } from '../warning/warnings.ts';
 import { freeMib, promisedMib } from './room.ts';
 
 const MIB = 1_048_576;
@@ -32,6 +33,7 @@ t.test('a pool that has failed is reported once, and gets nothing new until it i
   const events = () => [...lab.state.events(0)].filter(({ reason }) => reason.startsWith('Pool'));
   for (const failure of ['EIO', 'EIO again']) lab.pool(2, { failure });
   t.match(events(), [{ reason: 'PoolFailed', severity: 'warning', message: 'cannot use its pool default: EIO' }]);
+  t.match([...clusterWarnings(lab.state)], [{ code: 'PoolFailed', key: 'host/n2/pool/default', message: /EIO again/ }]);
   lab.create('web', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 10 }] } });
   t.match(schedule(lab.state, 1), [{ name: 'web', hostId: 3 }]);
   t.match(said(lab.assign('web', 2)), /cannot use its pool default: EIO again/);
@@ -39,6 +41,7 @@ t.test('a pool that has failed is reported once, and gets nothing new until it i
   lab.create('plain');
   t.equal(said(lab.assign('plain', 2)), 'ok', 'the host still takes VMs without volumes');
   lab.pool(2, {});
+  t.same([...clusterWarnings(lab.state)], []);
   t.same(
     events().map(({ reason }) => reason),
     ['PoolFailed', 'PoolBack'],

@@ -1,9 +1,12 @@
 /** The one list of conditions that need a person. `cluster status`, the web page and all notifications show it. */
+
+import type { BackupTarget } from '../../model/backup-target.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
-import type { Vm, VmPhase } from '../../model/vm.ts';
+import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -50,6 +53,30 @@ function* hostWarnings(host: Host): Generator<Warning> {
     yield warning(host, 'fence', 'FenceFailing', `its dead-man's switch fails: ${facts.fence.message}`);
   }
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
+  for (const { name, failure } of facts?.pools ?? []) {
+    if (failure === undefined) continue;
+    const message = `it cannot use its pool ${name}: ${failure.message}`;
+    yield { ...warning(host, `pool/${name}`, 'PoolFailed', message), sinceMs: failure.sinceMs };
+  }
+}
+
+/** The warnings about a backup target. */
+export function* targetWarnings(target: BackupTarget): Generator<Warning> {
+  const { name, unreadable, pruneFailure } = target;
+  if (unreadable !== undefined) {
+    const check = `n3xctl backup verify --target ${name}`;
+    yield warning(target, 'data', 'BackupUnreadable', `${unreadable.message}; after the repair, run \`${check}\``);
+  }
+  if (pruneFailure !== undefined) {
+    yield warning(target, 'prune', 'BackupPruneFailed', `old backups are not deleted: ${pruneFailure}`);
+  }
+}
+
+/** Why a mirrored volume would not survive the loss of its host. */
+function mirrorProblem(state: ClusterState, { name, mirror }: VmVolume): string | undefined {
+  const peer = mirror?.peer;
+  if (peer === undefined || (peer.inSync && state.host(peer.hostId)?.reachable === true)) return undefined;
+  return `the second image of volume ${name} on ${peer.host} is ${peer.inSync ? 'unreachable' : 'out of date'}`;
 }
 
 /** Why the last message of a channel did not arrive; undefined if it did. */
@@ -63,6 +90,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   for (const rollout of state.table('rollout').all()) {
     if (rollout.state === 'paused') yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
   }
+  for (const target of state.table('backuptarget').all()) yield* targetWarnings(target);
   for (const channel of state.table('channel').all()) {
     const problem = channelProblem(channel);
     if (problem !== undefined) yield warning(channel, 'state', 'ChannelFailing', problem);
@@ -80,6 +108,8 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
     const problem = copies[kind]?.problem;
     if (problem !== undefined) found.push(warning(vm, kind, problem.code, problem.message));
   }
+  const [degraded] = vm.deleting ? [] : vmVolumes(vm).flatMap((volume) => mirrorProblem(state, volume) ?? []);
+  if (degraded !== undefined) found.push(warning(vm, 'mirror', 'MirrorDegraded', degraded));
   return found;
 }
 

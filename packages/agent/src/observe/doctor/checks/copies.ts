@@ -2,7 +2,7 @@
 import { dataHostId } from '@n3x/core/machine/backup/due';
 import { servers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
-import { channelProblem } from '@n3x/core/machine/warning/warnings';
+import { channelProblem, targetWarnings } from '@n3x/core/machine/warning/warnings';
 import type { CopyKind } from '@n3x/core/model/copies';
 import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
 import type { Check } from '../survey/survey.ts';
@@ -21,6 +21,12 @@ function copies(kind: CopyKind): Check {
     });
   };
 }
+
+const targets: Check = ({ subject: { running } }) =>
+  [...(running?.state?.table('backuptarget').all() ?? [])].flatMap((target) => {
+    const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
+    return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');
+  });
 
 const notify: Check = ({ subject: { running } }) => {
   const state = running?.state;
@@ -41,6 +47,7 @@ const notify: Check = ({ subject: { running } }) => {
 /** The checks by id. */
 export const COPY_CHECKS = {
   'vm-backups': copies('backup'),
+  'backup-targets': targets,
   replicas: copies('replica'),
   snapshots: copies('snapshot'),
   notify,

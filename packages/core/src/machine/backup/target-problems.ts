@@ -1,0 +1,29 @@
+/** What jobs find out about their target. It stays with the target until a later job shows that it is over. */
+import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupTarget } from '../../model/backup-target.ts';
+import { inForce } from '../in-force.ts';
+import type { Transaction } from '../state/transaction.ts';
+import type { BackupCommand } from './commands.ts';
+
+type End = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'isUnreadable'>;
+type Unreadable = BackupTarget['unreadable'];
+
+/** Later backups share the data of a damaged one. So neither a new backup nor a deletion ends the problem. */
+function unreadableAfter(before: Unreadable, { type, backup }: BackupJob, end: End): Unreadable {
+  if (type !== 'verify' && type !== 'restore' && type !== 'test') return before;
+  const isOnlyOne = backup !== undefined && (before === undefined || before.backup === backup);
+  if (end.isUnreadable) return { message: end.message, ...(isOnlyOne ? { backup } : {}) };
+  return end.ok && type === 'verify' && (isOnlyOne || backup === undefined) ? undefined : before;
+}
+
+/** Records the end that a host reports for a job. */
+export function noteTargetProblems(tx: Transaction, job: BackupJob, end: End): void {
+  const found = tx.state.table('backuptarget').get(job.target ?? '');
+  if (found === undefined || !inForce(tx.state, 6)) return;
+  const { unreadable: wasUnreadable, pruneFailure: hadFailed, ...target } = found;
+  const unreadable = unreadableAfter(wasUnreadable, job, end);
+  const failure = end.ok ? undefined : end.message;
+  const pruneFailure = job.type === 'prune' ? failure : hadFailed;
+  if (unreadable === wasUnreadable && pruneFailure === hadFailed) return;
+  tx.put({ ...target, ...(unreadable && { unreadable }), ...(pruneFailure === undefined ? {} : { pruneFailure }) });
+}
