@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 import { launch } from '../../core/launch.mjs';
 import { keepHeapSmallWhileIdle } from './small-heap.mjs';
+import { startFileThreads } from './threads.mjs';
 
 keepHeapSmallWhileIdle();
+await startFileThreads();
 await launch(new URL('../', import.meta.url), 'n3xd');

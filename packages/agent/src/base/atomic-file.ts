@@ -1,7 +1,7 @@
 /** Files that are replaced whole: after a crash there is the old content or the new. */
 import { constants } from 'node:fs';
-import { open, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { open, rename } from './disk.ts';
 
 /** Flags for temporary files. A link in its place, made by another owner of the directory, must not lead elsewhere. */
 export const TEMPORARY = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;

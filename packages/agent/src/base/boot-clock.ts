@@ -1,6 +1,7 @@
 /** The clock of leases and of the dead-man's switch. */
-import { readFile } from 'node:fs/promises';
+
 import { uptime } from 'node:os';
+import { readFile } from './disk.ts';
 
 /**
  * Time in ms since boot, including the time when the machine sleeps. The resolution is 10 ms, because Node reads it

@@ -3,12 +3,13 @@
  * boot, as the first n3xd of this boot read it, and advance with the boot clock. So they look like wall time, and
  * differences between them are exact within one boot.
  */
-import { readFile } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { z } from 'zod';
 import { writeFileAtomically } from './atomic-file.ts';
 import { bootId, bootMs } from './boot-clock.ts';
+import { readFile } from './disk.ts';
 
 const fileSchema = z.object({ bootId: z.string(), bootedAtMs: z.number() });
 

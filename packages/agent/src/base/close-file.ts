@@ -1,7 +1,7 @@
 /**
  * Images and console logs hold a guest's data. Only root, the user that the VMs run as, and its group may read them.
  */
-import { chmod, lstat } from 'node:fs/promises';
+import { chmod, lstat } from './disk.ts';
 import { isMissing } from './files.ts';
 
 /** Mode of a new file of this kind. */

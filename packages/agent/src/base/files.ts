@@ -1,6 +1,7 @@
 /** Errors of system calls, and questions about files that every part of n3xd has. */
-import { lstat, readdir, readFile } from 'node:fs/promises';
+
 import type { z } from 'zod';
+import { lstat, readdir, readFile } from './disk.ts';
 
 const MISSING = ['ENOENT', 'ENOTDIR'];
 

@@ -1,6 +1,6 @@
 /** Log files, bounded by copy and truncate because their writers keep them open. */
 
-import { copyFile, open, rename, rm, stat, truncate } from 'node:fs/promises';
+import { copyFile, open, rename, rm, stat, truncate } from './disk.ts';
 import { isFull, isMissing, unlessMissing } from './files.ts';
 import { pause } from './waiting.ts';
 

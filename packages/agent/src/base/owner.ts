@@ -1,5 +1,5 @@
 /** The user that VMs run as. */
-import { readFile } from 'node:fs/promises';
+import { readFile } from './disk.ts';
 
 /** Owner of the state directories: microvm.nix's `microvm:kvm`, if that user and group exist. */
 export interface Owner {

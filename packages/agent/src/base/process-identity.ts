@@ -3,7 +3,7 @@
  * now. Source of the fields: proc_pid_stat(5), proc_pid_environ(5).
  */
 
-import { readdir, readFile, readlink } from 'node:fs/promises';
+import { readdir, readFile, readlink } from './disk.ts';
 import { unlessGone } from './files.ts';
 
 /** Environment variable that marks a VM's process. It survives `exec`. */

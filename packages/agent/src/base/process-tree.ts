@@ -3,8 +3,8 @@
  * session, and outlives a `nix build` that is killed before it can end them.
  */
 
-import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
+import { readdir, readFile } from './disk.ts';
 import { signalProcess } from './exec.ts';
 import { unlessCode } from './files.ts';
 import { readProcess } from './process-identity.ts';

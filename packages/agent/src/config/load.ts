@@ -1,11 +1,12 @@
 /** Reads, checks and compares configuration files. */
-import { open } from 'node:fs/promises';
+
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { N3xError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import { describeIssues, type Issue } from '@n3x/core/model/issues';
 import { parse, TomlError } from 'smol-toml';
+import { open } from '../base/disk.ts';
 import { type AgentConfig, nameFromHostname, toAgentConfig } from './config.ts';
 import { locateKey } from './locate.ts';
 import { type ConfigFile, configKeys, fileSchema, SOCKET_PATH_BYTES_MAX } from './schema.ts';

@@ -1,8 +1,9 @@
 /** Reads what is usable of a broken configuration file, for diagnosis. A daemon never runs with the result. */
-import { readFile } from 'node:fs/promises';
+
 import { hostname } from 'node:os';
 import { assert } from '@n3x/core/base/assert';
 import { decodeText } from '@n3x/core/base/text-file';
+import { readFile } from '../base/disk.ts';
 import { checkConfig, type LoadedConfig, readConfig } from './load.ts';
 
 /** The configuration without its wrong lines, and those lines. Without a readable file, it has only defaults. */

@@ -2,12 +2,13 @@
  * Joins or creates a cluster as configured, with a join token from a file or with `cluster.init`. A daemon outside any
  * cluster keeps trying until it succeeds. After a `cluster leave`, it never repeats what it did before.
  */
-import { readdir, readFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { describeError, ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import { parseToken } from '@n3x/core/join/token';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { readdir, readFile } from '../base/disk.ts';
 import { exists } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { MARKER_FILE } from '../drivers/microvm/marker.ts';

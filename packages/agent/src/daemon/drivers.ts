@@ -1,9 +1,9 @@
-import { lchown } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { HostFacts } from '@n3x/core/model/host';
 import { keepBootWall } from '../base/boot-wall.ts';
+import { lchown, separateDisk } from '../base/disk.ts';
 import { exec } from '../base/exec.ts';
 import { findOwner } from '../base/owner.ts';
 import { N3X_VERSION } from '../base/version.ts';
@@ -74,6 +74,7 @@ export async function createDrivers(
   journal.log('info', 'daemon.kvm', { ...kvm });
   const fence = await openFenceDirectory(config, isMember);
   const { pools } = config;
+  for (const directory of [config.microvm.stateDir, ...pools.map(({ path }) => path)]) separateDisk(directory);
   const owner = await findOwner();
   const member = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));

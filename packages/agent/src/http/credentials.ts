@@ -1,9 +1,9 @@
 /** The certificate that a host shows: its own, or one from a CA. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Endpoint } from '@n3x/core/model/endpoint';
+import { readFile, stat } from '../base/disk.ts';
 import type { RemoteConfig } from '../config/config.ts';
 import { pinOf, serverCertificate } from './certificate.ts';
 import { keyText, type TlsKeys } from './tls-keys.ts';

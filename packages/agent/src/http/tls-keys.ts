@@ -1,10 +1,10 @@
 /** A host's own TLS keys. Both are in one file, so that a rotation is one rename. */
 
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readFile } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
 import { anchorCertificate } from './certificate.ts';
 

@@ -1,7 +1,7 @@
 /** The log of a VM's last build, limited in size, and the previous one. */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { rename, stat } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
+import { rename, stat } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';
 
 /** Name of the log in the VM's state directory. */

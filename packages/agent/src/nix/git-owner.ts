@@ -1,7 +1,8 @@
 /** Git, and therefore Nix, refuses to read another user's repository, because its settings could run programs. */
-import { stat } from 'node:fs/promises';
+
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
+import { stat } from '../base/disk.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { isMissing } from '../base/files.ts';
 import type { NixUser } from './nix-user.ts';

@@ -1,10 +1,11 @@
 /** Builds a runner with Nix, and classifies failures. */
-import { lchown, lstat, mkdir, readlink, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
+import { lchown, lstat, mkdir, readlink, rm } from '../base/disk.ts';
 import { type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { exists, readIfThere } from '../base/files.ts';

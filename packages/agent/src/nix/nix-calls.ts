@@ -1,7 +1,7 @@
 /** Starts and ends Nix: its settings, and the mark by which a later daemon finds abandoned builds. */
 
-import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readdir, readFile } from '../base/disk.ts';
 import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { unlessGone } from '../base/files.ts';
 import { endProcesses, parentOf } from '../base/process-tree.ts';

@@ -2,8 +2,9 @@
  * The user as whom Nix evaluates flakes (`nix.user`). Evaluation copies files into the store, where everyone can read
  * them. As root it could copy every file of the host.
  */
-import { readFile } from 'node:fs/promises';
+
 import { userInfo } from 'node:os';
+import { readFile } from '../base/disk.ts';
 import { DriverFailure } from '../base/failure.ts';
 
 /** A user of this host. */

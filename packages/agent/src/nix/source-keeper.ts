@@ -1,6 +1,5 @@
 /** Keeps the sources that the cluster's log names, and finds new versions for the cluster. */
 
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
@@ -8,6 +7,7 @@ import { SOURCE_NAMES } from '@n3x/core/model/source-text';
 import type { SourceRefs } from '@n3x/core/model/sources';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { mkdir } from '../base/disk.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { storedSource } from './flake-lock.ts';

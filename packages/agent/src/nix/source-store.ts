@@ -2,8 +2,9 @@
  * The sources of guests in this host's Nix store. Each has a root in one directory, named like its store path, so the
  * garbage collector leaves it alone.
  */
-import { lstat, lutimes, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+
 import { basename, join } from 'node:path';
+import { lstat, lutimes, mkdir, readdir, rm, symlink, writeFile } from '../base/disk.ts';
 import { exists } from '../base/files.ts';
 import { KeyedQueue } from '../base/keyed-queue.ts';
 

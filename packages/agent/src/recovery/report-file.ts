@@ -1,9 +1,10 @@
 /** Recovery reports as files that can be copied between hosts. */
-import { open } from 'node:fs/promises';
+
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { REPORT_FORMAT, type RecoveryReport, recoveryReportSchema } from '@n3x/core/recovery/report';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { open } from '../base/disk.ts';
 
 /** Largest report file in bytes. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;

@@ -1,11 +1,12 @@
 /** The secrets of a cluster that is restored or recovered. */
-import { readFile } from 'node:fs/promises';
+
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
 import type { Rescued } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { RECOVERY, type Secret } from '@n3x/core/model/secret';
+import { readFile } from '../base/disk.ts';
 import { type AgeKey, newKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
 

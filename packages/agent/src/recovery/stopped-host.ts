@@ -1,9 +1,9 @@
 /** The data directory of a host whose n3xd is stopped. Holding it keeps n3xd from starting. */
 
-import { readdir } from 'node:fs/promises';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
 import { survey } from '@n3x/core/recovery/survey';
+import { readdir } from '../base/disk.ts';
 import { errorCode } from '../base/files.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';

@@ -21,13 +21,13 @@
  * identity names it together with the new membership. The old database stays where it was.
  */
 
-import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PrivateKey } from '@libp2p/interface';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import { syncDirectory, writeFileAtomically } from '../base/atomic-file.ts';
+import { mkdir, readdir, readFile } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
 import { noteDeparture } from './departure.ts';
 import {

@@ -6,9 +6,9 @@
  * this, but cannot be set from Node.
  */
 
-import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { N3xError } from '@n3x/core/base/errors';
+import { open, readdir } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
 import { tablesOf } from './manifest.ts';
 import { corruptStore, databaseError } from './storage-error.ts';

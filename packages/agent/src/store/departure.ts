@@ -3,10 +3,10 @@
  * host join would make it join again.
  */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readFile } from '../base/disk.ts';
 import { unlessCode } from '../base/files.ts';
 import type { ClusterMembership } from './identity.ts';
 

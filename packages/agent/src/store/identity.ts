@@ -1,10 +1,10 @@
 /** Who this host is: its key and its cluster. Both are in one file, so that joining and leaving are each one rename. */
 
-import { readFile } from 'node:fs/promises';
 import type { PrivateKey } from '@libp2p/interface';
 import { N3xError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readFile } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
 import { createIdentity as createKey, identityFromBytes, identityToBytes } from '../transport/identity.ts';
 import { formerKeysSchema } from '../transport/succession.ts';

@@ -1,7 +1,7 @@
 /** Finds the holder of LevelDB's lock. It is a POSIX record lock, so it ends with its process. */
 
-import { readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readdir, readFile, readlink, realpath, stat } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';
 
 /**

@@ -4,10 +4,10 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readFile } from '../base/disk.ts';
 import { unlessCode } from '../base/files.ts';
 
 const FILE = 'switch.json';

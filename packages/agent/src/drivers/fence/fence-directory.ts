@@ -6,6 +6,8 @@
  */
 
 import { createHash } from 'node:crypto';
+import { basename, dirname, join } from 'node:path';
+import { bootId, bootMs } from '../../base/boot-clock.ts';
 import {
   appendFile,
   chmod,
@@ -17,9 +19,7 @@ import {
   rename,
   rm,
   writeFile,
-} from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import { bootId, bootMs } from '../../base/boot-clock.ts';
+} from '../../base/disk.ts';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
 import { inlineScript } from '../../base/inline-script.ts';

@@ -1,7 +1,8 @@
 /** Tests the dead-man's switch of this host by letting a separate one fire. */
-import { open } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import { bootMs } from '../../base/boot-clock.ts';
+import { open } from '../../base/disk.ts';
 import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';

@@ -3,9 +3,9 @@
  * it reads. A new process is needed at the first time, after it has fired, and when it has died.
  */
 import { constants as fsConstants } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bootMs } from '../../base/boot-clock.ts';
+import { open } from '../../base/disk.ts';
 import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';

@@ -3,10 +3,11 @@
  * bad nested virtualisation, where a few instructions run but a kernel does not. So this starts a real kernel and waits
  * for output. Without a kernel or QEMU to try, it trusts the device, since such hosts are rare.
  */
-import { access, constants, mkdir, readdir, readFile } from 'node:fs/promises';
+
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
+import { access, constants, mkdir, readdir, readFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { unlessMissing } from '../../base/files.ts';
 import { readBootId } from '../../base/process-identity.ts';

@@ -1,8 +1,9 @@
 /** Sends ARP requests with iputils' arping. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { mkdtemp, readFile, rm } from '../../base/disk.ts';
 import type { Exec, RunResult } from '../../base/exec.ts';
 import { whatWentWrong } from '../system/units.ts';
 import { call } from './programs.ts';

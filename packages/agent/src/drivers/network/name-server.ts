@@ -1,9 +1,9 @@
 /** Runs the name and address server of a host: one dnsmasq for all networks. It keeps running when n3xd ends. */
 import { createHash } from 'node:crypto';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { HostNetworks } from '@n3x/core/ports/networks';
+import { mkdir, rename, rm, writeFile } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';

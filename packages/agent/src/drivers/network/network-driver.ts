@@ -4,7 +4,6 @@
  */
 
 import { createHash } from 'node:crypto';
-import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
@@ -18,6 +17,7 @@ import {
   NO_NETWORKS,
   type ObservedNetwork,
 } from '@n3x/core/ports/networks';
+import { readFile, writeFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { ofFamily } from './addresses.ts';

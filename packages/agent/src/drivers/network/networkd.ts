@@ -2,8 +2,9 @@
  * Keeps systemd-networkd away from the links of n3xd. A file of the user's that matches all names would otherwise take taps
  * out of their bridge and give addresses to them. For dhcpcd and NetworkManager, the NixOS module does the same.
  */
-import { mkdir, writeFile } from 'node:fs/promises';
+
 import { dirname } from 'node:path';
+import { mkdir, writeFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { LINK_PREFIX } from './links.ts';

@@ -3,8 +3,8 @@
  * accept again, so only the user can help.
  */
 
-import { readFile } from 'node:fs/promises';
 import type { HostNetworks } from '@n3x/core/ports/networks';
+import { readFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { ofFamily } from './addresses.ts';

@@ -1,8 +1,8 @@
 /** Lets the programs of a host look up the names of guests, if the host uses systemd-resolved. */
 
-import { readFile } from 'node:fs/promises';
 import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
 import type { HostNetworks } from '@n3x/core/ports/networks';
+import { readFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';

@@ -1,7 +1,8 @@
 /** The disk space of the runners that a host holds in advance. A store path counts once, however many of them need it. */
-import { statfs } from 'node:fs/promises';
+
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
+import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import type { Closure } from '../../nix/store-exchange.ts';
 

@@ -3,12 +3,12 @@
  * all that this driver remembers.
  */
 
-import { mkdir, open, readdir, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { CANCELLED, type DriverOutcome } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type HeldRunner, NOT_COPIED, type StandbyAction, type StandbyPort } from '@n3x/core/ports/standby';
+import { mkdir, open, readdir, readlink, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { Watcher } from '../../base/watcher.ts';

@@ -29,7 +29,7 @@ import { VolumeStore } from './volumes/volume-store.ts';
 
 /** Time in ms between two checks of the pools. */
 const LOOK_MS = 5_000;
-/** Maximum number of concurrent copies of volumes to this host, and of snapshots. Others wait. */
+/** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
 const MAX_COPIES = 2;
 
 /** Options of the driver. */
@@ -74,9 +74,7 @@ export class VolumeDriver implements VolumePort {
     onError: (error) => this.#options.journal.log('error', 'volume.lookFailed', { error: String(error) }),
     pollMs: LOOK_MS,
   });
-  readonly #slots = new Slots(MAX_COPIES);
-  /** Separate, so that a stopped VM never waits for replicas. */
-  readonly #fetchSlots = new Slots(MAX_COPIES);
+  readonly #slots = new Map<string, Slots>();
   /** By pool. */
   readonly #admissions = new KeyedQueue();
   readonly #copies = new Set<Promise<void>>();
@@ -155,7 +153,8 @@ export class VolumeDriver implements VolumePort {
     const { source, journal, member, pools } = this.#options;
     const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
     const options = { action, signal, journal, pools, isForMove, images: this.snapshots, admissions: this.#admissions };
-    return this.#fetchSlots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
+    const slots = this.#slotsOf('snapshots', action.volumes);
+    return slots.run(() => fetchSnapshot({ ...options, source: source(action.sourceId) }), signal);
   }
 
   /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
@@ -171,6 +170,14 @@ export class VolumeDriver implements VolumePort {
     void this.#watcher.stop();
     await this.abortCopies();
     await Promise.all(this.#working);
+  }
+
+  /** A stopped VM never waits for replicas, and no copy waits for a pool that it does not need. */
+  #slotsOf(kind: 'volumes' | 'snapshots', volumes: readonly { readonly pool: string }[]): Slots {
+    const key = [kind, ...new Set(volumes.map(({ pool }) => pool).sort())].join();
+    const slots = this.#slots.get(key) ?? new Slots(MAX_COPIES);
+    this.#slots.set(key, slots);
+    return slots;
   }
 
   async #look(): Promise<FoundVolumes> {
@@ -252,7 +259,7 @@ export class VolumeDriver implements VolumePort {
   async #copy({ volume, move, sourceId, base }: Extract<VolumeAction, { type: 'copy' }>): Promise<void> {
     const { signal } = this.#copying;
     const { store } = this;
-    const copy = this.#slots.run(async () => {
+    const copy = this.#slotsOf('volumes', [volume]).run(async () => {
       const [source, began] = [this.#options.source(sourceId), performance.now()];
       const received = await copyVolume({
         ...{ store, volume, move, signal, source, base: await baseIn(this.snapshots, base) },

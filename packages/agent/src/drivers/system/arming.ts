@@ -1,8 +1,9 @@
 /** Begins a change: protects both systems, writes the record, and starts the guard that takes the host back. */
-import { mkdir, readdir, realpath, rename, rm, symlink } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { SystemChange } from '@n3x/core/ports/system';
 import { bootId, bootMs } from '../../base/boot-clock.ts';
+import { mkdir, readdir, realpath, rename, rm, symlink } from '../../base/disk.ts';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';

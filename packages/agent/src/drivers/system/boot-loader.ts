@@ -2,9 +2,10 @@
  * Starts a system once, for a trial. The boot loader forgets it before it starts it, so whatever happens then, the next
  * boot starts the previous system. systemd-boot and GRUB can do that.
  */
-import { readFile, realpath, stat, statfs } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { z } from 'zod';
+import { readFile, realpath, stat, statfs } from '../../base/disk.ts';
 import { childEnvironment, type Exec, type RunResult } from '../../base/exec.ts';
 import { exists, isMissing } from '../../base/files.ts';
 import { type SystemPlaces, switcherOf, textOf } from './places.ts';

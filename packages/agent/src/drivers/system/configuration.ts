@@ -1,7 +1,8 @@
 /** Asks Nix about the host's configuration in a flake: the revision, the system it describes, and that system itself. */
-import { mkdir, realpath, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { isLocalFlake } from '@n3x/core/model/names';
+import { mkdir, realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';

@@ -2,9 +2,10 @@
  * Finds out what a new system changes on its host, and whether it needs a reboot. The running system cannot take over
  * another kernel or initrd, nor parts that switch-to-configuration refuses to replace.
  */
-import { realpath } from 'node:fs/promises';
+
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import { realpath } from '../../base/disk.ts';
 import { readIfThere, unlessMissing } from '../../base/files.ts';
 import { packageChanges, packageOf } from './packages.ts';
 import type { SystemPlaces } from './places.ts';

@@ -1,8 +1,9 @@
 /** Answers questions about the NixOS systems of this host. Switches nothing. */
-import { lstat, readdir, readFile, realpath, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
 import { describeError } from '@n3x/core/base/errors';
+import { lstat, readdir, readFile, realpath, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { type ConfigurationOptions, HostConfiguration } from './configuration.ts';

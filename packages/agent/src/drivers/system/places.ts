@@ -1,7 +1,7 @@
 /** Where a NixOS host keeps its systems, and where n3xd keeps the record of a change. */
 
-import { readFile, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readFile, realpath } from '../../base/disk.ts';
 import { commandPath } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 

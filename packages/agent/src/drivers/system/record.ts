@@ -2,12 +2,13 @@
  * The record of a change on the host's disk. The decision is one atomic rename in it, so n3xd and the guard can never
  * decide differently. `change.sh` describes its files.
  */
-import { mkdir, rename, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
 import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';
+import { mkdir, rename, rm } from '../../base/disk.ts';
 import { exists, readJsonFile, unlessMissing } from '../../base/files.ts';
 import { scriptText } from '../../base/inline-script.ts';
 import { journalName, type SystemPlaces, textOf } from './places.ts';

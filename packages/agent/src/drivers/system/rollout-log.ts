@@ -2,10 +2,11 @@
  * The log of a rollout on this host. The output of Nix is in files, for the last few rollouts. Everything later is in the
  * journal, which also has what happens while no n3xd runs.
  */
-import { mkdir, readdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
+import { mkdir, readdir, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { type TailOptions, tailLogs } from '../../base/log-file.ts';
 import { BuildLog } from '../../nix/build-log.ts';

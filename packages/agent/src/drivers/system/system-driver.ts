@@ -3,7 +3,6 @@
  * the record on the disk and the host itself say how far the change is.
  */
 
-import { realpath } from 'node:fs/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type {
@@ -17,6 +16,7 @@ import type {
   SystemPort,
 } from '@n3x/core/ports/system';
 import { bootId } from '../../base/boot-clock.ts';
+import { realpath } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import type { TailOptions } from '../../base/log-file.ts';

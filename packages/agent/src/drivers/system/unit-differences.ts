@@ -2,8 +2,9 @@
  * Finds the units that differ between two systems. NixOS links the unit file of a package as it is, and puts its own settings
  * and triggers into drop-ins. Mounts come from fstab. So the unit files alone would hide the riskiest changes.
  */
-import { realpath } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { realpath } from '../../base/disk.ts';
 import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
 
 const TYPES = 'service|socket|timer|path|mount|automount|swap|target|slice|scope';

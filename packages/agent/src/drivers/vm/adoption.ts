@@ -2,10 +2,11 @@
  * Finds microVMs that existed before n3x, takes one over without touching its process, and hands one back. VMs of the
  * host's own NixOS configuration are left alone.
  */
-import { readdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
 import type { DriverVm } from '@n3x/core/ports/driver';
+import { readdir, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { HOST_MARK_FILE, writeMark } from '../../base/mark.ts';

@@ -2,9 +2,10 @@
  * MicroVMs and volumes that another cluster or host left on this host's disks, and volumes that its own cluster has
  * forgotten. n3x shows them and deletes them only by name.
  */
-import { readdir, readlink } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
+import { readdir, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';

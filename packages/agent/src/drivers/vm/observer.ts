@@ -1,8 +1,8 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
-import { readdir } from 'node:fs/promises';
 import type { EvaluatedTap } from '@n3x/core/model/revision';
 import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';

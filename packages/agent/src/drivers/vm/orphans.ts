@@ -3,8 +3,8 @@
  * provably created are marked as such; the rest may belong to someone else.
  */
 
-import { readFile, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readFile, readlink, rm } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { exists, namesIn, unlessMissing } from '../../base/files.ts';
 import { findStrayProcesses } from '../microvm/foreign-process.ts';

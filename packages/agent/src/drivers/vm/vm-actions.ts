@@ -1,10 +1,10 @@
 /** The driver's actions on one VM: build, start, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
+import { rm } from '../../base/disk.ts';
 import { DriverFailure, noLeaseText } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';

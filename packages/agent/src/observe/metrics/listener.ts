@@ -1,11 +1,11 @@
 /** The port for Prometheus. It serves `/metrics` and nothing else. docs/decisions/metrics.md explains its token. */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http';
 import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { readFile } from '../../base/disk.ts';
 import { plainAddress } from '../../http/client-address.ts';
 import { refuseCrossSite } from '../../http/cross-site.ts';
 import { Strangers } from '../../http/strangers.ts';

@@ -1,6 +1,7 @@
 /** Figures from the operating system. The functions reject with its errors. */
-import { readdir, stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { readdir, stat } from '../../base/disk.ts';
 import type { Families } from './exposition.ts';
 
 /** Answers that come together wake the event loop only once. */

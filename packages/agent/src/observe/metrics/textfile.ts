@@ -1,9 +1,10 @@
 /** Keeps the metrics in a file for the textfile collector of node_exporter. */
-import { rename, rm, writeFile } from 'node:fs/promises';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { TEMPORARY } from '../../base/atomic-file.ts';
+import { rename, rm, writeFile } from '../../base/disk.ts';
 
 /** Time in ms between two versions of the file. */
 const EVERY_MS = 15_000;

@@ -1,11 +1,12 @@
 /** Collects the secrets of this host, so that they can be removed from its logs. They never leave this process. */
-import { readdir, readFile } from 'node:fs/promises';
+
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Redactor } from '@n3x/core/base/redaction';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { readdir, readFile } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
 import type { ConfigFile } from '../../config/schema.ts';
 import { TLS_KEYS_FILE } from '../../http/tls-keys.ts';

@@ -1,7 +1,8 @@
 /** Reads the logs, units and processes of this host. Each function rejects with the reason if its source is missing. */
-import { constants, open, readdir, readFile, realpath, stat } from 'node:fs/promises';
+
 import { release } from 'node:os';
 import { dirname, join } from 'node:path';
+import { constants, open, readdir, readFile, realpath, stat } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
 import { N3X_VERSION } from '../../base/version.ts';
 import { run } from '../../drivers/network/programs.ts';

@@ -1,6 +1,7 @@
 /** One request to the collector. The files are read each time, so a token may arrive late or change. */
-import { readFile, stat } from 'node:fs/promises';
+
 import { type IncomingMessage, request as plainRequest } from 'node:http';
+import { readFile, stat } from '../../base/disk.ts';
 import type { TraceConfig } from '../../config/config.ts';
 
 const FILE_BYTES_MAX = 1_048_576;

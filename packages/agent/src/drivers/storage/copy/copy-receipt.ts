@@ -1,9 +1,10 @@
 /** `receipt.json`, next to an image that came from another host: its base and its progress. */
-import { rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
+import { rm } from '../../../base/disk.ts';
 import { readIfThere } from '../../../base/files.ts';
 import { partRefSchema } from './range-frames.ts';
 

@@ -7,12 +7,13 @@
  * `copy.json` is written only after that part of the image is durable. A copy by ranges has a receipt there too
  * (copy-receipt.ts).
  */
-import { mkdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedCopy } from '@n3x/core/ports/volumes';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
+import { mkdir, rm } from '../../../base/disk.ts';
 import { exists, readJsonFile } from '../../../base/files.ts';
 import type { PoolDriver } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, type CopyHeader, chunkLength, chunksOf } from './copy-frames.ts';

@@ -1,7 +1,7 @@
 /** Reads and writes the image of a copy. It may be a file or a block device. */
 
 import { constants } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import { type FileHandle, open } from '../../../base/disk.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { hasCode } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
@@ -10,9 +10,10 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import { CHUNK_BYTES, isZero } from './copy-frames.ts';
 import { cut, union } from './ranges.ts';
 
-/** Node has four threads for the disk, and Raft's log needs one of them. So all copies together use at most three. */
-const TRANSFERS = new Slots(2);
-const SYNCS = new Slots(1);
+type PoolSlots = Readonly<Record<'transfers' | 'syncs', Slots>>;
+
+/** All copies in a pool make at most three calls at a time. That leaves one to find out whether it still answers. */
+const POOL_SLOTS = new WeakMap<PooledImage['driver'], PoolSlots>();
 /** Smallest range that is worth starting a program to free it. */
 const HOLE_BYTES = 1_048_576;
 const HOLE_TIMEOUT_MS = 600_000;
@@ -35,10 +36,12 @@ export class ImageFile implements AsyncDisposable {
   readonly #file: FileHandle;
   /** The same image without the page cache. That saves a copy, and leaves the cache to the guests. */
   readonly #direct: FileHandle | undefined;
+  readonly #slots: PoolSlots;
   #writesDirectly = true;
   #makesHoles = true;
 
-  private constructor(path: string, file: FileHandle, direct: FileHandle | undefined) {
+  private constructor(path: string, file: FileHandle, direct: FileHandle | undefined, slots: PoolSlots) {
+    this.#slots = slots;
     this.#direct = direct;
     this.#path = path;
     this.#file = file;
@@ -51,7 +54,9 @@ export class ImageFile implements AsyncDisposable {
     // Some file systems refuse it.
     const direct =
       flags === 'r+' ? await open(path, constants.O_WRONLY | constants.O_DIRECT).catch(() => undefined) : undefined;
-    return new ImageFile(path, file, direct);
+    const slots = POOL_SLOTS.get(driver) ?? { transfers: new Slots(2), syncs: new Slots(1) };
+    POOL_SLOTS.set(driver, slots);
+    return new ImageFile(path, file, direct, slots);
   }
 
   /** Reads ranges into `bytes`, one behind the other. Rejects when the image ends before them. */
@@ -97,7 +102,7 @@ export class ImageFile implements AsyncDisposable {
 
   /** Makes everything durable that was written before the call. */
   sync(): Promise<void> {
-    return SYNCS.run(() => this.#file.sync());
+    return this.#slots.syncs.run(() => this.#file.sync());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -116,7 +121,7 @@ export class ImageFile implements AsyncDisposable {
     ranges: readonly ByteRange[],
     transfer: (at: number, length: number, offset: number) => Promise<number>,
   ): Promise<void> {
-    return TRANSFERS.run(async () => {
+    return this.#slots.transfers.run(async () => {
       let at = 0;
       for (const { offset, length } of union(ranges, [])) {
         for (let done = 0; done < length; ) done += await transfer(at + done, length - done, offset + done);

@@ -8,13 +8,13 @@
  *     /run/n3x-drbd/<name>.asks/  requests of the fence-peer handler
  */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import type { DrbdSetup, MirrorRef } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
+import { mkdir, open, rename, rm, writeFile } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';

@@ -2,11 +2,12 @@
  * Images in an existing Ceph cluster, driven through `rbd` and `ceph` and mapped by the kernel. The pool's directory
  * only has the stamps of the images that this host has mapped.
  */
-import { mkdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { cephClientSchema } from '@n3x/core/model/mirror';
 import type { MirrorAction } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
+import { mkdir, rm } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { namesIn, readIfThere } from '../../../base/files.ts';

@@ -5,11 +5,11 @@
 
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
-import { copyFile, open, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
+import { copyFile, open, rm, stat, statfs, writeFile } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';

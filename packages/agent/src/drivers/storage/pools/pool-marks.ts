@@ -8,10 +8,10 @@
  * belongs to someone else.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { mkdir, readdir, readFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isMissing, unlessMissing } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';

@@ -1,6 +1,6 @@
 /**
- * Keeps a pool that hangs from holding up the others. A call into a dead disk or file server may never return, and
- * keeps one of the few threads that the database needs too. So each pool has one read at a time, with a time limit.
+ * Keeps a pool that hangs from holding up the others. A call into a dead disk or file server may never return.
+ * So each pool has one read at a time, with a time limit.
  */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { DriverFailure } from '../../../base/failure.ts';

@@ -16,6 +16,7 @@ export async function checkCopyRoom(store: VolumeStore, pool: string, bytes: num
   );
   const [freeMib, neededMib] = [Math.floor((await store.freeBytes({ pool })) / MIB), Math.ceil(bytes / MIB)];
   if (freeMib - neededMib >= reserveMib + promisedMib) return;
-  const message = `the pool ${pool} has ${freeMib} MiB free, keeps ${reserveMib} MiB in reserve and ${promisedMib} MiB for its volumes, and the copy needs ${neededMib} MiB: delete snapshots or volumes`;
+  const wayOut = freeMib - neededMib < reserveMib ? '' : ", or raise the pool's `overcommit`";
+  const message = `the pool ${pool} has ${freeMib} MiB free, keeps ${reserveMib} MiB in reserve and ${promisedMib} MiB for its volumes, and the copy needs ${neededMib} MiB: delete snapshots or volumes${wayOut}`;
   throw new DriverFailure('DiskFull', message, true);
 }

@@ -15,13 +15,13 @@
  * that it needs.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isForgottenSnapshot } from '@n3x/core/host/marks';
 import type { Moment } from '@n3x/core/model/snapshot';
 import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
 import { syncDirectory } from '../../../base/atomic-file.ts';
+import { mkdir, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';

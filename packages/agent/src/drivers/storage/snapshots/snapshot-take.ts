@@ -1,7 +1,8 @@
 /** Takes one snapshot of some volumes, at one moment of their guest. */
-import { open } from 'node:fs/promises';
+
 import type { Moment } from '@n3x/core/model/snapshot';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
+import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { Conversation } from '../../guests/conversation.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-agent.ts';

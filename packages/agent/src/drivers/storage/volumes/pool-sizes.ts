@@ -1,9 +1,10 @@
 /** Measures a host's pools. */
-import { mkdir } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { mkdir } from '../../../base/disk.ts';
 import { exec } from '../../../base/exec.ts';
 import type { Pool } from '../pools/pool.ts';
 import { PoolReads } from '../pools/pool-reads.ts';

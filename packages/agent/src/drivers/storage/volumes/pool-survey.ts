@@ -1,7 +1,8 @@
 /** Looks through the pools of a host, each on its own. A pool that fails is reported, and never counts as empty. */
-import { access, constants } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import type { FailedPool, FoundVolumes, ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
+import { access, constants } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
 import { readMark } from '../../../base/mark.ts';

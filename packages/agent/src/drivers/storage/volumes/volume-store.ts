@@ -15,7 +15,7 @@
  * it either
  * exists completely or not at all. A runner reaches the image through a link in the VM's state directory.
  */
-import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
+
 import { basename, join } from 'node:path';
 import { isForgottenVolume } from '@n3x/core/host/marks';
 import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
@@ -23,6 +23,7 @@ import type { Mark } from '@n3x/core/ports/mark';
 import type { FoundVolumes, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { closeToOthers } from '../../../base/close-file.ts';
+import { lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, symlink } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isMissing } from '../../../base/files.ts';

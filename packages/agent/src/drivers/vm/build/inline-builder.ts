@@ -2,7 +2,7 @@
  * Builds the runner of a VM that n3x describes. It writes the VM's flake, and fills in a template where it can. Only a
  * VM without a template is evaluated.
  */
-import { rm } from 'node:fs/promises';
+
 import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
@@ -10,6 +10,7 @@ import type { Built } from '@n3x/core/model/built';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
+import { rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';

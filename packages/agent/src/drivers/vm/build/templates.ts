@@ -3,12 +3,12 @@
  * flake. Each runner refers to its template, so a template lives as long as a VM uses it, and travels with its runners.
  */
 import { createHash } from 'node:crypto';
-import { opendir, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SYSTEM_LINK, TEMPLATE_LINK, type Template } from '@n3x/core/guest/fill-template';
 import type { WrittenFlake } from '@n3x/core/guest/flake-writer';
 import { readsOwnValues } from '@n3x/core/guest/template';
 import type { Built } from '@n3x/core/model/built';
+import { opendir, readdir, readFile, readlink, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
 import { readNotes } from '../../microvm/runner.ts';

@@ -3,11 +3,11 @@
  * prompt appears before its line ends. It also keeps a log of limited size, whether or not n3xd runs.
  */
 import { closeSync, constants, fstatSync, open } from 'node:fs';
-import { readlink, realpath, rename } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
+import { readlink, realpath, rename } from '../../../base/disk.ts';
 import { isMissing, unlessMissing } from '../../../base/files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';

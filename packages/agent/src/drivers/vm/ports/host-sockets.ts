@@ -1,7 +1,7 @@
 /** Which process of this host has which socket, as the kernel shows it. */
 
-import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Forward } from '@n3x/core/model/vm';
+import { readdir, readFile, readlink } from '../../../base/disk.ts';
 import { hasCode } from '../../../base/files.ts';
 
 /** State of a listening TCP socket (proc_net_tcp(5), include/net/tcp_states.h). */

@@ -6,11 +6,11 @@
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { constants as fsConstants } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable, type Writable } from 'node:stream';
 import { NO_LEASE } from '@n3x/core/ports/driver';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
+import { open } from '../../../base/disk.ts';
 import {
   childEnvironment,
   type DetachedOptions,

@@ -2,7 +2,7 @@
  * microvm.nix's scripts give taps and devices to the user `microvm` and the group `kvm`, which its host module creates.
  * On a host without that user, VMs run as n3xd's user, so the scripts must name that one.
  */
-import { readFile } from 'node:fs/promises';
+import { readFile } from '../../../base/disk.ts';
 import type { Layout } from '../../microvm/layout.ts';
 
 /** The command that runs a runner's helper script for the user that VMs run as. */

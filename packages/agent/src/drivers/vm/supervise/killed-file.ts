@@ -1,7 +1,8 @@
 /** `killed.json`, in a VM's state directory: its last stop had to kill it. Earlier versions of n3xd ignore the file. */
-import { rm } from 'node:fs/promises';
+
 import { parseJson } from '@n3x/core/base/json';
 import { type Killed, killedSchema } from '@n3x/core/model/killed';
+import { rm } from '../../../base/disk.ts';
 import { isFull } from '../../../base/files.ts';
 import type { Layout } from '../../microvm/layout.ts';
 

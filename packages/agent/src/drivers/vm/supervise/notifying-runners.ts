@@ -1,6 +1,7 @@
 /** Which runners forward the notifications of their guest's systemd (sd_notify(3)). */
-import { readFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { readFile } from '../../../base/disk.ts';
 
 const REMEMBERED = 256;
 

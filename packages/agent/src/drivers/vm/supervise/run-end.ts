@@ -2,7 +2,7 @@
  * Records the end of a VM's run in its state directory. If the dead-man's switch killed the VM, the marker gets no exit, since no
  * restart policy may count it. A file then says why the VM ended, until its next start.
  */
-import { rm } from 'node:fs/promises';
+import { rm } from '../../../base/disk.ts';
 import { exists, isFull } from '../../../base/files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';

@@ -4,9 +4,10 @@
  * VM's console, makes systemd wait for the guest's notification only if the runner forwards it, and lets the guest shut
  * down when systemd stops the unit, as at a reboot of the host.
  */
-import { mkdir, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { mkdir, rm } from '../../../base/disk.ts';
 import { isMissing, readIfThere } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 

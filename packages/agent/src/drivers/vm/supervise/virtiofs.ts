@@ -1,7 +1,7 @@
 /** The daemons behind a VM's virtiofs shares, when n3xd supervises the runner itself. */
 import { constants as fsConstants } from 'node:fs';
-import { open, readdir, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { open, readdir, readFile, rm } from '../../../base/disk.ts';
 import { childEnvironment, execDetached, signalGroup } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isMissing } from '../../../base/files.ts';

@@ -1,9 +1,9 @@
 /** Checks of disks. */
 import type { StatsFs } from 'node:fs';
-import { constants, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { PoolFacts } from '@n3x/core/model/pool';
+import { constants, stat, statfs } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, hasCode } from '../../../base/files.ts';
 import { run } from '../../../drivers/network/programs.ts';

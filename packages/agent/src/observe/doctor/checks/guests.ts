@@ -1,6 +1,7 @@
 /** Checks of the built microVMs and their helpers. */
-import { realpath } from 'node:fs/promises';
+
 import { dirname, join, resolve } from 'node:path';
+import { realpath } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';
 import { readSockets } from '../../../drivers/vm/supervise/virtiofs.ts';

@@ -1,7 +1,8 @@
 /** Checks of the kernel's devices and limits. */
-import { access, constants, readdir, stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { hasKvm } from '@n3x/core/model/host';
+import { access, constants, readdir, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { groupName, groupsOf } from '../survey/groups.ts';
 import { textOf } from '../survey/subject.ts';

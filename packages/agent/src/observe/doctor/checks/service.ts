@@ -1,11 +1,11 @@
 /** Checks of n3xd itself. */
 
 import { once } from 'node:events';
-import { stat } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { userInfo } from 'node:os';
 import { describeError } from '@n3x/core/base/errors';
 import { DAY_MS } from '@n3x/core/model/user';
+import { stat } from '../../../base/disk.ts';
 import { errorCode, isDenied } from '../../../base/files.ts';
 import { checkConfig } from '../../../config/load.ts';
 import { issuedCredentials } from '../../../http/credentials.ts';

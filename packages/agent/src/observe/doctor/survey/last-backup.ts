@@ -1,6 +1,7 @@
 /** The time at which this host last delivered a complete backup. */
-import { writeFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { writeFile } from '../../../base/disk.ts';
 import { textOf } from './subject.ts';
 
 const FILE = 'last-backup';

@@ -1,9 +1,10 @@
 /** A pool whose images are block devices. The directory of an image has a record of its device, and a link to it. */
-import { lstat, open, readlink, rename, rm, symlink } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 import { syncDirectory } from '../../../../base/atomic-file.ts';
+import { lstat, open, readlink, rename, rm, symlink } from '../../../../base/disk.ts';
 import { DriverFailure, failedOutcome } from '../../../../base/failure.ts';
 import { unlessMissing } from '../../../../base/files.ts';
 import { joinRanges } from '../extents.ts';

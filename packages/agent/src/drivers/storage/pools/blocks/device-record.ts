@@ -1,9 +1,9 @@
 /** The file that names the device of an image's directory. It is durable before the device exists, so no crash leaks one. */
 import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../../base/atomic-file.ts';
+import { readFile } from '../../../../base/disk.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { isMissing } from '../../../../base/files.ts';
 import { DEVICE_NAME } from './device-store.ts';

@@ -1,0 +1,116 @@
+/**
+ * The functions of `node:fs/promises`, with a limit for each disk. Node runs them in a few threads, which Raft's log and
+ * the dead-man's switch need too. A call into a dead disk or file server keeps its thread, so without the limit one
+ * hanging pool would cost the host its lease.
+ */
+import fs, { type FileHandle } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Slots } from './slots.ts';
+
+export { constants, type FileHandle } from 'node:fs/promises';
+
+/** Node's threads for files. `bin/threads.mjs` asks for more than the usual four. */
+const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
+/** All separate disks together leave a quarter of them free. */
+const SHARED = new Slots(Math.max(1, Math.floor(THREADS * 0.75)));
+/** Calls at a time on one disk. Copies make up to three, and a look at the pool needs one. */
+const CALLS_MAX = THREADS > 6 ? 4 : 2;
+
+const FILE_METHODS = [
+  'read',
+  'readFile',
+  'write',
+  'writeFile',
+  'truncate',
+  'sync',
+  'datasync',
+  'stat',
+  'close',
+] as const;
+
+/** By directory, with a final slash. */
+const disks = new Map<string, Slots>();
+
+/** From now on, the paths in this directory count as a disk that may hang. The innermost such directory decides. */
+export function separateDisk(directory: string): void {
+  const key = join(directory, '/');
+  if (!disks.has(key)) disks.set(key, new Slots(CALLS_MAX));
+}
+
+function diskOf(path: unknown): Slots | undefined {
+  if (typeof path !== 'string') return undefined;
+  const inside = `${path}/`;
+  let found = '';
+  for (const key of disks.keys()) if (key.length > found.length && inside.startsWith(key)) found = key;
+  return disks.get(found);
+}
+
+function onDisk<T>(disk: Slots | undefined, call: () => Promise<T>): Promise<T> {
+  return disk === undefined ? call() : disk.run(() => SHARED.run(call));
+}
+
+/** One of Node's functions. `at` is the position of the path that decides its disk. */
+function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name, at = 0): (typeof fs)[Name] {
+  return new Proxy(fs[name], {
+    apply: (_function, _this, args) => onDisk(diskOf(args[at]), () => Reflect.apply(fs[name], fs, args)),
+  });
+}
+
+/** Node's functions that read. */
+export const [access, lstat, opendir, readdir, readFile, readlink, realpath, stat, statfs] = [
+  limited('access'),
+  limited('lstat'),
+  limited('opendir'),
+  limited('readdir'),
+  limited('readFile'),
+  limited('readlink'),
+  limited('realpath'),
+  limited('stat'),
+  limited('statfs'),
+];
+
+/** Node's functions that change a file. */
+export const [appendFile, chmod, chown, copyFile, lchown, lutimes, truncate, writeFile] = [
+  limited('appendFile'),
+  limited('chmod'),
+  limited('chown'),
+  limited('copyFile', 1),
+  limited('lchown'),
+  limited('lutimes'),
+  limited('truncate'),
+  limited('writeFile'),
+];
+
+/** Node's functions that change a directory. */
+export const [link, mkdir, mkdtemp, rename, rmdir, symlink, unlink] = [
+  limited('link'),
+  limited('mkdir'),
+  limited('mkdtemp'),
+  limited('rename'),
+  limited('rmdir'),
+  limited('symlink', 1),
+  limited('unlink'),
+];
+
+/** Node's `open`. Calls on the file count for its disk too. */
+export async function open(...args: Parameters<typeof fs.open>): Promise<FileHandle> {
+  const disk = diskOf(args[0]);
+  const file = await onDisk(disk, () => fs.open(...args));
+  if (disk === undefined) return file;
+  for (const name of FILE_METHODS) {
+    const method = file[name];
+    Reflect.set(file, name, (...given: unknown[]) => onDisk(disk, () => Reflect.apply(method, file, given)));
+  }
+  return file;
+}
+
+/** Node's `rm`. On a separate disk it empties a directory entry by entry, because Node would use all threads for that. */
+export async function rm(path: string, options?: Parameters<typeof fs.rm>[1]): Promise<void> {
+  const disk = diskOf(path);
+  if (disk !== undefined && options?.recursive === true) {
+    const entries = lstat(path).then((found) => (found.isDirectory() ? readdir(path) : []));
+    // The last call meets the same error, and knows whether it matters.
+    for (const name of await entries.catch(() => [])) await rm(join(path, name), { ...options, force: true });
+  }
+  await onDisk(disk, () => fs.rm(path, options));
+}
