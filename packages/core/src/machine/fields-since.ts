@@ -76,6 +76,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'backupStart', path: ['starts'], since: 6, before: 'omit' },
   { command: 'backupEnd', path: ['isPoolFull'], since: 6, before: 'omit' },
   { command: 'backupEnd', path: ['isUnreadable'], since: 6, before: 'omit' },
+  { command: 'backupEnd', path: ['vanished'], since: 6, before: 'omit' },
   { command: 'backupSweep', path: ['lost'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['specSizes'], since: 6, before: 'omit' },

@@ -22,6 +22,7 @@ export const WARNING_CODES = {
   BackupOverdue: 'error',
   BackupUnreadable: 'error',
   BackupPruneFailed: 'warning',
+  ScheduleEmpty: 'warning',
   MirrorDegraded: 'warning',
   TooFewReplicas: 'warning',
   ReplicaFailed: 'warning',
@@ -43,7 +44,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget']),
+  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget', 'backupschedule']),
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

@@ -7,6 +7,7 @@ import { warningKey } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup-job';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import { projectOf } from '@n3x/core/model/vm-name';
+import type { Warning } from '@n3x/core/model/warning';
 import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -92,7 +93,7 @@ async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'de
 async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult<'listBackupJobs'>> {
   const { project, consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const fits = (kind: 'backup' | 'vm', name: string): boolean =>
+  const fits = (kind: 'backup' | Warning['kind'], name: string): boolean =>
     (project ?? projectOf(name)) === projectOf(name) && call.caller.sees(kind, name);
   const items = [...state.table('backup').all()]
     .filter(({ name }) => fits('backup', name))
@@ -101,7 +102,7 @@ async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult
   const warnings = warningViews(state, (one) =>
     one.kind === 'backuptarget'
       ? call.caller.sees(one.kind, one.name)
-      : one.key === warningKey(one, 'backup') && fits('vm', one.name),
+      : one.key === warningKey(one, 'backup') && fits(one.kind, one.name),
   );
   return { items, index: state.index, stale: consistency === 'stale', warnings };
 }

@@ -1,7 +1,7 @@
 /** The steps of a running job. They follow from the state, and from what the driver has done for the job so far. */
 import { assert } from '../../base/assert.ts';
-import type { BackupCommand } from '../../machine/backup/commands.ts';
-import { expired } from '../../machine/backup/stored.ts';
+import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
+import { expired, vanished } from '../../machine/backup/stored.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest } from '../../model/backup-job.ts';
@@ -190,7 +190,12 @@ function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
   if (ids.length > 0 || mayHaveUnused) return { type: 'forget', job: job.name, target, ids };
   const gone = new Set(forgotten);
   const count = wholeIn(listing.stored.filter(({ id }) => gone.has(id)));
-  return succeeded(`deleted ${count} of ${wholeIn(listing.stored)} backups`);
+  const held = target.unreadable === undefined ? '' : '; none expires until `n3xctl backup verify` passes';
+  const missing = vanished(state, target.name, listing.stored).slice(0, VANISHED_MAX);
+  return {
+    ...succeeded(`deleted ${count} of ${wholeIn(listing.stored)} backups${held}`),
+    ...(missing.length > 0 && { vanished: missing }),
+  };
 }
 
 /** The next step of a job without an action in progress. `last` is its previous action. */

@@ -4,6 +4,7 @@ import { vmSpecSchema } from '../../model/vm.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
 import { warningsOf } from '../warning/warnings.ts';
 import { activeJobs } from './queue.ts';
+import { expired, vanished } from './stored.ts';
 
 const HOUR_MS = 3_600_000;
 const NOW = { type: 'backupNow', name: 'db', target: 'vault' } as const;
@@ -251,4 +252,37 @@ t.test('a failed prune is a warning until one goes well', async (t) => {
       ok ? [] : ['backuptarget/vault/prune'],
     );
   }
+});
+
+t.test('no backup expires in a damaged target', async (t) => {
+  const lab = new BackedUp();
+  const stored = [1, 2].map((order) => ({
+    ...{ ...OF, id: String(order), order, vmUid: lab.db.uid, cluster: '', clusterId: lab.state.cluster?.id ?? '' },
+    ...{ atMs: lab.wallMs, consistency: 'stopped', sizeMib: 1, isWhole: true, schedule: 'nightly' },
+    scheduleIndex: lab.state.table('backupschedule').get('nightly')?.createdIndex,
+  }));
+  t.same(expired(lab.state, stored), [stored[0]]);
+  lab.run({ type: 'backupVerify', on: 1, of: OF });
+  lab.run({ type: 'backupEnd', ...lab.job('verify'), ok: false, message: '', bytes: 0, isUnreadable: true });
+  t.same(expired(lab.state, stored), []);
+});
+
+t.test('a backup that another program has deleted no longer counts', async (t) => {
+  const lab = new BackedUp();
+  lab.due(lab.wallMs);
+  lab.end('backup');
+  t.same(vanished(lab.state, 'other', []), []);
+  const end = { ok: true, message: '', bytes: 0, vanished: vanished(lab.state, 'vault', []) };
+  lab.run({ type: 'backupEnd', ...lab.job('prune'), ...end });
+  t.same([lab.db.backups?.good, lab.all('backup')], [[], []]);
+  t.match(warningsOf(lab.state, lab.wallMs), [{ code: 'BackupFailed', message: /no longer finds backup aaaaaaaa/ }]);
+});
+
+t.test('a schedule whose labels no VM has is a warning', async (t) => {
+  const lab = new BackedUp();
+  lab.run({ type: 'backupScheduleSet', name: 'nightly', changes: { select: { tier: 'prod' } } });
+  const found = () => warningsOf(lab.state, lab.wallMs).filter(({ code }) => code === 'ScheduleEmpty');
+  t.match(found(), [{ name: 'nightly', message: /no VM has tier=prod/ }]);
+  lab.create('web', { labels: { tier: 'prod' } });
+  t.same(found(), []);
 });

@@ -11,6 +11,9 @@ import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeSizeSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
+/** Most vanished backups that one prune reports. The next one reports more. */
+export const VANISHED_MAX = 256;
+
 const yes = z.literal(true).optional();
 const [name, job, target] = [vmNameSchema, vmNameSchema, nameSchema];
 const bytes = z.int().min(0);
@@ -66,6 +69,11 @@ export const BACKUP_COMMANDS = [
     type: z.literal('backupEnd'),
     ...{ hostId, job, bytes, ok: z.boolean(), message: z.string().max(512), isUntidy: yes, isPoolFull: yes },
     isUnreadable: yes,
+    /** The last good backups that a prune has not found. */
+    vanished: z
+      .array(stored.omit({ target: true }))
+      .max(VANISHED_MAX)
+      .optional(),
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /** The leader ends the jobs of lost hosts, and deletes unneeded snapshots of backups. */

@@ -31,9 +31,12 @@ export function hasForeignData(vm: Vm): boolean {
 export function selects({ name, settings: { select } }: BackupSchedule, vm: Vm): boolean {
   if (projectOf(name) !== projectOf(vm.name) || vm.deleting || dataHostId(vm) === undefined) return false;
   if (vmVolumes(vm).some(({ created, origin }) => !created || origin !== undefined)) return false;
-  const wanted = Object.entries(select);
-  if (wanted.length === 0) return vmVolumes(vm).length > 0;
-  return wanted.every(([key, value]) => Object.hasOwn(vm.spec.labels, key) && vm.spec.labels[key] === value);
+  return Object.keys(select).length === 0 ? vmVolumes(vm).length > 0 : hasLabels(vm, select);
+}
+
+/** Whether a VM has all these labels. */
+export function hasLabels({ spec: { labels } }: Vm, select: Readonly<Record<string, string>>): boolean {
+  return Object.entries(select).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
 /** The latest of these times that is not in the future; 0 when all are. */

@@ -82,11 +82,20 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   if (vm !== undefined && !isWhole) takeBack(tx, vm);
 }
 
-/** The backup that a job deletes no longer counts as the last good one of its VM. */
-function forgetGood(tx: Transaction, job: BackupJob): void {
+/** A backup no longer counts as the last good one of its VM. Returns the VM if it did. */
+function forgetGood(tx: Transaction, job: Pick<BackupJob, 'vm' | 'backup'>): Vm | undefined {
   const owner = tx.state.vm(job.vm ?? '');
-  if (owner?.backups?.good.some(({ id }) => id === job.backup) !== true) return;
-  putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
+  if (owner?.backups?.good.some(({ id }) => id === job.backup) !== true) return undefined;
+  return putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
+}
+
+function noteVanished(tx: Transaction, { type, target, host }: BackupJob, end: BackupCommand<'backupEnd'>): void {
+  if (type !== 'prune' || target === undefined) return;
+  for (const one of end.vanished ?? []) {
+    const vm = forgetGood(tx, one);
+    const why = `host ${host} no longer finds backup ${shortId(one.backup)} there, and n3x has not deleted it`;
+    if (vm !== undefined) noteFailure(tx, vm, target, why);
+  }
 }
 
 const REASONS = { test: 'BackupTest', verify: 'BackupVerify', delete: 'BackupDelete', prune: 'BackupPrune' } as const;
@@ -181,6 +190,7 @@ export function applyBackupBoot(tx: Transaction, command: BackupCommand<'backupB
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
   const job = ownJob(tx, command);
   if (job === undefined) return unchanged();
+  noteVanished(tx, job, command);
   endJob(tx, { ...job, bytes: command.bytes }, command);
   noteTargetProblems(tx, job, command);
   const { type, target, hostId } = job;

@@ -52,13 +52,14 @@ function inUse(state: ClusterState): Set<string> {
 /**
  * The leftover steps of this cluster, and the backups that its schedules no longer keep. Each VM counts separately, so
  * a new VM never pushes out the backups of a deleted one with the same name. A list with gaps expires no backup that
- * the whole list would keep.
+ * the whole list would keep. In a target with damage, an old backup may be the only sound one, so none expires.
  */
 export function expired(state: ClusterState, stored: readonly Stored[]): Stored[] {
   const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
   const old = own.filter(({ isWhole }) => !isWhole);
   const needed = inUse(state);
   for (const schedule of state.table('backupschedule').all()) {
+    if (state.table('backuptarget').get(schedule.settings.target)?.unreadable !== undefined) continue;
     const made = own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
     for (const ofVm of Map.groupBy(made, ({ vmUid }) => vmUid).values()) {
       const kept = retained(schedule.settings.keep, ofVm);
@@ -66,4 +67,18 @@ export function expired(state: ClusterState, stored: readonly Stored[]): Stored[
     }
   }
   return old;
+}
+
+/** The last good backups in a target that its whole list lacks, because something else than n3x has deleted them. */
+export function vanished(
+  state: ClusterState,
+  target: string,
+  stored: readonly Stored[],
+): { vm: string; backup: string }[] {
+  const there = new Set(stored.map(({ id }) => id));
+  return [...state.vms()].flatMap(({ name, backups }) =>
+    (backups?.good ?? []).flatMap((one) =>
+      one.target === target && !there.has(one.id) ? { vm: name, backup: one.id } : [],
+    ),
+  );
 }

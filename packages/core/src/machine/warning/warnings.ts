@@ -1,13 +1,17 @@
 /** The one list of conditions that need a person. `cluster status`, the web page and all notifications show it. */
 
+import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import type { BackupTarget } from '../../model/backup-target.ts';
 import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
+import { hasLabels } from '../backup/due.ts';
+import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 import { copiesOf } from './copies.ts';
@@ -72,6 +76,15 @@ export function* targetWarnings(target: BackupTarget): Generator<Warning> {
   }
 }
 
+/** A typo, or a changed label, must not end the backups unnoticed. */
+function* scheduleWarnings(state: ClusterState, schedule: BackupSchedule): Generator<Warning> {
+  const { select } = schedule.settings;
+  const labels = Object.entries(select).map((label) => label.join('='));
+  if (labels.length === 0) return;
+  for (const vm of vmsOfProject(state, projectOf(schedule.name))) if (hasLabels(vm, select)) return;
+  yield warning(schedule, 'backup', 'ScheduleEmpty', `it backs up nothing, because no VM has ${labels.join(' and ')}`);
+}
+
 /** Why a mirrored volume would not survive the loss of its host. */
 function mirrorProblem(state: ClusterState, { name, mirror }: VmVolume): string | undefined {
   const peer = mirror?.peer;
@@ -91,6 +104,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
     if (rollout.state === 'paused') yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
   }
   for (const target of state.table('backuptarget').all()) yield* targetWarnings(target);
+  for (const schedule of state.table('backupschedule').all()) yield* scheduleWarnings(state, schedule);
   for (const channel of state.table('channel').all()) {
     const problem = channelProblem(channel);
     if (problem !== undefined) yield warning(channel, 'state', 'ChannelFailing', problem);
