@@ -12,6 +12,7 @@
   chromium,
   dropbear,
   openssh,
+  rclone,
   restic,
   socat,
   btrfs-progs,
@@ -32,6 +33,7 @@ mkShell {
     chromium
     dropbear
     openssh
+    rclone
     restic
     socat
     btrfs-progs

@@ -32,6 +32,8 @@ interface Guest {
   readonly initrd: string;
   readonly stateVersion: string;
   readonly release: string;
+  /** The mount points with `nouuid` in their options. */
+  readonly withoutUuid: readonly string[];
   /** Derivations of packages that a binary cache has. */
   readonly cached: Readonly<Record<'qemu' | 'erofs-utils' | 'stratovirt', string>>;
 }
@@ -46,6 +48,7 @@ async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
     initrd = config.system.build.initialRamdisk.drvPath;
     inherit (config.system) stateVersion;
     inherit (lib.trivial) release;
+    withoutUuid = lib.attrNames (lib.filterAttrs (_: one: lib.elem "nouuid" one.options) config.fileSystems);
     cached = {
       qemu = if config.microvm.hypervisor == "qemu" then plain.qemu_test.drvPath else "";
       stratovirt = if config.microvm.hypervisor == "stratovirt" then plain.stratovirt.drvPath else "";
@@ -93,6 +96,10 @@ async function checkRunner(runner: string, input: FlakeInput, guest: Guest): Pro
   const { stateVersion } = guest;
   deepEqual(notes, { vcpu: spec.vcpu, mem: spec.memoryMib, disks: source.volumes.length, stateVersion });
   equal(stateVersion, input.stateVersion ?? guest.release);
+  deepEqual(
+    guest.withoutUuid,
+    source.volumes.flatMap(({ fsType, mountPoint }) => (fsType === 'xfs' ? mountPoint : [])),
+  );
   equal(await releaseOf(runner), guest.release);
   equal(await new NotifyingRunners().has(runner), support.notify);
   equal(await exists(join(runner, 'bin/microvm-shutdown')), support.shutdown.length > 0);

@@ -153,3 +153,14 @@ t.test('a machine id is given to new VMs, and those that are there keep theirs',
   t.notMatch(textOf({ ...now, allocation }), /machineId/);
   t.match(textOf(now), `machineId = "${machineId}";`);
 });
+
+t.test('a copy of an XFS volume can be mounted beside its original', async (t) => {
+  const types = { data: 'xfs', old: 'xfs', log: 'ext4' } as const;
+  const volumes = Object.entries(types).map(([name, fsType]) => ({
+    name,
+    fsType,
+    sizeMib: 300,
+    mountPoint: `/${name}`,
+  }));
+  t.same(textOf(testGuest('web', { volumes })).match(/\w+(?="\.options = \[ "nouuid" \];)/g), ['data', 'old']);
+});

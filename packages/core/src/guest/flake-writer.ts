@@ -26,7 +26,7 @@ import { SECRETS_MODULE } from './secrets.ts';
 import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
 import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
 import { idKeepers, USER_IDS_MODULE } from './user-ids.ts';
-import { AGENT_MODULE, growAndTrim } from './volume-care.ts';
+import { AGENT_MODULE, mountOptions } from './volume-care.ts';
 
 /** Everything needed to write a flake. */
 export interface FlakeInput {
@@ -92,7 +92,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
       module.kind === 'text' ? file(fileName(index, module), module.text) : flakeModule(index, module, inputs),
     ),
     ...(input.spec.secrets === undefined ? [] : [file('secrets', SECRETS_MODULE)]),
-    ...(isMounting ? [growAndTrim(source.volumes)] : []),
+    ...(isMounting ? [mountOptions(source.volumes)] : []),
     ...(isMounting && source.hypervisor === 'qemu' ? [file('agent', AGENT_MODULE)] : []),
     ...(keepers.length === 0 ? [] : [file('user-ids', USER_IDS_MODULE, nixValue(keepers, '          '))]),
   ];

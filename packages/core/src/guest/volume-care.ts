@@ -8,13 +8,17 @@ export const AGENT_PORT = 'n3x.agent';
 /** NixOS refuses `autoResize` for other file systems (nixos/modules/tasks/filesystems.nix). */
 const GROWING = ['ext3', 'ext4', 'xfs', 'btrfs'];
 
-/** Grows each file system to its volume at boot, and returns free blocks to the pool. Any other definition wins. */
-export function growAndTrim(volumes: readonly Volume[]): NixExpression {
-  const lines = volumes.flatMap(({ mountPoint, fsType }) =>
-    mountPoint !== undefined && GROWING.includes(fsType)
-      ? [`fileSystems.${nixString(mountPoint)}.autoResize = lib.mkOverride 1200 true;`]
-      : [],
-  );
+/**
+ * Grows each file system to its volume at boot, and returns free blocks to the pool. Any other definition wins. A
+ * restored volume has the UUID of its original, and XFS mounts both only with `nouuid`.
+ */
+export function mountOptions(volumes: readonly Volume[]): NixExpression {
+  const lines = volumes.flatMap(({ mountPoint, fsType }) => {
+    if (mountPoint === undefined || !GROWING.includes(fsType)) return [];
+    const mount = `fileSystems.${nixString(mountPoint)}`;
+    const growth = `${mount}.autoResize = lib.mkOverride 1200 true;`;
+    return fsType === 'xfs' ? [growth, `${mount}.options = [ "nouuid" ];`] : [growth];
+  });
   return expression(`({ lib, ... }: {
           ${[...lines, 'services.fstrim.enable = lib.mkOverride 1200 true;'].join('\n          ')}
         })`);
