@@ -155,3 +155,23 @@ t.test('an answer that is none of the API is told', async (t) => {
     message: /HTTP status 502/,
   });
 });
+
+t.test('a change is said to have had no effect only if none of its attempts can have one', async (t) => {
+  for (const [first, outcome] of [
+    ['none', 'none'],
+    ['unknown', 'unknown'],
+    [DROP, 'unknown'],
+  ] as const) {
+    const api = await ApiDouble.start(t);
+    const enough = new AbortController();
+    api.on('createVm', () => {
+      const now = api.requests.length === 1 ? first : 'none';
+      if (now === DROP) return DROP;
+      throw new N3xError(ERROR_CODES.noQuorum, 'no quorum', { details: { outcome: now } });
+    });
+    const answered = () => void (api.requests.length > 1 && enough.abort());
+    const client = new ApiClient([api.socket], () => ({ answered, lost: () => undefined, end: () => undefined }));
+    const call = client.call('createVm', { deadline: new Deadline(60_000), body: SPEC, signal: enough.signal });
+    await t.rejects(call, { code: ERROR_CODES.noQuorum, details: { outcome } });
+  }
+});

@@ -217,6 +217,9 @@ export class ApiClient {
     let pauses = 0;
     let refusals = 0;
     let stay = false;
+    let isInDoubt = false;
+    const verdict = () =>
+      isInDoubt && requestId !== undefined && answered !== undefined ? inDoubt(answered) : answered;
     for (let attempts = 0; ; attempts++) {
       const isShort = dialer.count > 1 && (dialer.type === 'socket' || attempts < SHORT_ATTEMPTS);
       let lost: ConnectionError | undefined;
@@ -240,7 +243,8 @@ export class ApiClient {
           waits?.answered(error.code);
         } else throw error;
       }
-      if (options.signal?.aborted === true) throw lost ?? answered ?? this.#outOfTime(lost, deadline);
+      isInDoubt ||= lost?.connected === true || answered?.details?.['outcome'] === 'unknown';
+      if (options.signal?.aborted === true) throw lost ?? verdict() ?? this.#outOfTime(lost, deadline);
       if (lost !== undefined) {
         refusals += this.#hostsLost(lost);
         if (this.#reached) waits?.lost();
@@ -253,7 +257,7 @@ export class ApiClient {
       const pauseMs = lost === undefined || stay || refusals >= dialer.count ? Math.max(wait, askedMs) : 0;
       // Another short attempt would tell nothing new, so the last error is the answer.
       const left = deadline.remainingMs() - pauseMs;
-      if (left <= (answered === undefined ? 0 : LAST_ATTEMPT_MS)) throw answered ?? this.#outOfTime(lost, deadline);
+      if (left <= (answered === undefined ? 0 : LAST_ATTEMPT_MS)) throw verdict() ?? this.#outOfTime(lost, deadline);
       if (!stay && askedMs === 0) dialer.moveOn();
       if (options.repeats === true) requestId = randomUUID();
       if (pauseMs > 0) {
@@ -331,6 +335,14 @@ export class ApiClient {
     }
     return this.#dialer.unreached(lost);
   }
+}
+
+/** The last answer to a change whose other attempts may have reached the log. n3xd speaks only for the attempt that it got. */
+function inDoubt(last: N3xError): N3xError {
+  if (last.details?.['outcome'] !== 'none') return last;
+  const what = last.code === ERROR_CODES.noQuorum ? 'no quorum' : 'the cluster did not answer in time';
+  const message = `${what}; the request may still take effect: check whether it did`;
+  return new N3xError(last.code, message, { details: { ...last.details, outcome: 'unknown' } });
 }
 
 /** A typed query as its written values. */
