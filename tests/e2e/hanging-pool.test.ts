@@ -1,7 +1,8 @@
 /** A pool in which every write hangs, as on a dead disk or file server. `fsfreeze` does that to a real file system. */
+import { join } from 'node:path';
 import t from 'tap';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
-import { consoleOf, GUEST_FLAGS, items, ok } from './backup-tools.ts';
+import { consoleOf, ctl, GUEST_FLAGS, items, keyFile, ok } from './backup-tools.ts';
 import { Cluster, until } from './cluster.ts';
 
 const WAIT_MS = 120_000;
@@ -42,4 +43,18 @@ t.test('the log and the other pool go on, a warning names the pool, and its work
   const states = async () => (await items<{ state: string }>(host, 'volume snapshot list')).map(({ state }) => state);
   await until('no snapshot waits', WAIT_MS, async () => (await states()).every((one) => /ready|failed/.test(one)));
   t.match(await ok(host, 'volume snapshot create a afterwards'), /afterwards/);
+});
+
+t.test('one hanging backup fails, and leaves its target to the other pool', async (t) => {
+  await ok(host, `vm create other ${GUEST_FLAGS} --volume name=data,size=8M,pool=usb`);
+  await consoleOf(host, 'other');
+  await ok(host, 'vm stop other --wait');
+  const key = await keyFile(cluster.directory);
+  await ok(host, `backup target create vault ${join(cluster.directory, 'repository')} --key-file ${key}`);
+  await tool('fsfreeze', '--freeze', disk.path);
+  const hanging = ctl(host, 'backup create other');
+  await until('the pool has failed', WAIT_MS, isWarned);
+  t.match(await ok(host, 'backup create db'), /is in vault/);
+  t.match(await hanging, { code: 1, stderr: /its pool has failed/ });
+  await thaw();
 });

@@ -158,6 +158,8 @@ t.test('a full pool refuses snapshots, and loses nothing', async (t) => {
   t.not(refused.code, 0);
   t.match(refused.stderr, /the pool default has \d+ MiB free and keeps 64 MiB in reserve/);
   t.same(await readdir(join(disk.path, 'snapshots')), before);
+  const isWarned = async () => (await call('cluster', 'status')).stdout.includes('PoolFull');
+  await until('the cluster warns', WAIT_MS, isWarned);
   {
     await using file = await open(filler, 'a');
     // btrfs may have more room than it reports.
@@ -167,6 +169,7 @@ t.test('a full pool refuses snapshots, and loses nothing', async (t) => {
   await ok('volume', 'snapshot', 'delete', 'db/one', 'quiet', '--wait');
   t.notOk((await readdir(join(disk.path, 'snapshots'))).includes(id), 'its images are gone');
   await rm(filler);
+  await until('the warning ends', WAIT_MS, async () => !(await isWarned()));
   await t.resolves(writes());
 });
 

@@ -28,16 +28,22 @@ const FILE_METHODS = [
   'close',
 ] as const;
 
+interface Disk {
+  readonly slots: Slots;
+  /** The running calls that take no time on a healthy disk. */
+  readonly short: Set<Promise<unknown>>;
+}
+
 /** By directory, with a final slash. */
-const disks = new Map<string, Slots>();
+const disks = new Map<string, Disk>();
 
 /** From now on, the paths in this directory count as a disk that may hang. The innermost such directory decides. */
 export function separateDisk(directory: string): void {
   const key = join(directory, '/');
-  if (!disks.has(key)) disks.set(key, new Slots(CALLS_MAX));
+  if (!disks.has(key)) disks.set(key, { slots: new Slots(CALLS_MAX), short: new Set() });
 }
 
-function diskOf(path: unknown): Slots | undefined {
+function diskOf(path: unknown): Disk | undefined {
   if (typeof path !== 'string') return undefined;
   const inside = `${path}/`;
   let found = '';
@@ -45,14 +51,24 @@ function diskOf(path: unknown): Slots | undefined {
   return disks.get(found);
 }
 
-function onDisk<T>(disk: Slots | undefined, call: () => Promise<T>): Promise<T> {
-  return disk === undefined ? call() : disk.run(() => SHARED.run(call));
+function onDisk<T>(disk: Disk | undefined, call: () => Promise<T>, isShort = false): Promise<T> {
+  if (disk === undefined) return call();
+  const work = disk.slots.run(() => SHARED.run(call));
+  if (!isShort) return work;
+  disk.short.add(work);
+  return work.finally(() => disk.short.delete(work));
+}
+
+/** Resolves when the running calls of `open` and `mkdir` on a disk have ended. Reads may still work where these hang. */
+export async function shortCallsEnded(directory: string): Promise<void> {
+  await Promise.allSettled(diskOf(directory)?.short ?? []);
 }
 
 /** One of Node's functions. `at` is the position of the path that decides its disk. */
 function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name, at = 0): (typeof fs)[Name] {
   return new Proxy(fs[name], {
-    apply: (_function, _this, args) => onDisk(diskOf(args[at]), () => Reflect.apply(fs[name], fs, args)),
+    apply: (_function, _this, args) =>
+      onDisk(diskOf(args[at]), () => Reflect.apply(fs[name], fs, args), name === 'mkdir'),
   });
 }
 
@@ -95,7 +111,7 @@ export const [link, mkdir, mkdtemp, rename, rmdir, symlink, unlink] = [
 /** Node's `open`. Calls on the file count for its disk too. */
 export async function open(...args: Parameters<typeof fs.open>): Promise<FileHandle> {
   const disk = diskOf(args[0]);
-  const file = await onDisk(disk, () => fs.open(...args));
+  const file = await onDisk(disk, () => fs.open(...args), true);
   if (disk === undefined) return file;
   for (const name of FILE_METHODS) {
     const method = file[name];

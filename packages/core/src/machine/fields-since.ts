@@ -66,6 +66,8 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   },
   { command: 'hostReport', path: ['facts', 'pools', '*', 'failure'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'pools', '*', 'failure'], since: 6, before: 'omit' },
+  { command: 'hostReport', path: ['facts', 'pools', '*', 'isFull'], since: 6, before: 'omit' },
+  { command: 'hostJoin', path: ['facts', 'pools', '*', 'isFull'], since: 6, before: 'omit' },
   { command: 'snapshotTaken', path: ['used'], since: 6, before: 'omit' },
   { command: 'snapshotFetched', path: ['isFull'], since: 6, before: 'omit' },
   { command: 'hostReport', path: ['facts', 'sources'], since: 6, before: 'omit' },

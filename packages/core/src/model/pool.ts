@@ -65,6 +65,8 @@ export const poolFactsSchema = z.strictObject({
   can: poolAbilitiesSchema.optional(),
   /** Absent while it works. */
   failure: poolFailureSchema.optional(),
+  /** Set while it has volumes, and less free space than its reserve. */
+  isFull: z.literal(true).optional(),
 });
 /** Facts that the host detected about a pool. */
 export type PoolFacts = z.infer<typeof poolFactsSchema>;

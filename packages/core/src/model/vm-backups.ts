@@ -32,6 +32,10 @@ const scheduledSchema = z.strictObject({
 /** How far one schedule has come with a VM. */
 export type Scheduled = z.infer<typeof scheduledSchema>;
 
+const failureSchema = z.strictObject({ target: nameSchema, atMs: z.number(), message: z.string().max(512) });
+/** Why the last backup to a target failed. */
+export type BackupFailure = z.infer<typeof failureSchema>;
+
 /** The backups of one VM. */
 export const vmBackupsSchema = z.strictObject({
   /** The last good backup in each target, newest first. The next backup reads only what has changed since `base`. */
@@ -42,7 +46,9 @@ export const vmBackupsSchema = z.strictObject({
     .max(TARGETS_MAX),
   schedules: z.array(scheduledSchema).max(SCHEDULES_MAX),
   /** Why the last backup failed. A good backup to the same target clears it. */
-  failure: z.strictObject({ target: nameSchema, atMs: z.number(), message: z.string().max(512) }).optional(),
+  failure: failureSchema.optional(),
+  /** The same for other targets, newest first. */
+  otherFailures: z.array(failureSchema).max(TARGETS_MAX).optional(),
 });
 /** The backups of one VM. */
 export type VmBackups = z.infer<typeof vmBackupsSchema>;

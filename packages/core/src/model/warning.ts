@@ -12,6 +12,7 @@ export const WARNING_CODES = {
   FenceFailing: 'warning',
   FirewallBlocks: 'warning',
   PoolFailed: 'error',
+  PoolFull: 'warning',
   RolloutPaused: 'warning',
   ChannelFailing: 'warning',
   VmPending: 'warning',

@@ -1,6 +1,7 @@
 /**
  * The work of one host with backup targets and exported files. Actions are messages: `perform` returns immediately, and
- * the outcome comes back as a `backupDone` input. Actions end with n3xd. A host has at most one action per target.
+ * the outcome comes back as a `backupDone` input. Actions end with n3xd. A host has at most one action per target,
+ * apart from cancelled ones in a failed pool.
  */
 import type { Manifest } from '../model/backup-job.ts';
 import type { BackupTarget } from '../model/backup-target.ts';

@@ -87,6 +87,8 @@ export interface FoundVolumes {
   /** Copies that are not volumes yet. */
   readonly copies: readonly ObservedCopy[];
   readonly failed?: readonly FailedPool[];
+  /** Names of the pools that have volumes, and less free space than their reserve. */
+  readonly full?: readonly string[];
   /** Uids of volumes and copies that exist but cannot be read, unless they are known to belong to others. */
   readonly unreadable?: readonly string[];
   /** New facts of pools that have come back. The facts from the start of the daemon may describe another disk. */

@@ -23,6 +23,7 @@ import type { PoolMarks } from './pools/pool-marks.ts';
 import type { PoolReads } from './pools/pool-reads.ts';
 import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
+import { FullPools } from './volumes/full-pools.ts';
 import { measurePools } from './volumes/pool-sizes.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
@@ -67,6 +68,7 @@ export class VolumeDriver implements VolumePort {
   #failed: readonly string[] = [];
   /** The facts of pools that have come back, by name. */
   readonly #measured = new Map<string, PoolFacts>();
+  readonly #full = new FullPools();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
     look: () => this.#look(),
@@ -194,7 +196,8 @@ export class VolumeDriver implements VolumePort {
       this.#measured.set(facts.name, facts);
     }
     if (back.length > 0) void this.#sweep();
-    return this.#measured.size === 0 ? found : { ...found, measured: [...this.#measured.values()] };
+    const [full, measured] = [await this.#full.among(found, this.store), [...this.#measured.values()]];
+    return { ...found, ...(full.length > 0 && { full }), ...(measured.length > 0 && { measured }) };
   }
 
   async #perform(token: number, action: VolumeAction): Promise<void> {

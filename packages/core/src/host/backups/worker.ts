@@ -2,6 +2,7 @@
 import { activeJobs } from '../../machine/backup/queue.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
+import { failureProblem } from '../../machine/volume/room.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
 import { slotsAround } from '../../model/backup-slots.ts';
@@ -17,6 +18,9 @@ const PROGRESS_MS = 5_000;
 const STALLED: Wait = { type: 'wait', what: 'no data has moved', limitMs: 60 * 60_000 };
 /** The action of a cancelled job may hang on a disk. */
 const BLOCKED: Wait = { type: 'wait', what: 'the previous job with this target has not stopped', limitMs: 10 * 60_000 };
+
+/** A call into a failed pool may never return, and other pools need the job's target. */
+const IN_FAILED_POOL: Wait = { type: 'wait', what: 'its pool has failed, and was not back', limitMs: 60_000 };
 
 /** A job that this run of n3xd has asked to begin. */
 interface Task {
@@ -38,7 +42,15 @@ function isBegun(job: BackupJob, task: Task | undefined): task is Task {
   return task !== undefined && job.starts > task.startsBefore;
 }
 
-/** One action at a time for each target. */
+type Pooled = { readonly pool: string };
+
+/** The volumes that an action reads or writes. */
+function volumesOf(action: BackupAction | undefined): readonly Pooled[] {
+  if (action?.type === 'save') return action.snapshot?.parts ?? [];
+  return action?.type === 'restore' ? action.volumes : [];
+}
+
+/** One action at a time for each target, apart from cancelled ones that hang in a failed pool. */
 export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #tasks = new Map<string, Task>();
   /** The latest and the next moment of each schedule. A changed schedule is a new object. */
@@ -143,18 +155,35 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     const { what, limitMs, offer } = step;
     if (offer !== undefined) this.host.offer(`${offer.type}/${job.name}`, offer);
     if (task.waits?.what !== what) task.waits = { what, sinceMs: nowMs };
-    return nowMs - task.waits.sinceMs < limitMs ? undefined : failed(`${what} within ${limitMs / 60_000} minutes`);
+    const limit = limitMs > 60_000 ? `${limitMs / 60_000} minutes` : 'a minute';
+    return nowMs - task.waits.sinceMs < limitMs ? undefined : failed(`${what} within ${limit}`);
   }
 
   /** Undefined while the driver works with a target. The driver ends an action whose target stays silent. */
   #step(state: ClusterState, job: BackupJob, task: Task): Step | undefined {
     const vm = createdVm(state, job);
     const isOrphan = job.creates !== undefined && vm === undefined;
-    if (task.token !== undefined && !isOrphan) return job.target === undefined ? STALLED : undefined;
-    if ([...this.running.values()].some((one) => one.job !== job.name && one.target && one.target.name === job.target))
-      return BLOCKED;
+    if (task.token !== undefined && !isOrphan) {
+      if (job.target === undefined) return STALLED;
+      if (this.#hasFailedPool(state, volumesOf(task.last))) return IN_FAILED_POOL;
+      task.waits = undefined;
+      return undefined;
+    }
+    const snapshot = state.table('snapshot').get(job.snapshot ?? '');
+    const needed = snapshot?.parts ?? vm?.volumes ?? [];
+    const isUnderWay = task.results.length > 0 || snapshot?.failure !== undefined;
+    if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, needed)) return IN_FAILED_POOL;
+    const others = [...this.running.values()].filter(
+      (one) => one.job !== job.name && one.target && one.target.name === job.target,
+    );
+    if (others.some((one) => !this.#hasFailedPool(state, volumesOf(one)))) return BLOCKED;
     task.hasBooted ||= vm?.power === 'running';
     const { results, bytes, hasBooted } = task;
     return nextStep({ state, job, results, bytes, hasBooted, isRepeated: task.startsBefore > 0 }, task.last);
+  }
+
+  #hasFailedPool(state: ClusterState, volumes: readonly Pooled[]): boolean {
+    const host = state.host(this.host.id);
+    return host !== undefined && failureProblem(host, volumes) !== undefined;
   }
 }

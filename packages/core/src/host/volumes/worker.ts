@@ -77,7 +77,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       const known = poolFailure(host, old.name);
       const message =
         this.#found === null ? known?.message : this.failed?.find(({ pool }) => pool === old.name)?.message;
-      if (message === undefined) return facts;
+      if (message === undefined) return this.#found?.full?.includes(old.name) ? { ...facts, isFull: true } : facts;
       return { ...facts, failure: { message: message.slice(0, 256), sinceMs: known?.sinceMs ?? wallMs } };
     });
   }

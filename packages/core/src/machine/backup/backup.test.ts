@@ -286,3 +286,16 @@ t.test('a schedule whose labels no VM has is a warning', async (t) => {
   lab.create('web', { labels: { tier: 'prod' } });
   t.same(found(), []);
 });
+
+t.test('backups to another target do not end the warning about a failure', async (t) => {
+  const lab = new BackedUp();
+  lab.run({ type: 'backupTargetAdd', name: 'usb', settings: { repository: '/srv/usb', keyFile: '/key' } });
+  const backUp = (target: string, ok: boolean) => {
+    lab.run({ ...NOW, target });
+    lab.end('backup', ok);
+    return warningsOf(lab.state, lab.wallMs).map(({ message }) => message);
+  };
+  const warned = ['its backup to vault failed: so it went'];
+  t.same([backUp('vault', false), backUp('usb', false), backUp('usb', true)], [warned, warned, warned]);
+  t.same(backUp('vault', true), []);
+});

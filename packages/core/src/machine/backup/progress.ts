@@ -14,7 +14,7 @@ import type { BackupCommand } from './commands.ts';
 import { abandonedJobs } from './due.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
 import { activeJobs, mayStart } from './queue.ts';
-import { backupsOf, noteFailure, putBackups, putScheduled, scheduledOf } from './record.ts';
+import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
 import { noteTargetProblems } from './target-problems.ts';
 import { unknown } from './unknown.ts';
 
@@ -43,12 +43,11 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
     noteFailure(tx, found, target, message);
     return;
   }
-  const { failure, good, schedules } = backupsOf(found);
+  const { good, ...rest } = withFailure(tx, found, target);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
   const vm = putBackups(tx, found, {
     good: [{ target, id: made.id, atMs: made.atMs, ...base }, ...good.filter((one) => one.target !== target)],
-    schedules,
-    ...(failure === undefined || failure.target === target ? {} : { failure }),
+    ...rest,
   });
   if (job.schedule !== undefined && tx.state.table('backupschedule').get(job.schedule) !== undefined) {
     const { overdue: _, ...last } = scheduledOf(vm, job.schedule);

@@ -1,6 +1,7 @@
 /** Reads and changes what a VM's record says about its backups. */
 import type { Vm } from '../../model/vm.ts';
-import type { Scheduled, VmBackups } from '../../model/vm-backups.ts';
+import type { BackupFailure, Scheduled, VmBackups } from '../../model/vm-backups.ts';
+import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 
 const NONE: VmBackups = { good: [], schedules: [] };
@@ -30,8 +31,23 @@ export function putScheduled(tx: Transaction, vm: Vm, scheduled: Scheduled): Vm 
   return putBackups(tx, vm, { ...backups, schedules: [...others, scheduled] });
 }
 
+/** For each target whose last backup of a VM has failed, that failure. The newest first. */
+export function failuresOf(vm: Vm): BackupFailure[] {
+  const { failure, otherFailures = [] } = backupsOf(vm);
+  return failure === undefined ? [] : [failure, ...otherFailures];
+}
+
+/** The backups of a VM with a new failure of one target, or with none. Before format 6, only the newest failure stays. */
+export function withFailure(tx: Transaction, vm: Vm, target: string, message?: string): VmBackups {
+  const { good, schedules } = backupsOf(vm);
+  const added = message === undefined ? [] : [{ target, atMs: tx.atMs, message }];
+  const [failure, ...otherFailures] = [...added, ...failuresOf(vm).filter((one) => one.target !== target)];
+  const hasOthers = otherFailures.length > 0 && inForce(tx.state, 6);
+  return { good, schedules, ...(failure && { failure }), ...(hasOthers && { otherFailures }) };
+}
+
 /** Records that a backup of a VM has failed. */
 export function noteFailure(tx: Transaction, vm: Vm, target: string, why: string): void {
-  putBackups(tx, vm, { ...backupsOf(vm), failure: { target, atMs: tx.atMs, message: clip(why, 512) } });
+  putBackups(tx, vm, withFailure(tx, vm, target, clip(why, 512)));
   tx.event({ kind: 'vm', name: vm.name }, 'BackupFailed', `the backup to ${target} failed: ${why}`, 'error');
 }

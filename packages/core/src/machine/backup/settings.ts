@@ -14,7 +14,7 @@ import type { BackupCommand } from './commands.ts';
 import { endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
-import { backupsOf, putBackups } from './record.ts';
+import { backupsOf, failuresOf, putBackups, withFailure } from './record.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
 /** The answer when a target or schedule of this name exists. */
@@ -61,10 +61,10 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
   tx.delete(target);
   for (const prune of jobs) endJob(tx, prune, { ok: false, message: 'its target was removed' });
   for (const vm of [...tx.state.vms()]) {
-    const { failure, ...rest } = backupsOf(vm);
+    const rest = withFailure(tx, vm, name);
     const good = rest.good.filter((one) => one.target !== name);
-    if (failure?.target === name) putBackups(tx, vm, { ...rest, good });
-    else if (good.length < rest.good.length) putBackups(tx, vm, { ...backupsOf(vm), good });
+    const hasFailed = failuresOf(vm).some((one) => one.target === name);
+    if (hasFailed || good.length < rest.good.length) putBackups(tx, vm, { ...rest, good });
   }
   for (const snapshot of needlessSnapshots(tx.state, tx.atMs)) tx.delete(snapshot);
   tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');

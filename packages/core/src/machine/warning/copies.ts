@@ -8,7 +8,7 @@ import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import type { WarningCode } from '../../model/warning.ts';
 import { OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
-import { backupsOf } from '../backup/record.ts';
+import { backupsOf, failuresOf } from '../backup/record.ts';
 import { holdersOf } from '../snapshot/find.ts';
 import { isUnchangedSince, newestReplica, replicaPlan, replicaRounds } from '../snapshot/replicas.ts';
 import { snapshotProblem } from '../snapshot/request.ts';
@@ -57,7 +57,7 @@ function lateness(kind: CopyKind, code: WarningCode, withoutMs: number, message:
 }
 
 function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
-  const { good, failure } = backupsOf(vm);
+  const { good } = backupsOf(vm);
   const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false };
   const table = state.table('backupschedule');
   const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(one, vm));
@@ -72,10 +72,8 @@ function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefin
   if (worst === undefined) return good.length === 0 ? undefined : newest;
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
-  const failed =
-    failure !== undefined && schedules.some(({ settings }) => settings.target === failure.target)
-      ? `its backup to ${failure.target} failed: ${failure.message}`
-      : undefined;
+  const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));
+  const failed = failure && `its backup to ${failure.target} failed: ${failure.message}`;
   const copy = { ...newest, asked: { withoutMs, isLate, failures: Number(failed !== undefined) } };
   if (!isLate) return failed === undefined ? copy : { ...copy, problem: { code: 'BackupFailed', message: failed } };
   const overdue = `schedule ${name} has made no good backup for more than ${OVERDUE_HOURS} hours`;

@@ -57,7 +57,9 @@ function* hostWarnings(host: Host): Generator<Warning> {
     yield warning(host, 'fence', 'FenceFailing', `its dead-man's switch fails: ${facts.fence.message}`);
   }
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
-  for (const { name, failure } of facts?.pools ?? []) {
+  for (const { name, failure, isFull } of facts?.pools ?? []) {
+    const full = `its pool ${name} has less free space than its reserve: delete snapshots, or move VMs away`;
+    if (isFull) yield warning(host, `room/${name}`, 'PoolFull', full);
     if (failure === undefined) continue;
     const message = `it cannot use its pool ${name}: ${failure.message}`;
     yield { ...warning(host, `pool/${name}`, 'PoolFailed', message), sinceMs: failure.sinceMs };

@@ -2,7 +2,7 @@
 
 import { describeError } from '@n3x/core/base/errors';
 import type { FailedPool, FoundVolumes, ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
-import { access, constants } from '../../../base/disk.ts';
+import { access, constants, shortCallsEnded } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
 import { readMark } from '../../../base/mark.ts';
@@ -62,6 +62,7 @@ async function surveyPool(surveyor: Surveyor, pool: Pool): Promise<Found & { rea
       await step(() => readPlace(surveyor, pool.name, place, found));
   }
   await step(verify);
+  await step(() => shortCallsEnded(pool.path));
   // ext4 turns read-only after errors of its disk.
   await step(() => unlessMissing(access(pool.path, constants.W_OK), 'EACCES', 'EPERM'));
   // The images of a block pool are on another disk than its directory.
