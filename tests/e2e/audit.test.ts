@@ -44,9 +44,9 @@ async function create(host: Host, name: string, headers: Headers = {}): Promise<
   );
 }
 
-async function createKey(role: string): Promise<{ id: string; headers: Headers }> {
+async function createKey(role: string, project?: string): Promise<{ id: string; headers: Headers }> {
   const secret = randomBytes(32);
-  const body = { name: `ci-${secret[0]}-${secret[1]}`, secretHash: hash('sha256', secret), grant: { role } };
+  const body = { name: `ci-${secret[0]}-${secret[1]}`, secretHash: hash('sha256', secret), grant: { role, project } };
   const { id } = JSON.parse(await send(n1, 'POST /v1/keys', {}, body)).key;
   return { id, headers: { authorization: `Bearer ${keyText({ id, secret: secret.toString('hex') })}` } };
 }
@@ -117,6 +117,41 @@ await t.test('a followed stream shows new lines of all hosts once, and ends with
   await send(n2, `DELETE /v1/keys/${id}`);
   await cut;
   t.equal(seen.match(/"object":"followed"|cluster.backup/g)?.length, 2);
+});
+
+await t.test('an owner reads the lines of the project from all hosts, and nothing else', async (t) => {
+  const createVm = (name: string, headers?: Headers) =>
+    send(n3, 'POST /v1/vms', headers, { name, power: 'stopped', spec: { source: { kind: 'inline' } } });
+  for (const name of ['team', 'rival']) await create(n1, name);
+  const rival = await createKey('owner', 'rival');
+  await createVm('team.former', rival.headers);
+  await n1.ok(['project', 'delete', 'team']);
+  await n1.ok(['project', 'create', 'team']);
+  const [owner, member] = [await createKey('owner', 'team'), await createKey('member', 'team')];
+  await createVm('team.web', member.headers);
+  await createVm('rival.web', rival.headers);
+  await send(n3, 'DELETE /v1/vms/team.web', rival.headers);
+  t.match(await send(n1, 'GET /v1/audit?project=team', member.headers), /needs the role owner in project team/);
+  await send(n1, `DELETE /v1/keys/${member.id}`);
+  const read = (path: string) => send(n1, `GET /v1/${path}`, owner.headers);
+  const seen = await read('audit?project=team');
+  t.same(seen.match(/(?<="action":")[^"]+/g)?.sort(), [
+    'cluster.audit',
+    'key.create',
+    'key.create',
+    'key.revoke',
+    'project.create',
+    'vm.create',
+    'vm.delete',
+  ]);
+  t.notMatch(seen + (await read('local/audit?project=team')), new RegExp(`rival|former|${rival.id}`));
+  const { principal } = JSON.parse(await send(n1, 'GET /v1/whoami', rival.headers));
+  t.notMatch(await read(`audit?project=team&principal=${principal}`), /vm\.delete/, 'a filter finds no hidden name');
+  t.equal((await audit(n1, '--project', 'team', '--principal', principal)).length, 2, 'root sees all');
+  for (const path of ['audit', 'audit?project=rival', 'local/audit', 'local/audit/proof', 'audit/verify']) {
+    t.match(await read(path), /N3X_FORBIDDEN/, path);
+  }
+  await n1.ok(['vm', 'delete', 'team.web', 'rival.web']);
 });
 
 await t.test('after kill -9 of all hosts, each has every change once, with the same bytes', async (t) => {

@@ -217,8 +217,7 @@ export class Caller {
 
   /** Checks a further need of the request. */
   require(need: Need): void {
-    if (this.isSocket) return;
-    this.#check(need);
+    if (!this.isSocket) this.#check(need);
     this.#needs.push(need);
   }
 
@@ -268,7 +267,7 @@ export class Caller {
         `${need.action} is too weak for its command`,
       );
     }
-    if (this.isSocket) return this.#facts(need, []);
+    if (this.isSocket) return this.#facts(this.#subject(), []);
     this.recheck();
     const { state, principal } = this.#now();
     if (command !== undefined) for (const one of commandNeeds(state, need.action, command)) this.#check(one);

@@ -1,5 +1,6 @@
 /** Finds lines in the audit log of this host. */
 import { setImmediate } from 'node:timers/promises';
+import { concernsProject } from '@n3x/core/access/project-audit';
 import type { AuditFilter } from '@n3x/core/api/audit-routes';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { type AuditLine, auditLineSchema } from '@n3x/core/model/audit';
@@ -19,6 +20,12 @@ export interface Reading {
   readonly signal: AbortSignal;
 }
 
+/** A line as its reader may see it; undefined if not at all. */
+export type Sight = (line: AuditLine) => AuditLine | undefined;
+
+/** The filter applies to what the reader sees, so it cannot find out hidden values. */
+type Filter = AuditFilter & { readonly sight: Sight };
+
 interface Found {
   readonly items: AuditLine[];
   /** Number of a segment, and an offset in it. */
@@ -37,7 +44,7 @@ function matches(line: AuditLine, filter: AuditFilter): boolean {
   return (
     (principal === undefined || line.principal === principal || line.user === principal) &&
     (action === undefined || `${line.action}.`.startsWith(`${action}.`)) &&
-    (project === undefined || line.project === project) &&
+    (project === undefined || concernsProject(line, project)) &&
     (!refused || line.outcome === 'refused')
   );
 }
@@ -49,17 +56,18 @@ export function byTime(a: AuditLine, b: AuditLine): number {
 }
 
 /** Takes a line if it matches. Returns false if it does not fit. */
-function take(found: Found, text: string, filter: AuditFilter): boolean {
-  const line = parseAs(auditLineSchema, text);
-  if (line === undefined) found.unreadable += 1;
-  else if (matches(line, filter)) {
+function take(found: Found, text: string, filter: Filter): boolean {
+  const stored = parseAs(auditLineSchema, text);
+  const line = stored && filter.sight(stored);
+  if (stored === undefined) found.unreadable += 1;
+  else if (line !== undefined && matches(line, filter)) {
     if (found.items.length < filter.limit) found.items.push(line);
     else found.more = true;
   }
   return !found.more;
 }
 
-async function lastLines(segments: SeriesView['segments'], filter: AuditFilter, signal: AbortSignal): Promise<Found> {
+async function lastLines(segments: SeriesView['segments'], filter: Filter, signal: AbortSignal): Promise<Found> {
   const last = segments.at(-1);
   const place = last === undefined ? [0, 0] : [last.number, last.bytes ?? (await sizesOf(last.path)).bytes];
   const found: Found = { items: [], place, more: false, unreadable: 0 };
@@ -78,7 +86,7 @@ async function lastLines(segments: SeriesView['segments'], filter: AuditFilter, 
 async function linesAfter(
   place: readonly number[],
   segments: SeriesView['segments'],
-  filter: AuditFilter,
+  filter: Filter,
   signal: AbortSignal,
 ): Promise<Found> {
   const [first = 0, start = 0] = place;
@@ -98,7 +106,7 @@ async function linesAfter(
 /** The last `limit` lines that match. With `after`, the next lines, up to `limit` of each series. */
 export async function search(
   log: AuditLog,
-  query: RouteQuery<'getLocalAudit'>,
+  query: RouteQuery<'getLocalAudit'> & Filter,
   { lineage, index, signal }: Reading,
 ): Promise<RouteResult<'getLocalAudit'>> {
   await log.flush(index());

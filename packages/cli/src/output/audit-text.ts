@@ -26,7 +26,7 @@ export function gapText(host: string, { from, to, reason }: AuditGap): string {
 
 /** Quotes a value that could pass for several columns. */
 function word(value = '-'): string {
-  return /^[\w.:/@,-]+$/.test(value) ? value : JSON.stringify(value);
+  return /^[\w.:/@,()-]+$/.test(value) ? value : JSON.stringify(value);
 }
 
 /** One line, with its newline. */

@@ -78,15 +78,17 @@ const common = {
   errors: ['N3X_NOT_INITIALISED', 'N3X_OVERLOADED', 'N3X_STORAGE'],
 } as const;
 
+const ofProjects = { ...common, access: { ...common.access, anywhere: true } } as const;
+
 /** The routes by operation id. */
 export const AUDIT_ROUTES = routeTable('audit', {
   getAudit: {
-    ...common,
+    ...ofProjects,
     path: '/v1/audit',
     summary: 'Stream the last `limit` audit lines of all reachable hosts, oldest first',
     description:
       'Needs no quorum. A `warning` names a host whose lines may be missing. `more` says that earlier lines exist. ' +
-      '`alive` comes every 5 s.',
+      '`alive` comes every 5 s. An owner must give `project`, and sees nothing of other projects.',
     query: filterSchema.extend({ follow: flag }),
     answer: {
       type: 'lines',
@@ -106,7 +108,7 @@ export const AUDIT_ROUTES = routeTable('audit', {
     answer: { type: 'json', schema: z.object({ ok: z.boolean(), hosts: z.array(verdictSchema) }) },
   },
   getLocalAudit: {
-    ...common,
+    ...ofProjects,
     path: '/v1/local/audit',
     summary: 'List audit lines of the host that answers',
     query: filterSchema.extend({

@@ -63,9 +63,9 @@ export const ROLES: Readonly<Record<RoleName, Role>> = {
     includes: ['viewer', 'operator', 'deploy'],
   },
   owner: {
-    summary: 'a member who also reveals secrets and grants roles, in one project',
+    summary: 'a member who also reveals secrets, grants roles and reads the audit log, in one project',
     groups: ['own', 'read', 'operate', 'write', 'reveal'],
-    actions: ['user.list', 'user.grant', 'user.revoke'],
+    actions: ['user.list', 'user.grant', 'user.revoke', 'cluster.audit'],
     includes: ['viewer', 'operator', 'deploy', 'member'],
   },
   privileged: {

@@ -1,21 +1,39 @@
 /** Reads the audit log of this host or of another one, in the name of a caller. */
+import { lineOfProject } from '@n3x/core/access/project-audit';
 import { type AuditProof, auditPageSchema, auditProofSchema } from '@n3x/core/api/audit-routes';
 import { ROUTES, type RouteQuery, type RouteResult } from '@n3x/core/api/routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host';
-import type { Reading } from '../../audit/search.ts';
+import type { Reading, Sight } from '../../audit/search.ts';
+import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
 import { documentOf, firstAnswer } from '../calls/forward.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** The parts of a request that do not depend on its route. */
-export type AuditCall = Pick<Call, 'backend' | 'request' | 'signal' | 'stateNow'>;
+export type AuditCall = Pick<Call, 'backend' | 'caller' | 'request' | 'signal' | 'stateNow'>;
 
 /** Time limits in ms: to reach a host or the leader, and for a host's next answer. A search may read all its files. */
 const REACH_MS = 3_000;
 const ANSWER_MS = 120_000;
 const LINE_LENGTH_MAX = 16 * 1_048_576;
+
+const WHOLE_LOG = { action: 'cluster.audit', because: 'An owner reads the lines of one project, with --project' };
+
+/** A search holds a whole file in memory. So owners take turns, and cannot keep admins waiting. */
+const OWNERS_SEARCHES = new Slots(2);
+
+/** A request without a project needs the right in the whole cluster. The route has checked any other request. */
+export function requireScope({ caller }: AuditCall, project: string | undefined): void {
+  if (project === undefined) caller.require(WHOLE_LOG);
+}
+
+function sightOf(call: AuditCall, project: string | undefined): Sight {
+  if (call.caller.allows(WHOLE_LOG)) return (line) => line;
+  return (line) =>
+    project === undefined ? undefined : lineOfProject(call.stateNow(), project, line, Date.parse(line.time));
+}
 
 /** Waits for everything that is committed, if there is a quorum. The log must be readable without one. */
 export async function catchUp({ backend, signal }: AuditCall): Promise<void> {
@@ -39,8 +57,10 @@ export async function ownPage(
 ): Promise<RouteResult<'getLocalAudit'>> {
   const reading = readingOf(call);
   const { search } = await import('../../audit/search.ts');
+  const run = () => search(call.backend.audit, { ...query, sight: sightOf(call, query.project) }, reading);
   try {
-    return await withDeadline(search(call.backend.audit, query, reading), ANSWER_MS, 'the search', () => undefined);
+    const found = call.caller.allows(WHOLE_LOG) ? run() : OWNERS_SEARCHES.run(run, call.signal);
+    return await withDeadline(found, ANSWER_MS, 'the search', () => undefined);
   } catch (cause) {
     throw new N3xError('N3X_STORAGE', `cannot read the audit log: ${describeError(cause)}`);
   }
@@ -93,7 +113,11 @@ export async function pageOf(
   for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, String(value));
   for await (const document of ask(call, host, `${ROUTES.getLocalAudit.path}?${search}`)) {
     const page = auditPageSchema.parse(document);
-    const asked = page.items.filter(({ type }) => type !== 'change' || !query.withoutChanges);
+    // The other host may not know yet that a role has ended, or that the project is a new one.
+    const sight = sightOf(call, query.project);
+    const asked = page.items
+      .flatMap((line) => sight(line) ?? [])
+      .filter(({ type }) => type !== 'change' || !query.withoutChanges);
     return { ...page, items: asked.map((line) => (line.type === 'change' ? line : { ...line, host: host.name })) };
   }
   throw new Error('its answer is empty');

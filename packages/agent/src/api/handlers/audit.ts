@@ -6,7 +6,7 @@ import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Call } from '../calls/call.ts';
-import { ownPage, ownProof, proofOf } from './audit-hosts.ts';
+import { ownPage, ownProof, proofOf, requireScope } from './audit-hosts.ts';
 
 /** Time in ms between two signs of life. */
 const ALIVE_MS = 5_000;
@@ -37,6 +37,7 @@ function requireAction(action: string): void {
 /** `GET /v1/audit` */
 export async function getAudit(call: Call<'getAudit'>): Promise<void> {
   call.stateNow();
+  requireScope(call, call.query.project);
   if (call.query.action !== undefined) requireAction(call.query.action);
   const { mergedLines } = await import('./audit-merge.ts');
   const { raw } = call.reply;
@@ -59,6 +60,7 @@ export async function getLocalAuditProof(call: Call<'getLocalAuditProof'>): Prom
 
 /** `GET /v1/local/audit` */
 function getLocalAudit(call: Call<'getLocalAudit'>): Promise<RouteResult<'getLocalAudit'>> {
+  requireScope(call, call.query.project);
   return ownPage(call, call.query);
 }
 

@@ -141,7 +141,7 @@ function requireOthers(caller: Caller, name: string): void {
     caller.require({ action: 'user.set' });
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
-    const message = `${caller.name} has no key ${name}, and may not revoke the keys of others: \`n3xctl key list\` shows yours`;
+    const message = `${caller.name} has no key ${name}, and may not revoke the keys of others: \`n3xctl key list\` shows yours. Ask its creator or an admin`;
     throw new N3xError(error.code, message, { details: { ...error.details } });
   }
 }
@@ -152,6 +152,9 @@ async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKe
   const state = await call.stateFor('linearizable');
   const key = meantKey(state, call.caller, name);
   if (key === undefined || !ownedBy(call.caller)(key)) requireOthers(call.caller, name);
+  // This puts the line into the project's audit log. A former member may still revoke an own key.
+  const inProject = { action: 'key.revoke', name, project: key?.grant?.project };
+  if (call.caller.allows(inProject)) call.caller.require(inProject);
   // An id needs no key here, so that a repeated request gets its first answer.
   const id = key?.id ?? keyIdSchema.safeParse(name).data;
   if (id === undefined) throw unknownObject(state, 'key', name);

@@ -82,7 +82,10 @@ export async function list(context: Context, _args: readonly string[], options: 
     }
     // n3xd cuts the stream of a caller who has lost the right. Another request gets the reason.
     if (error instanceof ConnectionError && error.connected && !signal.aborted) {
-      (await context.client.stream('getLocalAudit', { query: { limit: 0 }, signal, openMs: OPEN_MS })).body.destroy();
+      const { follow: _, ...filter } = query;
+      (
+        await context.client.stream('getLocalAudit', { query: { ...filter, limit: 0 }, signal, openMs: OPEN_MS })
+      ).body.destroy();
     }
     throw error;
   } finally {

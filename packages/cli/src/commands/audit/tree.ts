@@ -19,7 +19,7 @@ export function addAudit(program: Command, terminal: Terminal): void {
       'n3xctl audit --action vm.delete --project shop',
       'n3xctl audit --refused -f -o json',
     ],
-    notes: 'It shows all projects unless you give --project.',
+    notes: 'It shows all projects unless you give --project. The owner of a project must give it.',
     load: async () => (await import('./list.ts')).list,
   })
     .option('--principal <name>', 'only requests of this user and its keys, of key:NAME, or of socket')
