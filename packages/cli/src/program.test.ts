@@ -23,6 +23,10 @@ t.test('unknown words are answered with the near miss', async (t) => {
     ['vm lst', "n3xctl: unknown command 'lst' (did you mean list?)\n"],
     ['token revok x', "n3xctl: unknown command 'revok' (did you mean revoke?)\n"],
     ['vm create web --vcpus 2', "n3xctl: unknown option '--vcpus' (did you mean --vcpu?)\n"],
+    [
+      'notify add w webhook --url x',
+      "n3xctl: unknown option '--url'\nhint: put the value into a file, and name that with --url-file\n",
+    ],
     ['vm list --outptu json', "n3xctl: unknown option '--outptu' (did you mean --output?)\n"],
     [
       'vm list -o jsn',

@@ -1,5 +1,6 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { parseSince } from '../arguments/duration.ts';
 import { parseWholeNumber } from '../arguments/number.ts';
@@ -31,7 +32,10 @@ function eventLine(context: Context, event: ClusterEvent): string {
   const about = `${event.about.kind}/${event.about.name}`;
   const wide = context.options.output === 'wide' ? `${event.index}.${event.ordinal}  ` : '';
   const severity = context.paint(tone, event.severity.padEnd(7));
-  const text = `${printable(event.reason)}: ${printable(event.message)}`;
+  // On a cluster without users, every line would name the socket.
+  const who = event.by?.principal;
+  const by = who === undefined || (who === SOCKET_PRINCIPAL && wide === '') ? '' : ` (by ${printable(who)})`;
+  const text = `${printable(event.reason)}: ${printable(event.message)}${by}`;
   return `${formatTime(event.atMs)}  ${wide}${severity}  ${about.padEnd(20)}  ${text}\n`;
 }
 

@@ -1,4 +1,5 @@
 /** Declares verbs: what users type, what help says, and the handler that runs. */
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Command, Option, type OptionValues } from 'commander';
 import { vmNameIn } from '../arguments/project-name.ts';
 import { Context, type GlobalOptions } from '../context.ts';
@@ -86,11 +87,21 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
       try {
         await run(context, await argumentsOf(command, context), command.opts());
         context.warnOfExpiry();
+      } catch (error) {
+        const missing = missingVm(error);
+        if (missing !== undefined) await (await import('./vm/vm-or-set.ts')).refuseSet(context, missing, error);
+        throw error;
       } finally {
         await context.refresh(verb.aboutHosts === true).finally(() => context.close());
       }
     });
   };
+}
+
+/** The name of the VM that an error has not found. It may be the name of a set. */
+function missingVm(error: unknown): string | undefined {
+  const { kind, name } = (error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details) || {};
+  return kind === 'vm' && typeof name === 'string' ? name : undefined;
 }
 
 /** The arguments as the API takes them: a VM or volume named without a project belongs to the selected one. */

@@ -37,7 +37,7 @@ export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: 
     { head: 'AGE', cell: ({ backup }) => formatAge(backup.atMs, nowMs) },
     { head: 'HOST', cell: (one) => jobOf(one)?.host ?? '-' },
     { head: 'RESULT', cell: resultOf },
-    { head: 'LEFT OUT', cell: (one) => leftOut(one).join(',') || '-' },
+    { head: 'LEFT OUT', cell: (one) => (one.result === 'planned' ? 'not checked' : leftOut(one).join(',') || '-') },
   ];
   const counted = (words: string, is: (one: Restored) => boolean): string[] =>
     items.some(is) ? [`${items.filter(is).length} ${words}`] : [];

@@ -128,7 +128,8 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
   }
   const chosen = byId[0] ?? own[0] ?? named[0];
   if (chosen === undefined) {
-    const message = `there is no backup ${backup}, and none of a VM with that name: \`n3xctl backup list -A\` shows all`;
+    const byName = action === 'backup.delete' ? '' : ', and none of a VM with that name';
+    const message = `there is no backup ${backup}${byName}: \`n3xctl backup list -A\` shows all`;
     throw new N3xError('N3X_NOT_FOUND', message);
   }
   call.caller.require({ action, name: chosen.vm, project: projectOf(chosen.vm) });

@@ -75,7 +75,7 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
       return Object.assign(job, { state, endedAtMs: 1, message: 'so it went' });
     });
   const run = (...flags: string[]) => runCli(['--socket', api.socket, 'backup', 'restore', '--all', ...flags]);
-  return { run, vms, asked, problems, refused, broken };
+  return { api, run, vms, asked, problems, refused, broken };
 }
 
 t.test('one failure does not stop the others, and a second run does what is left', async (t) => {
@@ -165,4 +165,22 @@ t.test('wrong usage', async (t) => {
     const words = line.split(' ').filter(Boolean);
     t.match(await runCli(['backup', 'restore', ...words]), { code: 2, stderr: /^n3xctl: .*--(all|max-age)/ }, line);
   }
+});
+
+t.test('a dry run does not promise that the VMs fit', async (t) => {
+  const lab = await spare(t, [backup('a', 1)]);
+  t.match(await lab.run('--dry-run'), { stdout: /to restore +not checked\n/, stderr: /does not check whether/ });
+});
+
+t.test('an empty repository is not called a missing right', async (t) => {
+  const { api, run } = await spare(t, []);
+  const cluster = { id: 'a'.repeat(32), name: 'home', endpoints: [] };
+  for (const [role, stderr] of [
+    ['admin', /no target has backups: check the repository/],
+    ['member', /are for admins/],
+  ] as const) {
+    api.on('whoami', () => ({ principal: 'ops', via: 'socket' as const, key: null, grants: [{ role }], cluster }));
+    t.match(await run(), { code: 3, stderr });
+  }
+  t.match((await runCli(['--socket', api.socket, 'backup', 'list'])).stderr, /-A shows all projects/);
 });

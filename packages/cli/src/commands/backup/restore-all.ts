@@ -111,10 +111,31 @@ async function backupsOf(context: Context, { target, cluster, force }: Flags): P
   }
   context.warn(problems.map((text) => `a VM or a newer backup may be missing: ${text}`));
   if (items.length > 0) return ofClusters(items, cluster);
-  throw new N3xError(
-    ERROR_CODES.notFound,
-    'there are no backups that you may see: backups of other clusters are for admins',
-  );
+  throw new N3xError(ERROR_CODES.notFound, await whyNone(context, target));
+}
+
+/** A mistyped address gives a new, empty repository. That must not look like lost backups, or like a missing right. */
+async function whyNone(context: Context, target: string | undefined): Promise<string> {
+  if (!(await context.call('whoami')).grants.some(({ role }) => role === 'admin')) {
+    return 'there are no backups that you may see: backups of other clusters are for admins';
+  }
+  const where = target === undefined ? 'no target has backups' : `target ${target} has no backups`;
+  return `${where}: check the repository in \`n3xctl backup target list\`, because a wrong path gives a new, empty one`;
+}
+
+/** Refuses a mistyped host or pool once, before any project is created, and also in a dry run. */
+async function checkPlace(context: Context, { to, pool }: Flags): Promise<void> {
+  if (to === undefined && pool === undefined) return;
+  const { items } = await context.call('listPools');
+  const check = (flag: string, given: string | undefined, known: readonly string[]): void => {
+    if (given === undefined || known.includes(given)) return;
+    const choices = [...new Set(known)].slice(0, 16).join(', ');
+    throw new N3xError(ERROR_CODES.notFound, `${flag} ${given} was not found: choose from ${choices}`);
+  };
+  const hosts = items.map(({ host }) => host);
+  const pools = items.filter(({ host }) => host === (to ?? host)).map(({ name }) => name);
+  check('--to: host', to, hosts);
+  check('--pool: pool', pool, pools);
 }
 
 /** `backup restore --all`. Ends with the highest exit code of the failures. */
@@ -122,6 +143,7 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   context.refuseStale();
   const { maxAge = '7d' } = flags;
   const maxAgeMs = maxAge === 'any' ? Number.POSITIVE_INFINITY : parseDuration('--max-age', maxAge);
+  await checkPlace(context, flags);
   const all = await backupsOf(context, flags);
   // A default project must not make "all" mean less.
   const { project } = context.options;
@@ -160,6 +182,11 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   await context.show({ items }, { names, text: () => restoreSummary(items, context.paint, Date.now()) });
   if (!context.structured) {
     for (const { vm, error } of items) if (error !== undefined) context.note(`n3xctl: ${vm}: ${error.message}`);
+  }
+  if (flags.dryRun && missing.length > 0) {
+    context.tell(
+      'a dry run does not check whether the VMs fit: create their networks and secrets first, or add --strict',
+    );
   }
   const old = items.filter(({ result }) => result === 'old').length;
   if (old > 0) {

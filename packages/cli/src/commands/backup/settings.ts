@@ -123,7 +123,7 @@ export async function setSchedule(
     ...(quiesce === undefined ? {} : { quiesce }),
   };
   if (Object.keys(body).length === 0) throw new UsageError('say what to change, for example --at 03:30');
-  const loss = `Deleting the backups of schedule ${name} that ${keep} does not keep.`;
+  const loss = `Deleting the backups of schedule ${name} beyond --keep ${keep}.`;
   if (keep !== undefined) await agree(context, loss, name, flags.yes === true);
   await showSchedule(context, await context.call('setBackupSchedule', { params: { name }, body }), 'changed');
 }

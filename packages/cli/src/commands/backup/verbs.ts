@@ -43,7 +43,9 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
   if (answer.problems.length > 0)
     throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
   if (vm !== undefined && answer.items.length === 0)
-    context.tell(`${vm} has no backup: "n3xctl backup list" shows all`);
+    context.tell(`${vm} has no backup: "n3xctl backup list -A" shows all`);
+  else if (!flags.allProjects && answer.items.length === 0)
+    context.tell(`project ${context.project} has no backups: -A shows all projects`);
 }
 
 /** `backup restore BACKUP`, or `--all`. */

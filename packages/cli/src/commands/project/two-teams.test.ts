@@ -34,6 +34,10 @@ t.test('the commands of the manual work as typed', async (t) => {
   const dev = as({ N3X_TOKEN: lab.user('shop-dev').text });
   for (const line of ofTeam) t.match(await dev(line), { code: 0 }, line);
   t.match((await dev('events --project shop -o json')).stdout, /"principal": ?"shop-dev"/);
+  const { stdout: events } = await dev('events --project shop');
+  t.match(events, /vm\/shop\.web +Created: .* \(by shop-dev\)\n/);
+  t.notMatch(events, /by socket/);
+  t.match((await dev('events --project shop -o wide')).stdout, /\(by socket\)/);
   for (const [line, why] of [
     ['vm create other --project shop', /policy teams forbids it/],
     ['vm create other --project shop --net network=blog', /vm\.privileged/],
@@ -112,4 +116,29 @@ t.test('the project of two names does not make them alike', async (t) => {
   const dev = member('dev', 'shop');
   for (const name of ['zebra', 'mail']) t.match((await dev(`vm show ${name} --project shop`)).stderr, /vm list/);
   t.match((await dev('vm show wbe --project shop')).stderr, /did you mean shop\.web/);
+});
+
+t.test('a verb for one VM says so when it gets a set', async (t) => {
+  const { lab, root } = await setUp(t);
+  lab.must({ type: 'backupTargetAdd', name: 'nas', settings: { repository: '/srv/r', keyFile: '/key' } });
+  await root('vm create dbs --replicas 1 --no-ssh');
+  for (const line of [
+    'backup create dbs',
+    'vm export dbs x.tar',
+    'vm snapshot dbs',
+    'vm logs dbs',
+    'vm console dbs',
+    'volume create dbs data:1G',
+  ]) {
+    t.match(await root(line), { code: 2, stderr: /dbs is a set: name one of its VMs/ }, line);
+  }
+  t.equal((await root('backup create none')).code, 3);
+});
+
+t.test('a restore of all VMs first refuses a mistyped host or pool', async (t) => {
+  const dev = (await setUp(t)).member('dev', 'shop');
+  const all = (flags: string) => dev(`backup restore --all ${flags}`);
+  t.match(await all('--to n9 --dry-run'), { code: 3, stderr: /host n9 was not found: choose from n1, n2/ });
+  t.match(await all('--pool fsat'), { code: 3, stderr: /pool fsat was not found: choose from default/ });
+  t.match((await all('--to n2 --pool default')).stderr, /no backup target/);
 });

@@ -6,7 +6,6 @@ import { throwIfRevoked } from '../../client/revocation.ts';
 import type { Context } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { printable } from '../../output/table.ts';
-import { refuseSet } from './vm-or-set.ts';
 
 /** Ctrl-], which detaches. */
 const ESCAPE = 0x1d;
@@ -23,10 +22,7 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
   const limit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
   const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
   const options = { params: { name }, signal, openMs: OPEN_MS };
-  const opened = await context.client.upgrade('openVmConsole', CONSOLE_UPGRADE, options).catch(async (error) => {
-    await refuseSet(context, name, error);
-    throw error;
-  });
+  const opened = await context.client.upgrade('openVmConsole', CONSOLE_UPGRADE, options);
   const readOnly = opened.headers[CONSOLE_INPUT_HEADER] === 'none';
   if (!context.quiet) {
     const input = readOnly ? 'the console of this VM is read-only' : `attached to vm ${name}`;

@@ -7,7 +7,6 @@ import type { Context } from '../../context.ts';
 import { ControlFilter } from '../../output/control-filter.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { FOLLOW_PATIENCE_MS } from '../events.ts';
-import { refuseSet } from './vm-or-set.ts';
 
 const LINES_MAX = 100_000;
 /** How long, in ms, a socket may take to open the log: it may have to reach the host of the VM. */
@@ -32,9 +31,6 @@ export async function logs(context: Context, [name = '']: readonly string[], opt
   const query = { kind: options.build === true ? 'build' : 'console', follow };
   try {
     await new LogReader(context, name, query, signal).run(lines);
-  } catch (error) {
-    await refuseSet(context, name, error);
-    throw error;
   } finally {
     limit?.stop();
   }

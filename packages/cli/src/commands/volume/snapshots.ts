@@ -15,7 +15,6 @@ import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { followList } from '../follow-list.ts';
 import { showList } from '../listing.ts';
-import { refuseSet } from '../vm/vm-or-set.ts';
 import { volumeRef } from './reference.ts';
 import type { ConsentFlags } from './verbs.ts';
 
@@ -50,8 +49,7 @@ export function create(context: Context, [ref = '', name]: readonly string[], fl
 /** `vm snapshot VM [NAME]`. */
 export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
   return take(context, name, flags, (request) =>
-    context.call('snapshotVm', { ...request, params: { name: vm } }).catch(async (error: unknown) => {
-      await refuseSet(context, vm, error);
+    context.call('snapshotVm', { ...request, params: { name: vm } }).catch((error: unknown) => {
       const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
       if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
         throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl volume snapshot list\``);

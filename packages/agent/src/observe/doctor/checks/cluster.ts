@@ -134,11 +134,11 @@ const backup = ofMember(async ({ cluster }, survey) => {
     const isNew = Date.now() - cluster.createdAtMs < DAY_MS;
     return [
       isNew
-        ? ok('the cluster is less than a day old, and has no backup yet')
-        : warn('no reachable host knows of a backup', remedy),
+        ? ok('the cluster is less than a day old, and its state has no backup yet')
+        : warn("no reachable host knows of a backup of the cluster's state", remedy),
     ];
   }
-  const text = `the last backup is from ${new Date(atMs).toISOString().slice(0, 10)}`;
+  const text = `the last backup of the cluster's state is from ${new Date(atMs).toISOString().slice(0, 10)}`;
   return [Date.now() - atMs > BACKUP_DAYS * DAY_MS ? warn(text, remedy) : ok(text)];
 });
 
