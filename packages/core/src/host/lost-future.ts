@@ -1,10 +1,10 @@
 /** Recognises what a host has made for log entries that the cluster no longer has. */
 import type { ClusterState } from '../machine/state/state.ts';
+import { isLostIndex } from '../model/cluster.ts';
 
 /** Whether a Raft index is from a time that was lost in a recovery of the cluster, or that this host has not applied yet. */
 export function isFromLostFuture(state: ClusterState, index: number): boolean {
-  const recoveries = state.cluster?.recoveries ?? [];
-  return index > state.index || recoveries.some((one) => index > one.lastIndex && index <= one.index);
+  return index > state.index || isLostIndex(state.cluster, index);
 }
 
 /** Whether a Raft index is from before a recovery. What the log says about that time may have changed in the lost time. */

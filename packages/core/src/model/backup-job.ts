@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { pinSchema, stateVersionSchema } from './built.ts';
 import { nameSchema } from './names.ts';
+import { protectionSchema } from './protection.ts';
 import { consistencySchema } from './snapshot.ts';
 import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
 import { backupIdSchema } from './vm-backups.ts';
@@ -16,6 +17,11 @@ const savedFields = {
   pins: z.array(pinSchema).max(32),
   /** Its data has the formats of this release of NixOS. */
   stateVersion: stateVersionSchema.optional(),
+  /** The volumes that had settings of their own. A restore names them, and does not apply them. */
+  protections: z
+    .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))
+    .max(VOLUMES_MAX)
+    .optional(),
 };
 
 /** `vm.json`: everything but the data that a new cluster needs to create the VM again. */

@@ -101,6 +101,11 @@ export const clusterSchema = z.strictObject({
 /** The cluster. */
 export type Cluster = z.infer<typeof clusterSchema>;
 
+/** Whether a Raft index is from a time that a recovery of the cluster has lost. */
+export function isLostIndex(cluster: Cluster | undefined, index: number): boolean {
+  return cluster?.recoveries?.some((one) => index > one.lastIndex && index <= one.index) === true;
+}
+
 /** The placement strategy of a VM: its own, else its project's, else the cluster's. */
 export function strategyOf(
   cluster: Cluster | undefined,

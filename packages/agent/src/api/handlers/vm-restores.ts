@@ -19,6 +19,7 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
+import { formatRetention } from '@n3x/core/model/retention';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
@@ -58,6 +59,22 @@ function setNotes({ labels }: VmSpec): string[] {
   return [`the VM was a member of the set ${set}, and comes back as a single VM: no update of a set reaches it`];
 }
 
+/** Replicas and scheduled snapshots take room, and need rights of their own. So the user turns them on again. */
+function protectionNotes(vm: string, { protections = [] }: Manifest): string[] {
+  return protections.flatMap(({ volume, replicateSeconds, replicas, snapshotSeconds, retention }) => {
+    const settings = [
+      replicateSeconds !== undefined && `replicate=${replicateSeconds === 0 ? 'off' : `${replicateSeconds}s`}`,
+      replicas && `replicas=${replicas}`,
+      snapshotSeconds && `snapshots=${snapshotSeconds}s`,
+      retention && `keep=${formatRetention(retention)}`,
+    ].filter(Boolean);
+    const command = `n3xctl volume set ${vm}/${volume} ${settings.join(' ')}`;
+    return settings.length === 0
+      ? []
+      : `volume ${volume} comes back without its settings. To put them back: \`${command}\``;
+  });
+}
+
 /** Checks all that the new VM needs, and only then creates it with its job. */
 async function create(
   call: RestoreCall,
@@ -90,7 +107,12 @@ async function create(
     ...(dataOnly && { dataOnly }),
     ...(leftOut.length > 0 && { leftOut }),
   };
-  const notes = [...leftOut.map(({ message }) => message), ...setNotes(wanted), ...(notesOn(state, spec).notes ?? [])];
+  const notes = [
+    ...leftOut.map(({ message }) => message),
+    ...setNotes(wanted),
+    ...(after === 'test' ? [] : protectionNotes(name, manifest)),
+    ...(notesOn(state, spec).notes ?? []),
+  ];
   return await startJob(call, command, notes);
 }
 

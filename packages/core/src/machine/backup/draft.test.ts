@@ -141,7 +141,10 @@ t.test('a full pool gives way to another, unless the user has chosen it, and a l
   const pool = (name: string, capacityMib: number) => ({ name, path: `/${name}`, reserveMib: 0, capacityMib });
   lab.report(2, {}, { pools: [pool('default', 150), pool('big', 150), { ...pool('pair', 150), mirror: 'drbd' }] });
   const two = guest({ volumes: [DATA, { ...DATA, name: 'log' }] });
-  t.match(lab.refusal(two, { host: 'n2', pool: 'default' }), /no host can take the data of VM web: n2 has 150M free/);
+  t.match(
+    lab.refusal(two, { host: 'n2', pool: 'default' }),
+    /no host can take the data of VM web: n2 has 150M free.*`overcommit`/,
+  );
   t.match(lab.restore(two, { host: 'n2' }).vm?.volumes, [{ pool: 'default' }, { pool: 'big' }]);
   t.equal(lab.restore({}, { name: 'b', host: 'n2', pool: 'pair' }).rules, 'mirror');
 });

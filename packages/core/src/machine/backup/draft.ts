@@ -321,7 +321,12 @@ export function planRestore(
   const best = bestOf(state, options);
   if (best === undefined) {
     const reasons = options.slice(0, HOSTS_SHOWN).map(({ host, barred }) => hostText(host, barred));
-    return refused(`no host can take the data of VM ${name}: ${reasons.join('; ')}`);
+    const size = formatSizeMib(volumeSpecs(wanted).reduce((sum, { sizeMib }) => sum + sizeMib, 0));
+    const lacksRoom = options.some(({ barred }) => barred.some(({ rule }) => rule === 'disk'));
+    const wayOut = lacksRoom
+      ? `. Its volumes count with ${size}: if their data is smaller, raise the pool's \`overcommit\``
+      : '';
+    return refused(`no host can take the data of VM ${name}: ${reasons.join('; ')}${wayOut}`);
   }
   const { host, passing } = best;
   if (passing.length > 0) {

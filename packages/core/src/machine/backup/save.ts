@@ -46,7 +46,11 @@ function save(
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   // Earlier versions must be able to read the backup, and know no roles.
   const pins = (vm.status.built?.pins ?? []).map(({ role: _, ...pin }) => pin);
-  const saved = { name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) };
+  const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
+  const saved = {
+    ...{ name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) },
+    ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
+  };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });
   const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: tx.index, quiesce });
   if (!taken.ok) return taken;

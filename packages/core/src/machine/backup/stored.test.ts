@@ -77,3 +77,9 @@ t.test('the log says whether a backup is of a living project, whatever the clock
     [true, false, false],
   );
 });
+
+t.test('retention spares the backups of the time that a recovery has lost', async (t) => {
+  const { lab, expired } = scene([{ id: 'newest' }, { id: 'lost', order: 50 }, { id: 'known', order: 40 }]);
+  Object.assign(lab.state.cluster ?? {}, { recoveries: [{ lastIndex: 40, index: 90 }] });
+  t.same(expired(), ['known']);
+});

@@ -1,5 +1,6 @@
 /** Judges the content of a repository: whose a backup is, which one is the newest, and what a prune deletes. */
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import { isLostIndex } from '../../model/cluster.ts';
 import { retained } from '../../model/retention.ts';
 import type { Stored } from '../../model/stored-backup.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
@@ -58,6 +59,8 @@ export function expired(state: ClusterState, stored: readonly Stored[]): Stored[
   const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
   const old = own.filter(({ isWhole }) => !isWhole);
   const needed = inUse(state);
+  // Nobody knows which retention was in force in the time that a recovery has lost.
+  for (const { id, order = 0 } of own) if (isLostIndex(state.cluster, order)) needed.add(id);
   for (const schedule of state.table('backupschedule').all()) {
     if (state.table('backuptarget').get(schedule.settings.target)?.unreadable !== undefined) continue;
     const made = own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
