@@ -154,7 +154,7 @@ await t.test('a full pool fails the snapshot, and no write of the guest', async 
     await host.fill(1);
     await host.guest.write(0, 16 * MIB, 8 * MIB, 7);
   };
-  t.match(await host.take(), { ok: false, message: /No space left on device. The VM is not affected/ });
+  t.match(await host.take(), { reason: 'DiskFull', message: /No space left on device. The VM is not affected/ });
   const image = await readFile(host.images[0] ?? '');
   t.ok(image.subarray(16 * MIB, 24 * MIB).equals(Buffer.alloc(8 * MIB, 7)));
   await host.isTidy();

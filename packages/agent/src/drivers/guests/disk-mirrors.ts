@@ -1,6 +1,9 @@
 /**
  * QEMU's mirror jobs, which copy the disks of a running guest (qemu-qmp-ref(7), `blockdev-mirror`). A failing target
- * ends its job, and never fails a write of the guest. docs/decisions/live-copies.md compares them with other jobs.
+ * halts its job, and never fails a write of the guest. docs/decisions/live-copies.md compares them with other jobs.
+ *
+ * A job must only end while its guest is paused. Otherwise QEMU may crash: `mirror_run` in block/mirror.c frees its
+ * bitmaps before it waits for the guest's writes, which still use them.
  *
  * Each function holds the control socket only briefly, because that serves one client.
  */
@@ -9,7 +12,7 @@ import { z } from 'zod';
 import { DriverFailure } from '../../base/failure.ts';
 import type { Conversation } from './conversation.ts';
 import { findDisk } from './guest-disks.ts';
-import { withControl } from './guest-pause.ts';
+import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
@@ -21,7 +24,16 @@ const ANSWER_MS = 10_000;
  */
 const GRANULARITY = 512;
 
-const jobsSchema = z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() }));
+const jobsSchema = z.array(
+  z.object({
+    /** The id of the job. */
+    device: z.string(),
+    status: z.string(),
+    paused: z.boolean(),
+    'io-status': z.string(),
+    error: z.string().optional(),
+  }),
+);
 const nodesSchema = z.array(z.object({ 'node-name': z.string() }));
 type Job = z.infer<typeof jobsSchema>[number];
 
@@ -35,8 +47,8 @@ export interface DiskMirror {
 }
 
 async function ownJobs(control: Conversation): Promise<Job[]> {
-  const all = jobsSchema.parse(await control.execute('query-jobs', ANSWER_MS));
-  return all.filter(({ id }) => id.startsWith(PREFIX));
+  const all = jobsSchema.parse(await control.execute('query-block-jobs', ANSWER_MS));
+  return all.filter(({ device }) => device.startsWith(PREFIX));
 }
 
 /** Waits until all jobs of n3x have ended, and returns them. */
@@ -48,12 +60,16 @@ async function endedJobs(control: Conversation): Promise<Job[]> {
   throw new Error('its jobs did not end in time');
 }
 
-/** Whether every target has caught up with its disk. Rejects if a job has ended. */
+/** Whether every target has caught up with its disk. Rejects if a job has failed or ended. */
 async function areReady(control: Conversation, count: number): Promise<boolean> {
   const jobs = await ownJobs(control);
-  // A job that fails makes no progress, and has its error once it is concluded.
   const ended = jobs.find(({ status }) => status === 'concluded');
   if (ended !== undefined || jobs.length !== count) throw new Error(ended?.error ?? 'somebody has cancelled its job');
+  if (jobs.some((job) => job['io-status'] === 'nospace')) {
+    throw Object.assign(new Error('No space left on device'), { code: 'ENOSPC' });
+  }
+  // The command `cont` clears the `io-status` of a halted job, and leaves it paused.
+  if (jobs.some(({ paused }) => paused)) throw new Error('QEMU could not read or write in the pool');
   return jobs.every(({ status }) => status === 'ready' || status === 'standby');
 }
 
@@ -78,13 +94,14 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
         ...{ 'job-id': id, device: disk.device, target: id, sync: 'full', granularity: GRANULARITY },
         // Writes go to both files, so the job catches up with every guest.
         'copy-mode': 'write-blocking',
-        ...{ 'on-source-error': 'report', 'on-target-error': 'report', 'auto-dismiss': false },
+        // This stops only the job. With `report`, it would end while the guest runs.
+        ...{ 'on-source-error': 'stop', 'on-target-error': 'stop', 'auto-dismiss': false },
       }),
     );
   }
 }
 
-/** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has ended. */
+/** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
 export function mirrorsAreReady(guest: RunningGuest, count: number): Promise<boolean> {
   return withControl(guest, (control) => areReady(control, count));
 }
@@ -103,14 +120,19 @@ export async function detachMirrors(control: Conversation, count: number): Promi
   if (failed !== undefined || jobs.length !== count) throw new Error(failed?.error ?? 'somebody has cancelled its job');
 }
 
-/** Removes all jobs and targets of n3x from a guest, whichever n3xd has started them. */
-export function removeMirrors(guest: RunningGuest): Promise<void> {
-  return withControl(guest, async (control) => {
-    for (const { id, status } of await ownJobs(control)) {
+/** Removes all jobs and targets of n3x from a guest, whichever n3xd has started them. Running jobs need a pause. */
+export async function removeMirrors(guest: RunningGuest): Promise<void> {
+  const running = (await withControl(guest, ownJobs)).filter(({ status }) => status !== 'concluded');
+  if (running.length > 0) {
+    await whilePaused(guest, async (control) => {
       // QEMU refuses if the job is just ending by itself. The next step finds a job that goes on.
-      if (status !== 'concluded') await control.execute('job-cancel', ANSWER_MS, { id }).catch(() => undefined);
-    }
-    for (const { id } of await endedJobs(control)) await control.execute('job-dismiss', ANSWER_MS, { id });
+      for (const { device: id } of running)
+        await control.execute('job-cancel', ANSWER_MS, { id }).catch(() => undefined);
+      await endedJobs(control);
+    });
+  }
+  await withControl(guest, async (control) => {
+    for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', ANSWER_MS, { id });
     for (const node of nodesSchema.parse(await control.execute('query-named-block-nodes', ANSWER_MS))) {
       if (node['node-name'].startsWith(PREFIX)) await control.execute('blockdev-del', ANSWER_MS, node);
     }

@@ -30,7 +30,10 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
     ...['-c', 'chmod 777 "$0" && exec "$@"', directory, ...wrapper, `qemu-system-${machine()}`],
     ...['-M', 'none', '-nodefaults', '-display', 'none', '-sandbox', 'on'],
     ...['control', 'watch'].flatMap((name) => ['-qmp', `unix:${directory}/${name},server=on,wait=off`]),
-    ...images.flatMap((image, at) => ['-drive', `id=vd${at},format=raw,file=${image},if=none,discard=unmap`]),
+    ...images.flatMap((image, at) => [
+      '-drive',
+      `id=vd${at},format=raw,file=${image},if=none,aio=io_uring,discard=unmap`,
+    ]),
   ]);
   const [pid, notes] = [child.pid ?? 0, new Set<Held>()];
   const note = async (what: Held, isSo: boolean) => void (isSo ? notes.add(what) : notes.delete(what));

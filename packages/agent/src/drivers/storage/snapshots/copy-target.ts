@@ -64,6 +64,11 @@ export class CopyTarget implements DiskMirror {
   /** Writes out what the host has cached of the volume and of the copy. */
   async sync(): Promise<void> {
     await this.#file?.datasync();
+    await this.syncVolume();
+  }
+
+  /** The same for the volume alone. */
+  async syncVolume(): Promise<void> {
     await using image = await open(this.image, 'r');
     await image.datasync();
   }

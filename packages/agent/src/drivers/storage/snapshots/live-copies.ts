@@ -66,7 +66,13 @@ export class LiveCopies {
       const targets = images.map(({ from, to }) => new CopyTarget(guest, from, to));
       try {
         if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
-        const result = await this.#fill(copy, targets).finally(() => this.#tidy(guest, startTicks, targets));
+        const result = await this.#fill(copy, targets)
+          .catch(async (error: unknown) => {
+            // The pause for the removal of the jobs would wait for this.
+            await Promise.allSettled(targets.map((target) => target.syncVolume()));
+            throw error;
+          })
+          .finally(() => this.#tidy(guest, startTicks, targets));
         for (const target of targets) await target.seal();
         return result;
       } catch (error) {
