@@ -1,12 +1,10 @@
 /** Deletes single files on a REST or S3 server. Source of the signature: AWS Signature Version 4. */
 import { createHash, createHmac } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
-import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { posix } from 'node:path';
-import tls from 'node:tls';
 import { describeError } from '@n3x/core/base/errors';
 import { Tail } from '../base/exec.ts';
+import { sendRequest } from '../http/outgoing.ts';
 import type { Reach, RepositoryFiles } from './repository-reach.ts';
 import { ResticError } from './restic-error.ts';
 
@@ -27,22 +25,12 @@ interface Answer {
 
 /** Sends DELETE with the certificates and the proxy that restic would use. */
 async function sendDelete(reach: Reach, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
-  const { target, host, access } = reach;
+  const { target, host } = reach;
   const { caFile } = target.settings;
-  const proxyEnv = /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname) ? {} : access.env;
   const signal = AbortSignal.any([reach.signal, AbortSignal.timeout(REQUEST_MS)]);
   try {
-    // Node 20 knows only the authorities that it brings.
-    const system =
-      'getCACertificates' in tls ? [...tls.getCACertificates('system'), ...tls.getCACertificates()] : undefined;
-    const ca = caFile === undefined ? system : await readFile(caFile);
-    const [request, agent] =
-      url.protocol === 'https:'
-        ? [httpsRequest, new HttpsAgent({ ca, proxyEnv })]
-        : [httpRequest, new HttpAgent({ proxyEnv })];
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(url, { method: 'DELETE', headers, agent, signal }, resolve).on('error', reject).end();
-    });
+    const ca = caFile === undefined ? undefined : await readFile(caFile, 'utf8');
+    const response = await sendRequest(url, { method: 'DELETE', headers, ca, signal, proxyMs: REQUEST_MS });
     const body = new Tail(ANSWER_BYTES);
     for await (const chunk of response) body.add(chunk);
     const named = response.headers['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.text())?.[1];

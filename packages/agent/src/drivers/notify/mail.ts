@@ -7,14 +7,21 @@ import { N3xError } from '@n3x/core/base/errors';
 import { Redactor } from '@n3x/core/base/redaction';
 import type { ChannelSettings } from '@n3x/core/model/channel';
 import { type NotifyAction, SEND_LIMIT_MS } from '@n3x/core/ports/notify';
-import { commandPath, exec } from '../../base/exec.ts';
+import { childEnvironment, commandPath, exec } from '../../base/exec.ts';
 import { textOf, titleOf } from './message.ts';
 
 type MailSettings = Extract<ChannelSettings, { type: 'mail' }>;
 
+/** NixOS puts the `sendmail` that its configuration has chosen here. Other packages on the host may bring one too. */
+const WRAPPERS = '/run/wrappers/bin';
+
+function mailPath(): string {
+  return [process.env['PATH'], WRAPPERS, commandPath()].filter(Boolean).join(':');
+}
+
 /** The path of `sendmail`. Rejects with `N3X_REFUSED`. */
 export async function findSendmail(): Promise<string> {
-  for (const directory of commandPath().split(':')) {
+  for (const directory of mailPath().split(':')) {
     const path = join(directory, 'sendmail');
     const isThere = await access(path, constants.X_OK).then(
       () => true,
@@ -49,6 +56,8 @@ export async function sendMail(settings: MailSettings, action: NotifyAction, sig
   const { code, stderr, spawnError } = await exec([program, '-i', ...(from === undefined ? [] : ['-f', from]), ...to], {
     ...{ input: Readable.from([mailOf(settings, action)]), signal },
     ...{ timeoutMs: 2 * SEND_LIMIT_MS, keepBytes: 4096 },
+    // msmtp may run a command of the admin for its password.
+    env: childEnvironment({ PATH: mailPath() }),
   });
   if (code === 0) return;
   const said = new Redactor().clean(stderr.trim()).replaceAll(/\p{Cc}+/gu, ' ');

@@ -2,11 +2,14 @@
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { ChannelSettings, Notice } from '@n3x/core/model/channel';
 import t, { type Test } from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
+import { tlsFiles } from '../../http/test-tls.ts';
 import { testPort } from '../../transport/test-port.ts';
 import { NotifyDriver } from './notify-driver.ts';
 import { whyCannotSend } from './readiness.ts';
@@ -88,6 +91,35 @@ t.test('each failure is one line, without the URL or the answer', async (t) => {
   t.equal(await failure(endless.at), undefined, 'the status is enough');
 });
 
+t.test('TLS is checked, also through the proxy of the host', async (t) => {
+  const { ca: caFile, cert, key } = await tlsFiles(await scratch(t), 'alerts.localhost');
+  const server = createTlsServer({ cert: await readFile(cert), key: await readFile(key) }, (_, answer) => answer.end());
+  let meet = (socket: Socket): unknown =>
+    socket.write('HTTP/1.1 200 OK\r\n\r\n', () => server.emit('connection', socket));
+  const proxy = createServer().on('connect', (_, socket: Socket) => meet(socket));
+  const [port, closed, env] = [await testPort(), await testPort(), process.env];
+  await once(proxy.listen(port, '127.0.0.1'), 'listening');
+  process.env = { ...env, https_proxy: `http://ops:${SECRET}@127.0.0.1:${port}`, no_proxy: 'none' };
+  t.teardown(() => {
+    process.env = env;
+    proxy.close();
+  });
+  const to = async (host: string, more: object = { caFile }, limitMs?: number) =>
+    send({ ...(await files(t, 'ntfy', `https://${host}:${closed}/alerts`)), ...more }, undefined, limitMs);
+  t.equal(await to('alerts.localhost'), undefined);
+  t.match(await to('alerts.localhost', {}), /is not trusted: .* --ca-file$/);
+  t.match(await to('other.localhost'), /is for another name$/);
+  t.equal(await to('127.0.0.1'), 'the server refuses the connection', 'loopback needs no proxy');
+  meet = (socket) => socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
+  t.match(await to('alerts.localhost'), /^the proxy does not connect/);
+  const left = Promise.withResolvers<unknown>();
+  meet = (socket) => socket.resume().on('end', () => left.resolve(socket.destroy()));
+  t.equal(await to('alerts.localhost', {}, 2000), 'no answer within 2 s');
+  await t.resolves(left.promise, 'no connection to a silent proxy stays open');
+  process.env['https_proxy'] = `http://ops:${SECRET}@`;
+  t.equal(await to('alerts.localhost'), 'the proxy in the environment of n3xd is no valid URL');
+});
+
 t.test('a wrong file is named, and not quoted', async (t) => {
   const url = `http://127.0.0.1:${await testPort()}`;
   const cases = [
@@ -128,6 +160,9 @@ t.test('mail goes to sendmail, and a message stays in its body', async (t) => {
   t.match(Buffer.from(body, 'base64').toString(), /^error: VmFailed of vm web: é .* end\r\n$/);
   await sendmail(`printf 'relay said no\\npassword=${SECRET}\\n' >&2; exit 69`);
   t.equal(await send(settings), 'sendmail ended with 69: relay said no password=[removed]');
+  process.env['PATH'] = directory;
+  await sendmail('cat');
+  t.equal(await send(settings), undefined, 'it finds programs that are not in the PATH of n3xd');
   await sendmail('exec sleep 60');
   t.equal(await send(settings, undefined, 200), 'no answer within 0.2 s');
 });

@@ -32,7 +32,7 @@ export class NotifyDriver implements NotifyPort {
   async #send(action: NotifyAction, signal: AbortSignal): Promise<void> {
     const { settings } = action;
     if (settings.type === 'mail') await (await import('./mail.ts')).sendMail(settings, action, signal);
-    else await (await import('./post.ts')).post(settings, action, signal);
+    else await (await import('./post.ts')).post(settings, action, signal, this.#limitMs);
   }
 
   /** Ends all attempts without a result. */

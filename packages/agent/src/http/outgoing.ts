@@ -1,0 +1,66 @@
+/** Requests to the servers of users, with the host's certificate authorities and its proxy. */
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import tls from 'node:tls';
+import { errorCode } from '../base/files.ts';
+
+const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
+const UNTRUSTED = 'the certificate of the server is not trusted: name its authority with --ca-file';
+const CAUSES: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'the server refuses the connection',
+  ECONNRESET: 'the server closed the connection',
+  ENOTFOUND: 'the name of the server is unknown',
+  CERT_HAS_EXPIRED: 'the certificate of the server has expired',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate of the server is for another name',
+  DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
+  SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
+  ERR_PROXY_INVALID_CONFIG: 'the proxy in the environment of n3xd is no valid URL',
+  ERR_PROXY_TUNNEL: 'the proxy does not connect to the server: allow that, or add the server to no_proxy',
+};
+
+/** One request. */
+export interface Outgoing {
+  readonly method: 'POST' | 'DELETE';
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string;
+  /** The only authorities to trust, in PEM. */
+  readonly ca: string | undefined;
+  readonly signal: AbortSignal;
+  /** Time in ms after which a silent proxy loses its connection. Node ignores the signal until it has a tunnel. */
+  readonly proxyMs: number;
+}
+
+/** Node 20 knows only the authorities that it brings. */
+function authorities(): string[] | undefined {
+  return 'getCACertificates' in tls ? [...tls.getCACertificates('system'), ...tls.getCACertificates()] : undefined;
+}
+
+/**
+ * Resolves with the answer, which the caller must read or destroy. It follows no redirect. Rejects with one line that has
+ * no part of a URL.
+ */
+export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: Outgoing): Promise<IncomingMessage> {
+  const proxyEnv = LOOPBACK.test(url.hostname) ? {} : process.env;
+  options.signal.throwIfAborted();
+  try {
+    // `fetch` would load a second HTTP client, and refuses a URL with a login.
+    const [request, agent] =
+      url.protocol === 'https:'
+        ? [https.request, new https.Agent({ ca: ca ?? authorities(), proxyEnv })]
+        : [http.request, new http.Agent({ proxyEnv })];
+    return await new Promise((resolve, reject) => {
+      options.signal.addEventListener('abort', reject, { once: true });
+      request(url, { ...options, agent, timeout: proxyMs }, resolve)
+        .on('error', reject)
+        .on('close', () => reject(Object.assign(new Error('closed'), { code: 'ECONNRESET' })))
+        .end(body);
+    });
+  } catch (error) {
+    options.signal.throwIfAborted();
+    // The messages of Node may repeat a URL with its password.
+    const code = errorCode(error) ?? 'an unknown error';
+    throw new Error(CAUSES[code] ?? `the request failed with ${code}`);
+  }
+}
