@@ -3,14 +3,18 @@ import { chmod, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promise
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { listStored } from '@n3x/agent/backups/catalog';
+import { readBackup } from '@n3x/agent/backups/read';
 import { checkRepository, forget } from '@n3x/agent/backups/repository';
 import { keepReserve } from '@n3x/agent/backups/reserve';
+import { Restic } from '@n3x/agent/backups/restic';
 import { isFull } from '@n3x/agent/base/files';
+import { scratch } from '@n3x/agent/base/test-scratch';
+import { tlsFiles } from '@n3x/agent/http/test-tls';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { flipByte, packsOf } from '../backup-tools.ts';
 import { writeLock } from './sealing.ts';
-import { SECRET, type Server } from './servers.ts';
+import { SECRET, type Server, startServer } from './servers.ts';
 import { MIB, mount, openVault, skipMinutes, withEachRestic } from './vault.ts';
 
 /** Takes all room that is left on a disk. */
@@ -87,6 +91,28 @@ export function testTarget(server: Server): void {
     const { restic } = await openVault(t, server, { port: await testPort() });
     const message = new RegExp(`^(?!.*${SECRET.slice(2)}).*does not answer \\(connection refused\\).*$`);
     await t.rejects(checkRepository(restic, false), { code: 'N3X_DRIVER', message });
+  });
+
+  if (server.kind === 'sftp') return;
+  withEachRestic('TLS works with a CA file, and an unknown certificate is no damage', async (t) => {
+    const { ca, cert, key } = await tlsFiles(await scratch(t), '127.0.0.1');
+    const vault = await openVault(t, await startServer(t, server.kind, ['--cert', cert, '--key', key]));
+    const { target, restic, save, path, files } = vault;
+    const repository = target.settings.repository.replace('http:', 'https:');
+    const client = (more: object) =>
+      new Restic(
+        { ...target, settings: { ...target.settings, repository, ...more } },
+        restic.host,
+        new AbortController().signal,
+      );
+    const [trusting, wary] = [client({ caFile: ca }), client({})];
+    const [id, sink] = [await save(1000, trusting), { piece: () => undefined }];
+    await readBackup(trusting, id, sink);
+    const lock = `locks/${await writeLock(path, { hostname: 'other', pid: 1, time: new Date(), exclusive: false })}`;
+    await t.rejects((await wary.files()).remove([lock]), { message: /is not trusted/ });
+    await (await trusting.files()).remove([lock]);
+    t.same(await files('locks'), []);
+    await t.rejects(readBackup(wary, id, sink), { code: 'N3X_DRIVER', message: /unknown authority/ });
   });
 }
 

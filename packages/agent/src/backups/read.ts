@@ -10,8 +10,8 @@ import { checkRepository } from './repository.ts';
 import { type Restic, ResticError } from './restic.ts';
 import type { Work } from './work.ts';
 
-/** Reads a whole backup. */
-async function readBackup(restic: Restic, id: string, sink: Sink): Promise<void> {
+/** Reads a whole backup. Rejects with `N3X_CORRUPT` if the repository opens, but the backup cannot be read. */
+export async function readBackup(restic: Restic, id: string, sink: Sink): Promise<void> {
   const output = new PassThrough();
   let failure: unknown;
   const dumping = restic
@@ -25,6 +25,8 @@ async function readBackup(restic: Restic, id: string, sink: Sink): Promise<void>
   } catch (error) {
     // When restic has given up, its reason is the better one.
     if (!(failure instanceof ResticError) || failure.problem !== 'other') throw failure ?? error;
+    // A refused login or certificate is no damage.
+    await restic.open();
     throw new N3xError(
       'N3X_CORRUPT',
       `backup ${shortId(id)} cannot be read from ${restic.target.name}: ${failure.said}`,

@@ -41,13 +41,13 @@ const RECOVERED = /operation successful after/;
 const FULL = /no space left on device|quota exceeded|insufficient storage|minimum free (?:disk|drive) threshold/i;
 const WRITE_FAILED = /(?:Write|OpenFile|Close): sftp: .*SSH_FX_FAILURE/;
 const OWN_FILES = /restic-temp-pack-|restic-check-cache-/;
-const REFUSED = /read-only file system|permission denied|access denied|forbidden|\(40[13]\)/i;
+const REFUSED = /read-only file system|permission denied|access denied|forbidden|x509: |\(40[13]\)/i;
 const NO_ANSWER =
   /connection (?:refused|timed out|reset|lost)|no route to host|network is unreachable|no such host|could not resolve hostname|i\/o timeout|broken pipe|(?<=": )EOF/i;
 /** After a failed list, a check misses every file. */
 const NOT_RECEIVED = /ssh command exited|HTTP response \((?!404|416)|^List\(.* failed: /;
 const DAMAGE =
-  /ciphertext verification failed|does not match|invalid data|not found in (?:the )?(?:index|repository)|does not exist|unexpected file size|too (?:short|small)|contains \d+ errors/;
+  /ciphertext verification failed|does not match|invalid data|different data in indexes|not found in (?:the )?(?:index|repository)|does not exist|unexpected file size|too (?:short|small)|contains \d+ errors/;
 /** A transfer that broke off says nothing about its file. */
 const BROKEN_OFF = /unexpected EOF|partial download error|successful on second attempt/;
 const CHECK_FAILED = /repository contains errors|LoadIndex returned errors/;

@@ -1,0 +1,9 @@
+import t from 'tap';
+import { findingOf } from './restic-words.ts';
+
+t.test('indexes that disagree about a pack are damage', async (t) => {
+  // Source: ErrIncompletePackEntry in restic 0.19.
+  const stderr = 'pack 0a1b has different data in indexes: {2c3d 4e5f}\nFatal: repository contains errors\n';
+  const result = { code: 1, signal: null, stdout: '', stderr, timedOut: false };
+  t.equal(findingOf(result, { secrets: [], cache: '/cache' }).problem, 'damaged');
+});
