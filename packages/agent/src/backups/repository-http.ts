@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { Tail } from '../base/exec.ts';
-import { sendRequest } from '../http/outgoing.ts';
+import { sendRequest } from '../base/http-client.ts';
 import type { Reach, RepositoryFiles } from './repository-reach.ts';
 import { ResticError } from './restic-error.ts';
 

@@ -1,7 +1,7 @@
 /** Posts a message to a webhook or to ntfy (https://docs.ntfy.sh/publish/). It follows no redirect. */
 import { STATUS_CODES } from 'node:http';
 import type { NotifyAction } from '@n3x/core/ports/notify';
-import { sendRequest } from '../../http/outgoing.ts';
+import { sendRequest } from '../../base/http-client.ts';
 import { endpointOf, type HttpSettings } from './endpoint.ts';
 import { documentOf, textOf, titleOf } from './message.ts';
 

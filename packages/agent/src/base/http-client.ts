@@ -2,7 +2,7 @@
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import tls from 'node:tls';
-import { errorCode } from '../base/files.ts';
+import { errorCode } from './files.ts';
 
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 const UNTRUSTED = 'the certificate of the server is not trusted: name its authority with --ca-file';
