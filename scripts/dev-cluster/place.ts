@@ -3,9 +3,10 @@
  * lock that allows only one cluster per clone. The next run cleans up after a killed one.
  */
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { removeValues } from '@n3x/agent/secrets/memory-folder';
 import { endMarked, startTicks } from '../processes/marked.ts';
 
 /** Environment variable of every process of a development cluster. Each run has its own value. */
@@ -94,6 +95,9 @@ export async function takePlace(clone: string, poolsIn?: string): Promise<Place>
  */
 export async function removePlace(place: Place, graceMilliseconds = 2000): Promise<string[]> {
   const killed = place.mark === '' ? [] : await endMarked(MARK, place.mark, graceMilliseconds);
+  for (const host of existsSync(place.short) ? readdirSync(place.short, { withFileTypes: true }) : []) {
+    if (host.isDirectory()) await removeValues(join(place.short, host.name));
+  }
   rmSync(place.short, { recursive: true, force: true });
   if (place.pools !== undefined) rmSync(place.pools, { recursive: true, force: true });
   rmSync(place.root, { recursive: true, force: true });

@@ -12,7 +12,7 @@ import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { signalProcess } from '@n3x/agent/base/exec';
-import { MemoryFolder } from '@n3x/agent/secrets/memory-folder';
+import { removeValues } from '@n3x/agent/secrets/memory-folder';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { run as runCli } from '@n3x/cli/program';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
@@ -364,10 +364,7 @@ export class Cluster {
       for (const pid of left) signalProcess(pid, 'SIGKILL');
       return left.length === 0;
     });
-    // The secrets of running VMs are in shared memory, outside the directory.
-    for (const { directory } of this.hosts) {
-      for (const name of ['secrets', 'vm-secrets']) await new MemoryFolder(join(directory, name)).keepOnly(() => false);
-    }
+    for (const { directory } of this.hosts) await removeValues(directory);
     await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }

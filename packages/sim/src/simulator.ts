@@ -52,7 +52,7 @@ import type { Parts } from './workloads/parts.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
 import { rollers as makeRollers } from './workloads/rollouts.ts';
-import { keepWraps, secretUsers } from './workloads/secrets.ts';
+import { SecretParts } from './workloads/secrets.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { clocksAgree, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { startSourceUsers } from './workloads/sources.ts';
@@ -148,6 +148,7 @@ class Run {
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
     const world = () => this.#world;
+    if (options.workload.secrets) this.#parts.push(new SecretParts(world, view.state, this.#random.fork('secrets')));
     if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
@@ -340,11 +341,6 @@ class Run {
       this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents, this.#rules);
       this.#agents.start();
     }
-    const secrets = secretUsers(world, this.#random.fork('secrets'), this.#trace);
-    if (workload.secrets === true) {
-      secrets.start();
-      keepWraps(world, this.#random.fork('wraps'));
-    }
     const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
     if (workload.collections === true) appliers.start();
     const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
@@ -354,7 +350,7 @@ class Run {
     const end = world.timeline.nowMs + durationMs;
     this.#advance(end, () => membership.retire());
     const users = [clients, membership, locks, networks, placers, casualties, movers, rollers, volumeKeepers];
-    for (const group of [...users, attachers, keepers, adopters, reinstalls, secrets, appliers, savers]) group.finish();
+    for (const group of [...users, attachers, keepers, adopters, reinstalls, appliers, savers]) group.finish();
     for (const group of [this.#agents, this.#access, ...this.#parts]) group?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
     this.#dead = casualties.dead;
@@ -486,7 +482,6 @@ class Run {
         ...this.#reinstalls?.counts,
         ...this.#data?.counts,
         ...Object.fromEntries(this.#parts.flatMap(({ rules }) => Object.entries(rules.counts))),
-        ...(this.#options.workload.secrets === true ? this.#checkers.secrets.counts : {}),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),

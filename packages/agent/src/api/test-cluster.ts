@@ -24,7 +24,8 @@ import { AuditLog } from '../audit/audit-log.ts';
 import { testBackups } from '../backups/test-backups.ts';
 import { HostPower } from '../drivers/host/host-shutdown.ts';
 import { steadyMeter } from '../drivers/usage/test-meter.ts';
-import { Keyring } from '../secrets/keyring.ts';
+import type { Keyring } from '../secrets/keyring.ts';
+import { testKeyring } from '../secrets/test-keyring.ts';
 import type {
   ApiBackend,
   ChangeListener,
@@ -163,11 +164,10 @@ export class TestHost implements ApiBackend {
       readBarrier: this.readBarrier.bind(this),
       subscribe: this.subscribe.bind(this),
     };
-    const places = { dataDir: join(this.socket, '..'), runDir: join(this.socket, '..') };
-    const shell = { ...calls, state, status: this.local() };
-    this.#keyring ??= new Keyring({ ...places, hostId: this.hostId, journal: { log: () => undefined }, shell });
+    this.#keyring ??= testKeyring(this.hostId, join(this.socket, '..'), { ...calls, state, status: this.local() });
     return this.#keyring;
   };
+  forgetSecrets = async (): Promise<void> => await this.#keyring?.driver.forget();
   /** MicroVMs on this host that n3x does not manage, and adopted ones. */
   foundVms: FoundVmView[] = [];
   readonly adopted: DriverVm[] = [];
@@ -429,6 +429,7 @@ export async function serve(
   host.socket = socket;
   t.teardown(async () => {
     await server.close();
+    await host.forgetSecrets();
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   return { cluster, host, socket, directory, journal };

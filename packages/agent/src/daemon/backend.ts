@@ -243,7 +243,7 @@ export class DaemonBackend implements ApiBackend {
   }
 
   async keyring(): ReturnType<ApiBackend['keyring']> {
-    return (await this.#daemon.requireMember().secrets.keeper()).keyring;
+    return await this.#daemon.requireMember().secrets.keyring();
   }
 
   get backups(): ApiBackend['backups'] {

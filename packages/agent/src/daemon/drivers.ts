@@ -104,7 +104,7 @@ export async function createDrivers(
   const driver = await MicrovmDriver.create({
     storePeers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
     ...{ volumes, marks, member },
-    secrets: async () => (await daemon()?.member?.secrets.keeper())?.delivery,
+    secrets: async () => await daemon()?.member?.secrets.keyring(),
     bootedAtMs: await keepBootWall(join(config.dataDir, 'clock.json'), journal),
     stateDir: config.microvm.stateDir,
     gcrootsDir: config.microvm.gcrootsDir,

@@ -180,6 +180,7 @@ export class Member {
         standby: components.standby,
         networks: this.networks,
         notify: this.#notify,
+        secrets: { perform: (token, action) => this.secrets.perform(token, action) },
         mirrors: components.mirrors,
         system,
         journal,
@@ -286,7 +287,6 @@ export class Member {
     member.tell(info);
     member.backups.start();
     member.shell.start();
-    member.secrets.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
     return member;

@@ -24,14 +24,14 @@ async function ofNetworks({ shell, membership, networks }: Member, names: readon
 }
 
 async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
-  const { delivery } = await secrets.keeper();
+  const { driver } = await secrets.keyring();
   const { state } = shell;
   const [secret, host] = [state.table('secret').get(name), state.host(membership.hostId)];
   if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
-    return (await delivery.hasFile(name)) ? left('it removes the file', delivery.problem) : DONE;
+    return (await driver.hasFile(name)) ? left('it removes the file', driver.problem(name)) : DONE;
   }
-  if (delivery.isWritten(secret)) return DONE;
-  if (canOpen(host, secret)) return left('it writes the file', delivery.problem);
+  if (driver.isWritten(secret)) return DONE;
+  if (canOpen(host, secret)) return left('it writes the file', driver.problem(name, secret.valueIndex));
   return left(
     'it waits for the key',
     isLocked(state, secret) ? 'the secret is locked: see `n3xctl secret unlock`' : '',

@@ -1,7 +1,7 @@
 /** The cryptography of secrets: AES-256-GCM for values, and age for their data keys. */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
-import { recipientSchema, type Secret } from '@n3x/core/model/secret';
+import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret';
 
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
@@ -74,6 +74,16 @@ export async function wrap(dataKey: Uint8Array, recipient: string): Promise<stri
     // Its checksum is wrong, or it is no usable point of the curve.
     return undefined;
   }
+}
+
+/** Wraps a data key for each reader with a valid recipient. */
+export async function wrapAll(dataKey: Uint8Array, readers: readonly Omit<Wrap, 'key'>[]): Promise<Wrap[]> {
+  const wraps: Wrap[] = [];
+  for (const reader of readers) {
+    const key = await wrap(dataKey, reader.recipient);
+    if (key !== undefined) wraps.push({ ...reader, key });
+  }
+  return wraps;
 }
 
 /** The data key of a secret; undefined when it has no wrap for these keys. Rejects with `N3X_CORRUPT`. */

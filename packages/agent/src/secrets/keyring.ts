@@ -1,122 +1,114 @@
-/** A member's seal keys at work: it opens secrets, wraps them for others, and changes its keys. */
+/** What requests and starts of VMs need of a member's secrets. Plain values and recovery keys stay out of the loop. */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
+import { firstReaders, isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import { lockedText } from '@n3x/core/host/vm/secret-gate';
-import { SECRETS_PER_COMMAND, type SecretCommand, WRAPS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
-import { isLocked, neededKeys, type Reader } from '@n3x/core/machine/secret/readers';
+import { inForce } from '@n3x/core/machine/in-force';
+import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
+import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';
+import { secretsOf } from '@n3x/core/machine/secret/uses';
 import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret';
-import { KeyedQueue } from '../base/keyed-queue.ts';
-import { type AgeKey, newKey, unseal, unwrap, wrap } from './cipher.ts';
-import { readSealKeys, writeSealKeys } from './seal-keys.ts';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import type { WrapOrder, Wrapped } from '@n3x/core/ports/secrets';
+import { type AgeKey, unwrap, wrapAll } from './cipher.ts';
+import { SecretDriver } from './secret-driver.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';
+
+/** Time in ms between two looks at a key that a request waits for. */
+const LOOK_MS = 20;
+/** Part of a request's time limit for which it waits for a key. Its answer must arrive before its client gives up. */
+const KEY_SHARE = 0.8;
 
 /** The keys of one member. Methods reject with `N3xError`. */
 export class Keyring {
+  readonly driver: SecretDriver;
   readonly #host: SecretsHost;
-  readonly #queue = new KeyedQueue();
-  #keys: readonly AgeKey[] | undefined;
-  /** The last invalid recipient of each host, so that the journal names it once. */
-  readonly #invalid = new Map<number, string>();
 
   constructor(host: SecretsHost) {
     this.#host = host;
+    this.driver = new SecretDriver({ ...host, tell: (input) => host.shell.handle(input) });
   }
 
-  async #held(): Promise<readonly AgeKey[]> {
-    const keys = this.#keys ?? (await readSealKeys(this.#host.dataDir));
-    this.#keys ??= keys;
-    return this.#keys;
-  }
-
-  /** A key is on the disk before the cluster hears of it. Each change adds or drops keys. */
-  #change(next: (held: readonly AgeKey[]) => Promise<readonly AgeKey[]>): Promise<void> {
-    return this.#queue.run('keys', async () => {
-      const held = await this.#held();
-      const keys = await next(held);
-      if (keys.length !== held.length) await writeSealKeys(this.#host.dataDir, keys);
-      this.#keys = keys;
-    });
-  }
-
-  async #propose(command: SecretCommand, { timeoutMs, signal }: Limits): Promise<void> {
-    await this.#host.shell.command(command, { timeoutMs, signal, requestId: `seal.${randomUUID()}` });
-  }
-
-  /** Makes the first key, drops keys that open nothing any more, and tells the cluster about the rest. */
+  /** Waits until the host has a key, and the cluster knows it. */
   async announce(limits: Limits): Promise<void> {
-    const { shell, hostId } = this.#host;
-    await this.#change(async (held) => {
-      if (held.length === 0) return [await newKey()];
-      const needed = neededKeys(
-        shell.state,
-        hostId,
-        held.map(({ recipient }) => recipient),
-      );
-      return held.filter(({ recipient }) => needed.includes(recipient));
-    });
-    const sealKeys = (await this.#held()).map(({ recipient }) => recipient);
-    if (shell.state.host(hostId)?.sealKeys?.join() === sealKeys.join()) return;
-    await this.#propose({ type: 'hostSealKeys', hostId, sealKeys }, limits);
+    // Before format 4 the log takes no key. It refuses the request's own command too, and says why.
+    if (inForce(this.#host.shell.state, 4)) await this.#want(undefined, limits);
   }
 
-  /** Adds a new key. The old one stays until all its wraps are replaced. */
+  /** Waits until the cluster knows a new key. The old one stays until all its wraps are replaced. */
   async rotate(limits: Limits): Promise<void> {
-    await this.announce(limits);
-    await this.#change(async (held) => {
-      if (held.length < SEAL_KEYS_MAX) return [await newKey(), ...held];
-      throw new N3xError(
-        'N3X_REFUSED',
-        'secrets still need the earlier seal keys of this host: try again when all servers are up',
-      );
-    });
-    await this.announce(limits);
+    await this.#want((await this.driver.recipients())[0], limits);
+  }
+
+  async #want(replaces: string | undefined, { timeoutMs, signal }: Limits): Promise<void> {
+    const { shell, hostId } = this.#host;
+    const deadline = performance.now() + timeoutMs * KEY_SHARE;
+    const { keyError } = this.driver;
+    shell.handle({ type: 'sealKeyWanted', replaces });
+    for (;;) {
+      const keys = await this.driver.recipients();
+      if (keys[0] !== replaces && isAnnounced(shell.state.host(hostId), keys)) return;
+      if (this.driver.keyError !== keyError) throw this.driver.keyError;
+      const leftMs = deadline - performance.now();
+      if (leftMs <= 0) throw lateKey(keys[0] === replaces && keys.length >= SEAL_KEYS_MAX);
+      // This rejects without a quorum, when the client has gone, and when n3xd stops.
+      await shell.readBarrier({ timeoutMs: leftMs + timeoutMs * (1 - KEY_SHARE), signal: AbortSignal.any([signal]) });
+      await sleep(LOOK_MS);
+    }
   }
 
   /** The value of a secret. Rejects with `N3X_REFUSED` when it has no wrap for this host. */
   async open(secret: Secret): Promise<Buffer> {
-    const dataKey = await unwrap(secret, await this.#held());
-    if (dataKey !== undefined) return unseal(secret, dataKey);
-    const { name } = secret;
-    const waits = `this host cannot read secret ${name} yet: try again, or ask a host that \`n3xctl secret show ${name}\` lists`;
-    throw new N3xError('N3X_REFUSED', isLocked(this.#host.shell.state, secret) ? lockedText(name) : waits, {
-      details: { name },
-    });
-  }
-
-  /** Wraps a data key for as many readers as fit into a command, this host first. */
-  async wrapFor(dataKey: Uint8Array, readers: readonly Reader[]): Promise<Wrap[]> {
-    const own = ({ hostId }: Reader): number => Number(hostId === this.#host.hostId);
-    const wraps: Wrap[] = [];
-    for (const reader of readers.toSorted((a, b) => own(b) - own(a)).slice(0, WRAPS_PER_COMMAND)) {
-      const key = await wrap(dataKey, reader.recipient);
-      if (key !== undefined) wraps.push({ ...reader, key });
-      else {
-        this.#invalid.set(reader.hostId, reader.recipient);
-        this.#host.journal.log('warn', 'secrets.invalidRecipient', reader);
-      }
+    try {
+      return await this.driver.open(secret);
+    } catch (error) {
+      const hasNoWrap = error instanceof N3xError && error.code === 'N3X_REFUSED';
+      if (!hasNoWrap || !isLocked(this.#host.shell.state, secret)) throw error;
+      throw new N3xError('N3X_REFUSED', lockedText(secret.name), { details: { name: secret.name } });
     }
-    return wraps;
   }
 
-  /** Whether a wrap for this reader can be made, as far as this host knows. */
-  isValid({ hostId, recipient }: Reader): boolean {
-    return this.#invalid.get(hostId) !== recipient;
+  /** Wraps a data key for as many readers as fit into a command. */
+  wrapFor(dataKey: Uint8Array, readers: readonly Reader[]): Promise<Wrap[]> {
+    return wrapAll(dataKey, firstReaders(this.#host.hostId, readers));
   }
 
-  /** Makes and proposes wraps. It opens the secrets with `keys`, or else with this host's own. */
-  async share(
-    work: readonly { secret: Secret; missing: readonly Reader[] }[],
-    limits: Limits,
-    keys?: readonly AgeKey[],
-  ): Promise<void> {
-    for (let at = 0; at < work.length; at += SECRETS_PER_COMMAND) {
-      const secrets: SecretCommand<'secretWrap'>['secrets'] = [];
-      for (const { secret, missing } of work.slice(at, at + SECRETS_PER_COMMAND)) {
-        const dataKey = await unwrap(secret, keys ?? (await this.#held()));
+  /** Opens secrets with a user's keys, and proposes their wraps. */
+  async share(orders: readonly WrapOrder[], { timeoutMs, signal }: Limits, keys: readonly AgeKey[]): Promise<void> {
+    for (let at = 0; at < orders.length; at += SECRETS_PER_COMMAND) {
+      const secrets: Wrapped[] = [];
+      for (const { secret, missing } of orders.slice(at, at + SECRETS_PER_COMMAND)) {
+        const dataKey = await unwrap(secret, keys);
         if (dataKey === undefined) continue;
         secrets.push({ name: secret.name, valueIndex: secret.valueIndex, wraps: await this.wrapFor(dataKey, missing) });
       }
-      if (secrets.length > 0) await this.#propose({ type: 'secretWrap', secrets }, limits);
+      const options = { timeoutMs, signal, requestId: `seal.${randomUUID()}` };
+      if (secrets.length > 0) await this.#host.shell.command({ type: 'secretWrap', secrets }, options);
     }
   }
+
+  /** Writes the disk of a VM with the newest values, and returns its path. */
+  async writeDisk(vm: Pick<DriverVm, 'name' | 'spec'>): Promise<string> {
+    const secrets = secretsOf(vm.name, vm.spec).map((name) => {
+      const secret = this.#host.shell.state.table('secret').get(name);
+      if (secret === undefined) throw new N3xError('N3X_NOT_FOUND', `secret ${name} does not exist any more`);
+      return secret;
+    });
+    return await this.driver.writeDisk(vm.name, secrets);
+  }
+
+  /** Removes the disk of a VM. */
+  removeDisk(vm: string): Promise<void> {
+    return this.driver.removeDisks([vm]);
+  }
+}
+
+function lateKey(isFull: boolean): N3xError {
+  if (isFull) {
+    const message = 'secrets still need the earlier seal keys of this host: try again when all servers are up';
+    return new N3xError('N3X_REFUSED', message);
+  }
+  const message = 'timed out before the cluster knew the seal key of this host; the request had no effect';
+  return new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'none' } });
 }

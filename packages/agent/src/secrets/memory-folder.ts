@@ -1,5 +1,6 @@
 /** A folder for plain values. It is always in memory, and exists only while it has files. */
 import { createHash } from 'node:crypto';
+import type { Stats } from 'node:fs';
 import {
   chmod,
   chown,
@@ -26,6 +27,10 @@ async function isInMemory(directory: string): Promise<boolean> {
   return IN_MEMORY.includes((await unlessMissing(statfs(directory)))?.type ?? 0);
 }
 
+function isOwn(found: Stats | undefined): boolean {
+  return found?.isDirectory() === true && found.uid === process.getuid?.();
+}
+
 /** One folder. Do not call its methods concurrently. */
 export class MemoryFolder {
   readonly #path: string;
@@ -44,7 +49,7 @@ export class MemoryFolder {
   async #exists(place: string): Promise<boolean> {
     const found = await unlessMissing(lstat(place));
     if (found === undefined) return false;
-    if (found.isDirectory() && found.uid === process.getuid?.()) return true;
+    if (isOwn(found)) return true;
     throw new N3xError('N3X_STORAGE', `${place} is not a directory of n3xd's user: remove it`);
   }
 
@@ -71,16 +76,34 @@ export class MemoryFolder {
     return await exists(join(await this.#place(), name));
   }
 
-  /** Removes all files but the wanted ones, and returns the names of those. */
-  async keepOnly(isWanted: (name: string) => boolean): Promise<string[]> {
+  /** The names of its files, sorted. Another user's folder has none: a write says what is wrong with it. */
+  async names(): Promise<string[]> {
     const place = await this.#place();
-    if (!(await this.#exists(place))) return [];
-    const kept: string[] = [];
+    return isOwn(await unlessMissing(lstat(place))) ? ((await unlessMissing(readdir(place))) ?? []).sort() : [];
+  }
+
+  /** Removes all files but the wanted ones. */
+  async keepOnly(isWanted: (name: string) => boolean): Promise<void> {
+    const place = await this.#place();
+    if (!(await this.#exists(place))) return;
+    let isEmpty = true;
     for (const name of await readdir(place)) {
-      if (isWanted(name)) kept.push(name);
+      if (isWanted(name)) isEmpty = false;
       else await rm(join(place, name), { force: true });
     }
-    if (kept.length === 0) await rm(place, { recursive: true });
-    return kept;
+    if (isEmpty) await rm(place, { recursive: true });
   }
+}
+
+/** The folders of a host: the files for itself, and one disk per VM. */
+export type ValueFolders = Readonly<Record<'files' | 'disks', MemoryFolder>>;
+
+/** The folders of the host whose socket is in `runDir`. */
+export function valueFolders(runDir: string): ValueFolders {
+  return { files: new MemoryFolder(join(runDir, 'secrets')), disks: new MemoryFolder(join(runDir, 'vm-secrets')) };
+}
+
+/** Removes all plain values of a host. Deleting `runDir` is not enough, because they may be in shared memory. */
+export async function removeValues(runDir: string): Promise<void> {
+  for (const folder of Object.values(valueFolders(runDir))) await folder.keepOnly(() => false);
 }

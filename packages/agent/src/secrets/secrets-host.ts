@@ -3,6 +3,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { SecretInput } from '@n3x/core/ports/secrets';
 
 /** Time limit in ms of a request, and a signal that ends it early. */
 export interface Limits {
@@ -20,6 +21,7 @@ export interface SecretsHost {
   readonly shell: {
     readonly state: ClusterState;
     readonly status: { readonly leaderId: number };
+    handle(input: SecretInput): void;
     readBarrier(limits: Limits): Promise<unknown>;
     command(command: Command, options: Limits & { readonly requestId: string }): Promise<unknown>;
     subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;

@@ -1,7 +1,7 @@
 /**
  * The one way to do work on a host. A worker compares what the cluster wants with what its driver has found, begins
  * actions, and reports to the log. It acts only while the state is known to be current, so that a host that was away
- * neither starts nor deletes anything because of an old state. The one exception is in `loop/alone.ts`.
+ * neither starts nor deletes anything because of an old state. `Schedule` has the two exceptions.
  *
  * A new worker extends this class, and gets a line in `loop/workers.ts`.
  */
@@ -29,6 +29,7 @@ export interface Turn {
   readonly current: boolean;
   /** Set when it was not, but the host has had no quorum for a while and may act on the state that it has. */
   readonly alone?: boolean;
+  readonly isLeader?: boolean;
   /** Monotonic. */
   readonly nowMs: number;
 }
@@ -45,8 +46,10 @@ export interface Schedule {
   readonly pollTicks?: number;
   /** Fewest ticks between two runs. Default: 0. */
   readonly restTicks?: number;
-  /** Whether it also runs while its host is alone. */
+  /** Whether it also runs while its host is alone; see `loop/alone.ts`. */
   readonly runsAlone?: true;
+  /** Whether it runs on any state. It must then check `current` itself. */
+  readonly runsAlways?: true;
   /** A number that changes when the state needs a run. Default: every change does. */
   readonly revision?: (state: ClusterState) => number;
 }
@@ -102,8 +105,8 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** Reconciles, if a run is due. */
   run(turn: Given): void {
-    const { pollTicks = 10, restTicks = 0, revision, runsAlone } = this.schedule;
-    if (!(turn.current || (runsAlone && turn.alone)) || this.#ticks < restTicks) return;
+    const { pollTicks = 10, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
+    if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || this.#ticks < restTicks) return;
     const now = revision?.(turn.state);
     const isDue = this.#hasNews || now !== this.#revision || (this.#ticks >= pollTicks && !this.isSettled(turn.state));
     if (!isDue || !this.isReady(turn.state)) return;

@@ -273,6 +273,7 @@ export class HostLoop {
       state: this.state,
       current,
       alone,
+      isLeader: this.#consensus.isLeader,
       nowMs: this.#nowMs,
       wallMs: this.#wallMs,
       lease: this.#leases.view(this.state, this.#alone.isOrdered),

@@ -4,6 +4,7 @@ import { BackupWorker } from '../host/backups/worker.ts';
 import { ChannelWorker } from '../host/channels/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
+import { SecretWorker } from '../host/secrets/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
 import { StandbyWorker } from '../host/standby/worker.ts';
 import { SystemWorker } from '../host/system/worker.ts';
@@ -24,6 +25,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   SystemWorker,
   NetworkWorker,
   ChannelWorker,
+  SecretWorker,
   VmWorker,
 ];
 

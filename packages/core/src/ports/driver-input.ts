@@ -3,6 +3,7 @@ import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { FoundMirrors } from './mirrors.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
+import type { SecretInput } from './secrets.ts';
 import type { ObservedSnapshot } from './snapshots.ts';
 import type { HeldRunner } from './standby.ts';
 import type { ObservedSystem, SystemOutcome } from './system.ts';
@@ -24,6 +25,7 @@ export type DriverInput =
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
+  | SecretInput
   | { readonly type: 'notifyDone'; readonly token: number; readonly failure: string | undefined }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** Never comes on a host without mirrored pools. */

@@ -10,6 +10,7 @@ import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
 import type { NetworkPort } from './networks.ts';
 import type { NotifyPort } from './notify.ts';
+import type { SecretPort } from './secrets.ts';
 import type { SnapshotPort } from './snapshots.ts';
 import type { StandbyPort } from './standby.ts';
 import type { StoragePort } from './storage.ts';
@@ -35,6 +36,8 @@ export interface Ports {
   readonly backups?: BackupPort;
   /** Without it, the cluster must have no channels. */
   readonly notify?: NotifyPort;
+  /** Without it, the cluster must have no secrets. */
+  readonly secrets?: SecretPort;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

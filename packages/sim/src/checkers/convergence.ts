@@ -10,7 +10,6 @@ import type { World } from '../world/world.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
-import { whyWrapsNotSettled } from './secrets.ts';
 import { lacksOthers } from './upkeep.ts';
 
 /** Name of the rule. */
@@ -61,7 +60,6 @@ export function whyNotConverged(world: World, state: ClusterState, restarts: Res
     whyNotSettled(state, living, leader.status) ??
     whyVmsNotAsAsked(world, state, restarts) ??
     whyVolumesNotAsAsked(state) ??
-    whyWrapsNotSettled(state) ??
     whyDrainsNotDone(state, living) ??
     whyRolloutsNotDone(state, new Set(living.map(({ id }) => id)), (id) => world.hostById(id))
   );

@@ -22,7 +22,6 @@ import { MovedVmRules } from './moved-vms.ts';
 import { ProtectedVmRules } from './protected-vms.ts';
 import { Quorums } from './quorums.ts';
 import { ReferenceMachine, type Watch } from './reference-machine.ts';
-import { SecretRules } from './secrets.ts';
 import { SetRules } from './sets.ts';
 import { SourceRules } from './sources.ts';
 import { UpkeepRules } from './upkeep.ts';
@@ -49,8 +48,6 @@ export class SafetyCheckers implements WorldObserver {
   readonly access = new AccessRules();
   /** Checks the proposals of agents. */
   readonly agents = new AgentRules();
-  /** Checks the wraps of secrets. */
-  readonly secrets = new SecretRules();
   /** Compares applies with their plans. */
   readonly collections = new CollectionRules();
   readonly #upkeep = new UpkeepRules();
@@ -93,7 +90,6 @@ export class SafetyCheckers implements WorldObserver {
         if (proposal !== undefined) {
           this.access.applied(proposal);
           this.agents.applied(proposal);
-          if (this.#reference !== undefined) this.secrets.applied(proposal, this.#reference.state);
           if (this.#reference !== undefined) this.collections.applied(proposal, this.#reference.state);
         }
         this.locks.applied(changes);
@@ -132,10 +128,6 @@ export class SafetyCheckers implements WorldObserver {
     this.elections.sending(host, message);
     this.#quorums.sending(host, message);
     this.#promises.sending(host, message, this.views.of(host));
-  }
-
-  vm(host: ObservedHost, uid: string, runs: boolean): void {
-    if (runs && this.#reference !== undefined) this.secrets.starts(host, uid, this.#reference.state);
   }
 
   answered(host: ObservedHost, requestId: string, outcome: CommandOutcome): void {

@@ -1,82 +1,234 @@
-/** Who can read which secret. The simulator encrypts nothing: a wrap is the text of the value that it opens. */
+/** Who can read which secret, by the wraps in the log and by the keys and values on the machines. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Host } from '@n3x/core/model/host';
 import { moveTargetId } from '@n3x/core/model/move';
-import type { Wrap } from '@n3x/core/model/secret';
-import { type ObservedHost, Violation } from '../world/observer.ts';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { RECOVERY, type Secret, type Wrap } from '@n3x/core/model/secret';
+import { isHalted } from '@n3x/core/model/vm';
+import type { DriverAction } from '@n3x/core/ports/driver';
+import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+import { fits, INVALID_RECIPIENT, type SecretWatch, type SimulatedSecrets } from '../world/simulated-secrets.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
 /** Names of the rules. */
 export const SECRET_READERS = 'secrets readers';
 export const SECRET_READY = 'secrets ready';
+export const SECRET_KEPT = 'secrets kept';
 
-function pair(hostId: number | undefined, secret: string): string {
-  return `secret ${secret} for host ${hostId}`;
+/** The secret whose wraps open nothing. It comes first in each list, and must delay no other. */
+export const DAMAGED = 'a-damaged';
+
+/** Something of a secret, or the disk of a VM, on one host. */
+function item(kind: 'wrap' | 'file' | 'disk', name: string, hostId: number | undefined): string {
+  return `the ${kind} of ${name} for host ${hostId}`;
 }
 
-/** The secrets of the VMs that each host has or is getting. */
-function needed(state: ClusterState): Set<string> {
-  return new Set(
-    [...state.vms()].flatMap((vm) =>
-      (vm.spec.secrets ?? []).flatMap((name) => [pair(vm.assignment?.hostId, name), pair(moveTargetId(vm), name)]),
-    ),
-  );
+function isServer(host: Host | undefined): boolean {
+  return host?.settings.role !== 'agent' && (host?.membership === 'voter' || host?.membership === 'learner');
 }
 
-function forAgents(state: ClusterState, secrets: Iterable<{ name: string; wraps: readonly Wrap[] }>): string[] {
+function intact(state: ClusterState): Secret[] {
+  return [...state.table('secret').all()].filter(({ name }) => name !== DAMAGED);
+}
+
+/** All items for which the state has a reason. */
+function* needed(state: ClusterState): Generator<string> {
+  for (const vm of state.vms()) {
+    const hostId = vm.assignment?.hostId;
+    for (const name of vm.spec.secrets ?? []) yield* [item('wrap', name, hostId), item('wrap', name, moveTargetId(vm))];
+    if (vm.power === 'running' && !isHalted(vm)) yield item('disk', vm.name, hostId);
+  }
+  for (const { name, hosts } of state.table('secret').all()) {
+    yield item('wrap', name, RECOVERY);
+    for (const host of state.hosts()) {
+      const getsFile = hosts === 'all' || hosts.includes(host.name);
+      if (getsFile) yield item('file', name, host.id);
+      if (getsFile || isServer(host)) yield item('wrap', name, host.id);
+    }
+  }
+}
+
+function wrapItems(
+  secrets: Iterable<{ name: string; wraps: readonly Wrap[] }>,
+  isOf = (_id: number) => true,
+): string[] {
   return [...secrets].flatMap(({ name, wraps }) =>
-    wraps.filter(({ hostId }) => state.host(hostId)?.settings.role === 'agent').map(({ hostId }) => pair(hostId, name)),
+    wraps.filter(({ hostId }) => isOf(hostId)).map(({ hostId }) => item('wrap', name, hostId)),
   );
 }
 
-/** Names a wrap that an agent no longer needs, if it has one. */
-export function whyWrapsNotSettled(state: ClusterState): string | undefined {
-  const left = forAgents(state, state.table('secret').all()).find((one) => !needed(state).has(one));
-  return left === undefined ? undefined : `the wrap of ${left} stays, but no VM there needs it`;
-}
-
-/** Checks the wraps of secrets, in a cluster whose hosts keep their roles. */
-export class SecretRules {
-  readonly counts = { wrapsForAgents: 0, failoversToAgents: 0 };
+/** Checks secrets, in a cluster whose hosts keep their roles. */
+export class SecretRules implements WorldObserver {
+  readonly counts = { wrapsForAgents: 0, failoversToAgents: 0, keysDropped: 0, filesWritten: 0, disksSwept: 0 };
+  readonly #state: () => ClusterState | undefined;
+  readonly #machine: (host: ObservedHost) => SimulatedSecrets;
+  /** The index since which each item has been needed without a break. */
+  #neededSince = new Map<string, number>();
   readonly #everNeeded = new Set<string>();
   readonly #everWrapped = new Set<string>();
+  #stored = new Set<string>();
+  /** The keys that n3x has made and not dropped. One that a fault has destroyed still counts. */
+  readonly #keys = new Set<string>();
+  /** The `valueIndex` of the values whose last reader an operator has given up. */
+  readonly #givenUp = new Set<number>();
+  /** By disk: the host's index at the last start, the last write, and the values that the guest got. */
+  readonly #askedAt = new Map<string, number>();
+  readonly #written = new Map<string, { readonly index: number; readonly secrets: readonly Secret[] }>();
+  readonly #given = new Map<string, readonly Secret[] | undefined>();
   /** Uids of the VMs that have failed over and have not started since. */
   readonly #failedOver = new Set<string>();
-  #stored = new Set<string>();
 
-  /** An entry was applied for the first time on any host, and gave `state`. */
-  applied({ index, proposal: { command }, result }: AppliedProposal, state: ClusterState): void {
-    if (state.table('secret').size === 0) return;
+  constructor(state: () => ClusterState | undefined, machine: (host: ObservedHost) => SimulatedSecrets) {
+    this.#state = state;
+    this.#machine = machine;
+  }
+
+  /** An entry was applied for the first time on any host. */
+  applied(_changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
+    const state = this.#state();
+    if (state === undefined) return;
+    this.#neededSince = new Map([...needed(state)].map((one) => [one, this.#neededSince.get(one) ?? state.index]));
+    for (const one of this.#neededSince.keys()) this.#everNeeded.add(one);
+    if (applied === undefined) return;
+    const { command } = applied.proposal;
+    const { index, result } = applied;
     if (command.type === 'vmFailover' && result.ok && result.index === index) this.#failedOver.add(command.uid);
-    const now = needed(state);
-    for (const one of now) this.#everNeeded.add(one);
+    if (command.type === 'hostRemove') for (const { valueIndex } of this.#lost(state)) this.#givenUp.add(valueIndex);
+    this.#checkWraps(applied, state);
+    this.#checkKept(`entry ${index} (${command.type})`);
+  }
+
+  #checkWraps({ index, proposal: { command } }: AppliedProposal, state: ClusterState): void {
+    const isAgent = (id: number): boolean => state.host(id)?.settings.role === 'agent';
     // Agents read the log. A wrap there may be late, but it must have had a reason.
-    const offered = command.type === 'secretWrap' ? [...command.secrets] : [];
+    const offered = command.type === 'secretWrap' ? command.secrets : [];
     const set = command.type === 'secretSet' ? [{ name: command.name, wraps: command.draft.value?.wraps ?? [] }] : [];
-    const stored = forAgents(state, state.table('secret').all());
-    const added = stored.filter((one) => !this.#stored.has(one));
+    const secrets = [...state.table('secret').all()];
+    const stored = wrapItems(secrets);
     const wrong =
-      forAgents(state, [...offered, ...set]).find((one) => !this.#everNeeded.has(one)) ??
-      added.find((one) => !now.has(one));
-    if (wrong !== undefined)
-      throw new Violation(SECRET_READERS, `entry ${index} wraps ${wrong}, an agent without its VMs`);
+      wrapItems([...offered, ...set], isAgent).find((one) => !this.#everNeeded.has(one)) ??
+      stored.find((one) => !this.#stored.has(one) && !this.#neededSince.has(one));
+    if (wrong !== undefined) throw new Violation(SECRET_READERS, `entry ${index} has ${wrong} without a reason`);
+    this.counts.wrapsForAgents += wrapItems(secrets, isAgent).filter((one) => !this.#stored.has(one)).length;
     this.#stored = new Set(stored);
-    this.counts.wrapsForAgents += added.length;
-    for (const { name, sealed, wraps } of state.table('secret').all()) {
-      for (const { hostId, key } of wraps) {
-        this.#everWrapped.add(pair(hostId, name));
-        if (key === sealed.data) continue;
-        throw new Violation(SECRET_READY, `at index ${index}, the wrap of ${pair(hostId, name)} opens another version`);
-      }
+    for (const one of stored) this.#everWrapped.add(one);
+    for (const secret of intact(state)) {
+      const other = secret.wraps.find((wrap) => !fits(wrap, secret));
+      if (other === undefined) continue;
+      const wrap = item('wrap', secret.name, other.hostId);
+      throw new Violation(SECRET_READY, `at index ${index}, ${wrap} opens another version`);
     }
   }
 
-  /** The process of a VM begins. */
-  starts(host: ObservedHost, uid: string, state: ClusterState): void {
-    if (state.table('secret').size === 0) return;
-    const vm = [...state.vms()].find((one) => one.uid === uid);
-    const missing = vm?.spec.secrets?.find((name) => !this.#everWrapped.has(pair(host.id, name)));
+  #lost(state: ClusterState): Secret[] {
+    const isCopy = ({ hostId, recipient }: Wrap): boolean => isServer(state.host(hostId)) && this.#keys.has(recipient);
+    return intact(state).filter(({ wraps, valueIndex }) => !wraps.some(isCopy) && !this.#givenUp.has(valueIndex));
+  }
+
+  #checkKept(cause: string): void {
+    const state = this.#state();
+    const [lost] = state === undefined ? [] : this.#lost(state);
+    if (lost !== undefined) throw new Violation(SECRET_KEPT, `after ${cause}, no server has a key for ${lost.name}`);
+  }
+
+  /** An item that was made from the state at `index` goes. */
+  #checkRemoval(one: string, index: number): void {
+    const since = this.#neededSince.get(one);
+    if (since === undefined || since > index) return;
+    throw new Violation(SECRET_KEPT, `${one} is removed, but has been needed since index ${since}`);
+  }
+
+  /** Checks the changes on a machine. */
+  watch(host: ObservedHost): SecretWatch {
+    return {
+      key: (recipient, isHeld) => {
+        if (isHeld) this.#keys.add(recipient);
+        else if (this.#keys.delete(recipient)) this.counts.keysDropped++;
+        this.#checkKept(`${host.name} has changed its keys`);
+      },
+      file: (before, after) => {
+        const file = item('file', (after ?? before)?.name ?? '', host.id);
+        if (after === undefined) return this.#checkRemoval(file, before?.modifiedIndex ?? 0);
+        if (!this.#everNeeded.has(file)) throw new Violation(SECRET_READERS, `${file} is written without a reason`);
+        if (after.valueIndex < (before?.valueIndex ?? 0))
+          throw new Violation(SECRET_KEPT, `${file} gets an older value`);
+        this.counts.filesWritten++;
+      },
+      swept: (vm) => {
+        const disk = item('disk', vm, host.id);
+        this.#checkRemoval(disk, this.#written.get(disk)?.index ?? 0);
+        this.counts.disksSwept++;
+      },
+      disk: (vm, secrets) => {
+        const disk = item('disk', vm, host.id);
+        this.#written.set(disk, { index: this.#askedAt.get(disk) ?? 0, secrets });
+      },
+    };
+  }
+
+  acting(host: ObservedHost, action: DriverAction): void {
+    if (action.type !== 'start') return;
+    const { name, spec } = action.vm;
+    this.#askedAt.set(item('disk', name, host.id), host.loop?.state.index ?? 0);
+    const missing = spec.secrets?.find((one) => !this.#everWrapped.has(item('wrap', one, host.id)));
     if (missing !== undefined)
-      throw new Violation(SECRET_READY, `${host.name} starts ${vm?.name}, but cannot read ${missing}`);
-    if (this.#failedOver.delete(uid) && state.host(host.id)?.settings.role === 'agent') this.counts.failoversToAgents++;
+      throw new Violation(SECRET_READY, `${host.name} starts ${name}, but cannot read ${missing}`);
+  }
+
+  vm(host: ObservedHost, uid: string, runs: boolean): void {
+    const state = this.#state();
+    const vm = runs ? [...(state?.vms() ?? [])].find((one) => one.uid === uid) : undefined;
+    if (vm?.spec.secrets === undefined) return;
+    const disk = item('disk', vm.name, host.id);
+    this.#given.set(disk, this.#written.get(disk)?.secrets);
+    if (this.#failedOver.delete(uid) && state?.host(host.id)?.settings.role === 'agent')
+      this.counts.failoversToAgents++;
+  }
+
+  /** The first thing that one of these members lacks, or has without a reason. */
+  whyNotSettled(state: ClusterState, members: readonly ObservedHost[]): string | undefined {
+    const left = wrapItems(intact(state)).find((one) => !this.#neededSince.has(one));
+    if (left !== undefined) return `${left} stays without a reason`;
+    const recovery = state.cluster?.recoveryRecipient ?? INVALID_RECIPIENT;
+    const bare = intact(state).find(({ wraps }) => wraps.every(({ recipient }) => recipient !== recovery));
+    if (recovery !== INVALID_RECIPIENT && bare !== undefined) return `the recovery key does not open ${bare.name}`;
+    return members.map((host) => this.#whyNotKeys(state, host) ?? this.#whyNotValues(state, host)).find(Boolean);
+  }
+
+  #whyNotKeys(state: ClusterState, host: ObservedHost): string | undefined {
+    if (state.table('secret').size === 0) return undefined;
+    const machine = this.#machine(host);
+    const { keys } = machine;
+    if (state.host(host.id)?.sealKeys?.join() !== keys.join()) return `the cluster lacks the keys of ${host.name}`;
+    for (const secret of intact(state)) {
+      const wrap = item('wrap', secret.name, host.id);
+      if (this.#neededSince.has(wrap) && !machine.opens(secret, keys.slice(0, 1))) return `${wrap} is missing or old`;
+    }
+    const stuck =
+      state
+        .table('secret')
+        .get(DAMAGED)
+        ?.wraps.map(({ recipient }) => recipient) ?? [];
+    return keys.slice(1).every((key) => stuck.includes(key)) ? undefined : `${host.name} keeps a replaced key`;
+  }
+
+  #whyNotValues(state: ClusterState, host: ObservedHost): string | undefined {
+    const { files, disks } = this.#machine(host);
+    const left = [
+      ...[...files.keys()].map((name) => item('file', name, host.id)),
+      ...[...disks.keys()].map((name) => item('disk', name, host.id)),
+    ].find((one) => !this.#neededSince.has(one));
+    if (left !== undefined) return `${left} stays without a reason`;
+    for (const { name, valueIndex } of intact(state)) {
+      const file = item('file', name, host.id);
+      if (this.#neededSince.has(file) && files.get(name)?.valueIndex !== valueIndex) return `${file} is missing or old`;
+      for (const vm of state.vmsOnHost(host.id)) {
+        if (vm.status.phase !== 'running' || vm.spec.secrets?.includes(name) !== true) continue;
+        const given = this.#given.get(item('disk', vm.name, host.id)) ?? [];
+        if (given.every((one) => one.valueIndex !== valueIndex))
+          return `VM ${vm.name} lacks the newest value of ${name}`;
+      }
+    }
+    return undefined;
   }
 }

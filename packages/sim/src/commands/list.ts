@@ -40,7 +40,7 @@ import {
   ROLLOUT_TRUTH,
   SHARED_SLOTS,
 } from '../checkers/rollouts.ts';
-import { SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
+import { SECRET_KEPT, SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers/single-faults.ts';
 import { SNAPSHOT_COPY, SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
@@ -86,7 +86,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [AGENTS_CONFINED]: 'in a cluster with users, an agent gets only commands about its own host into the log',
   [APPLY_AS_SHOWN]: 'an apply does exactly what its plan has shown, or nothing',
   [APPLY_HARMLESS]: 'an apply keeps volumes, and takes or prunes objects only when asked',
-  [SECRET_READERS]: 'an agent gets a wrap only for a VM that it has or is getting',
+  [SECRET_READERS]: 'a host gets a wrap or a file only if the state has a reason for it',
+  [SECRET_KEPT]: 'n3x never gives up the last key of a secret, or a value that its host still needs',
   [SECRET_READY]: 'a VM starts only after its host got a wrap, and each wrap opens the current version',
   [LEFT_ALONE]: 'an adopted VM keeps running, and n3x does not touch it after handing it back',
   [OTHERS_LEFT_ALONE]: 'VMs and volumes that another cluster or host left on a disk are neither changed nor used',

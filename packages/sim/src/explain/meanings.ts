@@ -437,8 +437,13 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     shows: ['applies'],
   },
   'secrets readers': {
-    promise: 'Servers wrap a secret for an agent only while a VM there needs it.',
-    broken: 'An agent can read a secret without a reason. Look at the hosts of the VMs with that secret.',
+    promise: 'Servers wrap a secret for an agent only while that host or a VM there needs it.',
+    broken: 'A host has a secret without a reason. Look at the hosts of the VMs with that secret.',
+    shows: ['applies'],
+  },
+  'secrets kept': {
+    promise: 'A server keeps a key for each secret, and a host keeps the values that it needs.',
+    broken: 'n3x has given one up. Look at the last changes of seal keys, and at the restarts of the host.',
     shows: ['applies'],
   },
   'secrets ready': {

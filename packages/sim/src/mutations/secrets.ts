@@ -29,4 +29,71 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     summary: 'a VM starts before its host can read its secret',
     rewrites: [{ find: 'secretHold(state, vm, hostId)', replace: 'undefined' }],
   },
+  {
+    ...WHERE,
+    name: 'old-key-dropped-early',
+    summary: 'a host drops its old key before its wraps are replaced',
+    rewrites: [{ find: 'neededKeys(state, host.id, keys)', replace: 'keys.slice(0, 1)' }],
+  },
+  {
+    ...WHERE,
+    name: 'old-key-kept',
+    summary: 'a host never drops a replaced key',
+    rewrites: [{ find: 'neededKeys(state, host.id, keys)', replace: 'keys' }],
+  },
+  {
+    ...WHERE,
+    name: 'new-key-not-announced',
+    summary: 'the cluster hears only of the first key of a host',
+    rewrites: [{ find: '!isAnnounced(host, found.keys)', replace: 'host.sealKeys === undefined' }],
+  },
+  {
+    ...WHERE,
+    name: 'secret-file-on-every-reader',
+    summary: 'a host writes a file of each secret that it can read',
+    rewrites: [{ find: '(secret) => isForHost(secret, host.name)', replace: '() => true' }],
+  },
+  {
+    ...WHERE,
+    name: 'secret-file-not-renewed',
+    summary: 'a file keeps its first value',
+    rewrites: [{ find: 'files.get(name) !== valueIndex', replace: '!files.has(name)' }],
+  },
+  {
+    ...WHERE,
+    name: 'secret-file-not-removed',
+    summary: 'a file stays after its delivery has ended',
+    rewrites: [{ find: '!names.has(name) && mayChange(name)', replace: 'false' }],
+  },
+  {
+    ...WHERE,
+    profile: 'crashing',
+    name: 'secret-file-follows-old-state',
+    summary: 'a restarted daemon takes files back to its stored state',
+    rewrites: [{ find: 'current || !files.has(name)', replace: 'true' }],
+  },
+  {
+    ...WHERE,
+    name: 'disk-of-starting-vm-swept',
+    summary: 'a VM loses its disk with secrets before it runs',
+    rewrites: [
+      {
+        find: "!== host.id || vm.power !== 'running' || isHalted(vm)",
+        replace: "!== host.id || vm.status.phase !== 'running'",
+      },
+    ],
+  },
+  {
+    ...WHERE,
+    name: 'only-leader-wraps',
+    summary: 'followers make no wraps, even for a leader that cannot read',
+    rewrites: [{ find: 'isLeader === true || isLate', replace: 'isLeader === true' }],
+  },
+  {
+    ...WHERE,
+    hosts: 1,
+    name: 'wraps-made-once',
+    summary: 'wraps that failed or got lost are not made again',
+    rewrites: [{ find: 'purposeOf(order), nowMs, {})', replace: 'purposeOf(order), nowMs, { retriable: false })' }],
+  },
 ];

@@ -10,12 +10,13 @@ import { holds } from '@n3x/core/model/snapshot';
 import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import { STEADY } from '../profiles/profile.ts';
-import { keepWraps } from '../workloads/secrets.ts';
 import type { DriverProfile } from '../world/driver-parts.ts';
 import { type MicroVm, unstarted } from '../world/micro-vm.ts';
-import type { WorldObserver } from '../world/observer.ts';
+import { Observers, type WorldObserver } from '../world/observer.ts';
+import { SecretMachines } from '../world/secret-machines.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
+import { wrapsOf } from '../world/simulated-secrets.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
@@ -32,9 +33,10 @@ const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
 /** A step of unknown duration takes no time, and the answer says so. */
 const UNKNOWN_MS = [1, 2] as const;
 
-/** The simulator uses the value of a secret as its wrap, so it must be short. */
+/** A twin has no private keys, so its secrets get simulated wraps for the same readers. */
 function simplified(object: RecordObject): RecordObject {
-  return object.kind === 'secret' ? { ...object, sealed: { ...object.sealed, data: 'none' } } : object;
+  if (object.kind !== 'secret') return object;
+  return { ...object, sealed: { ...object.sealed, data: 'none' }, wraps: wrapsOf('none', object.wraps) };
 }
 
 /** The microVM as its host last reported it. */
@@ -102,10 +104,13 @@ export class Original {
     const random = new SeededRandom(seed).fork('world');
     assert(state.cluster !== undefined, 'the state has a cluster');
     const driver = { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) };
-    const world = calmWorld({
-      ...{ random, observer, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
+    const secrets =
+      state.table('secret').size > 0 ? new SecretMachines(() => world, random.fork('secrets')) : undefined;
+    const world: World = calmWorld({
+      ...{ random, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
       driver,
-      tampering: this.#asOriginal(),
+      observer: secrets === undefined ? observer : new Observers([observer, secrets]),
+      tampering: secrets?.around(this.#asOriginal()) ?? this.#asOriginal(),
       // The state knows what each pool can do, and asks for no more than that.
       snapshots: (name) =>
         state.hostByName(name)?.facts?.pools?.some(({ can }) => can) === true ? 'instant' : undefined,
@@ -115,6 +120,7 @@ export class Original {
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
+      if (secrets !== undefined) secrets.of(host).keys = member.sealKeys ?? [];
       giveSnapshots(state, host);
       giveRunners(state, host, driver);
       for (const vm of state.vmsOnHost(member.id)) {
@@ -128,7 +134,6 @@ export class Original {
         world.hostById(place?.hostId ?? 0)?.volumes.open([{ uid, name, pool, sizeMib, fsType, writer }], writer);
     }
     for (const host of world.hosts) host.start();
-    if (state.table('secret').size > 0) keepWraps(world, random.fork('wraps'));
     return world;
   }
 

@@ -1,92 +1,143 @@
-/** VMs with secrets. This also stands in for the part of n3xd that makes wraps. The core says which ones are due. */
+/** The parts of a run with secrets: the machines' keys and values, their rules, and users. */
 import type { Random } from '@n3x/core/base/random';
+import { isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import type { Command } from '@n3x/core/machine/command';
-import { missingReaders, type Reader, wrapWork } from '@n3x/core/machine/secret/readers';
+import { missingReaders, servers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Wrap } from '@n3x/core/model/secret';
 import { vmSpecSchema } from '@n3x/core/model/vm';
+import { DAMAGED, SecretRules } from '../checkers/secrets.ts';
 import type { Trace } from '../trace/trace.ts';
+import { type ObservedHost, Observers, type WorldObserver } from '../world/observer.ts';
+import { SecretMachines } from '../world/secret-machines.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
+import { drawRecipient, INVALID_RECIPIENT, wrapsOf } from '../world/simulated-secrets.ts';
+import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
 
 /** Each VM has its own secret. */
 const VMS = 8;
-/** Mean time in ms until the next host looks for work. */
-const LOOK_MS = 150;
-/** Longest time in ms that a host needs to make wraps. */
-const WRAPPING_MS = 400;
-/** Time limit for a command, in ms. */
-const TIMEOUT_MS = 5_000;
+/** A machine loses its file of keys at one end of its daemon in so many. */
+const LOSES_KEYS_ONE_IN = 8;
 
-function wrapped(readers: readonly Reader[], key: string): Wrap[] {
-  return readers.map((reader) => ({ ...reader, key }));
-}
+/** The parts. */
+export class SecretParts implements Parts {
+  readonly rules: SecretRules;
+  readonly observer: WorldObserver;
+  readonly #machines: SecretMachines;
+  readonly #world: () => World;
+  readonly #state: () => ClusterState | undefined;
+  readonly #random: Random;
+  /** The key that each running daemon was asked to replace. */
+  readonly #replaced = new Map<ObservedHost, string>();
+  #trace: Trace | undefined;
+  #isWorking = false;
+  #sequence = 1;
 
-function workOf(state: ClusterState, hostId: number): Command | undefined {
-  if (state.host(hostId) === undefined) return undefined;
-  if (state.host(hostId)?.sealKeys === undefined) {
-    const recipient = `age1${hostId.toString(2).replaceAll('1', 'l').padStart(58, '0')}`;
-    return { type: 'hostSealKeys', hostId, sealKeys: [recipient] };
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+    this.#world = world;
+    this.#state = state;
+    this.#random = random.fork('users');
+    this.rules = new SecretRules(state, (host) => this.#machines.of(host));
+    this.#machines = new SecretMachines(world, random.fork('machines'), (host) => this.rules.watch(host));
+    this.observer = new Observers([this.#machines, this.rules, { stopped: (host) => this.#stopped(host) }]);
   }
-  const secrets = wrapWork(state, hostId, secretUses(state)).map(
-    ({ secret: { name, valueIndex, sealed }, missing }) => ({
-      name,
-      valueIndex,
-      wraps: wrapped(missing, sealed.data),
-    }),
-  );
-  return secrets.length === 0 ? undefined : { type: 'secretWrap', secrets };
-}
 
-/** Lets hosts announce their keys and make wraps, until the end of the run. */
-export function keepWraps(world: World, random: Random): void {
-  const busy = new Set<SimulatedHost>();
-  let sequence = 1;
-  const look = (): void => {
-    world.timeline.after(random.below(2 * LOOK_MS), look);
-    const host = world.hosts[random.below(world.hosts.length)];
-    const command = host?.loop === undefined || busy.has(host) ? undefined : workOf(host.loop.state, host.id);
-    if (host === undefined || command === undefined) return;
-    busy.add(host);
-    world.timeline.after(random.below(WRAPPING_MS), () => {
-      const done = (): void => void busy.delete(host);
-      if (host.command(`seal.${sequence++}`, command, TIMEOUT_MS, done, {}) === undefined) done();
-    });
-  };
-  look();
-}
+  around(planted: Tampering): Tampering {
+    return this.#machines.around(planted);
+  }
 
-type Asked = Extract<Command, { type: 'secretSet' | 'vmCreate' | 'vmDelete' }>;
+  start(trace: Trace): void {
+    this.#trace = trace;
+    this.#isWorking = true;
+    this.#machines.setFlaky(true);
+    new Asker<Command>(this.#world(), this.#random, trace, {
+      name: 'secrets',
+      pauseMs: 100,
+      choose: (state, through, pick) => {
+        if (!servers(state).some(({ id }) => id === through.id)) return [];
+        return this.#isWorking ? this.#choose(state, through, pick) : this.#repair(state, through);
+      },
+      text: (command) => `asks for ${command.type}${'name' in command ? ` ${command.name}` : ''}`,
+    }).start();
+  }
 
-/** Users who set and rotate secrets, and create and delete their VMs. */
-export function secretUsers(world: World, random: Random, trace: Trace): Asker<Asked> {
-  let sequence = 1;
-  const choose = (state: ClusterState, through: SimulatedHost): Asked[] => {
-    if (state.cluster === undefined || state.host(through.id)?.settings.role === 'agent') return [];
-    const name = `db-${random.below(VMS)}`;
+  finish(): void {
+    this.#isWorking = false;
+    this.#machines.setFlaky(false);
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    const members = this.#world().hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
+    const late = members.find((host) => this.#machines.of(host).keys[0] === (this.#replaced.get(host) ?? ''));
+    return late === undefined ? this.rules.whyNotSettled(state, members) : `${late.name} has not replaced its key`;
+  }
+
+  #stopped(host: ObservedHost): void {
+    this.#replaced.delete(host);
+    if (!this.#isWorking || this.#random.below(LOSES_KEYS_ONE_IN) !== 0) return;
+    this.#trace?.record({ type: 'note', text: `${host.name} loses its seal keys` });
+    this.#machines.of(host).keys = [];
+  }
+
+  #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
+    const random = this.#random;
+    const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VMS)}`;
     const known = state.table('secret').get(name);
-    if (known === undefined || random.below(6) === 0) {
-      const sealed = { clusterId: state.cluster.id, data: `value${sequence++}` };
-      const wraps = wrapped(missingReaders(state, { name, hosts: [], wraps: [] }, secretUses(state)), sealed.data);
-      return [
-        {
-          type: 'secretSet',
-          name,
-          rotate: false,
-          draft: { baseIndex: known?.changedIndex ?? 0, value: { sealed, wraps } },
-        },
-      ];
+    const kind = random.below(40);
+    if (known === undefined || kind < 6) return this.#set(state, through, name);
+    if (kind < 12 || name === DAMAGED) {
+      const some = [...state.hosts()].filter(() => random.below(4) === 0).map((host) => host.name);
+      return [{ type: 'secretDeliver', name, hosts: random.below(6) === 0 ? 'all' : some }];
     }
-    if (state.vm(name) !== undefined) return random.below(30) === 0 ? [{ type: 'vmDelete', name }] : [];
+    if (kind === 12) {
+      const recipient = random.below(3) === 0 ? INVALID_RECIPIENT : drawRecipient(random);
+      return [{ type: 'secretRecovery', recipient, replace: true }];
+    }
+    if (kind < 16) {
+      const { hosts } = this.#world();
+      for (const host of kind === 13 ? hosts : [pick(hosts) ?? through]) this.#rekey(host);
+      return [];
+    }
+    if (state.vm(name) !== undefined) return kind === 16 ? [{ type: 'vmDelete', name }] : [];
+    if (kind < 19) return [{ type: 'secretDelete', name, draft: { baseIndex: known.changedIndex } }];
     const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64, secrets: [name] });
-    return [{ type: 'vmCreate', name, uid: `s${sequence++}`, spec, power: 'running' }];
-  };
-  return new Asker(world, random, trace, {
-    name: 'secrets',
-    pauseMs: 120,
-    choose,
-    text: ({ type, name }) => `asks for ${type} ${name}`,
-  });
+    return [{ type: 'vmCreate', name, uid: `s${this.#sequence++}`, spec, power: 'running' }];
+  }
+
+  /** The step of `host rekey` that concerns secrets. */
+  #rekey(host: SimulatedHost): void {
+    const [replaces] = this.#machines.of(host).keys;
+    if (replaces === undefined || !host.isUp) return;
+    this.#trace?.record({ type: 'note', text: `${host.name} is to replace its seal key` });
+    this.#replaced.set(host, replaces);
+    host.input({ type: 'sealKeyWanted', replaces });
+  }
+
+  /** Like the API, it first needs a key that the cluster knows. */
+  #set(state: ClusterState, through: SimulatedHost, name: string): Command[] {
+    if (state.cluster === undefined || !isAnnounced(state.host(through.id), this.#machines.of(through).keys)) {
+      through.input({ type: 'sealKeyWanted' });
+      return [];
+    }
+    const known = state.table('secret').get(name);
+    const sealed = { clusterId: state.cluster.id, data: `sealed${this.#sequence++}` };
+    const readers = missingReaders(state, { name, hosts: known?.hosts ?? [], wraps: [] }, secretUses(state));
+    const value = { sealed, wraps: wrapsOf(name === DAMAGED ? 'nothing' : sealed.data, readers) };
+    return [{ type: 'secretSet', name, rotate: false, draft: { baseIndex: known?.changedIndex ?? 0, value } }];
+  }
+
+  /** Sets a secret again whose last key a fault has destroyed. If n3x had done that, the run would have ended. */
+  #repair(state: ClusterState, through: SimulatedHost): Command[] {
+    if (state.index !== this.#state()?.index) return [];
+    const living = servers(state)
+      .flatMap(({ id }) => this.#world().hostById(id) ?? [])
+      .filter((host) => !host.isRetired);
+    const lost = [...state.table('secret').all()].find(
+      (secret) => secret.name !== DAMAGED && !living.some((host) => this.#machines.of(host).opens(secret)),
+    );
+    return lost === undefined ? [] : this.#set(state, through, lost.name);
+  }
 }

@@ -380,7 +380,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 1_000, membership: false, collections: true, next: vmRead },
   },
   secrets: {
-    ...{ name: 'secrets', summary: 'VMs with secrets that rotate, on servers and agents' },
+    ...{ name: 'secrets', summary: 'secrets for VMs and hosts, on servers and agents whose keys change' },
     ...{ clients: 1, pauseMs: 1_000, membership: false, agents: 2, secrets: true, next: vmRead },
   },
   snapshots: {
@@ -456,5 +456,9 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'replica-stops', summary: 'VMs with replicas that are stopped before or after their hosts fail' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'replicas', stops: true, next: vmRead },
     aims: { outages: true },
+  },
+  'secret-hosts': {
+    ...{ name: 'secret-hosts', summary: 'like secrets, while hosts join, are drained and leave' },
+    ...{ clients: 1, pauseMs: 1_000, membership: true, moves: true, agents: 1, secrets: true, next: vmRead },
   },
 };

@@ -1,0 +1,235 @@
+/** The secrets port: a host's seal keys, the cryptography with them, and its plain values in memory. */
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import type { Secret } from '@n3x/core/model/secret';
+import { SECRETS_MAX } from '@n3x/core/model/secret-limits';
+import { localName } from '@n3x/core/model/vm-name';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import type {
+  FoundSecrets,
+  SecretAction,
+  SecretInput,
+  SecretOutcome,
+  SecretPort,
+  Wrapped,
+} from '@n3x/core/ports/secrets';
+import { KeyedQueue } from '../base/keyed-queue.ts';
+import { findOwner } from '../base/owner.ts';
+import { Watcher } from '../base/watcher.ts';
+import { type AgeKey, newKey, unseal, unwrap, wrapAll } from './cipher.ts';
+import { secretsDisk } from './disk.ts';
+import { removeValues, type ValueFolders, valueFolders } from './memory-folder.ts';
+import { readSealKeys, writeSealKeys } from './seal-keys.ts';
+
+/** Time in ms between two looks for files that somebody else has removed. */
+const POLL_MS = 5_000;
+
+/** The places of a driver, and its way to the loop. */
+export interface SecretDriverOptions {
+  readonly dataDir: string;
+  /** The directory of the socket. */
+  readonly runDir: string;
+  readonly journal: Pick<JournalPort, 'log'>;
+  readonly tell: (input: SecretInput) => void;
+}
+
+/** Works on all items, also after a failure. Returns the first failure. */
+async function tryEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<string | undefined> {
+  let failure: string | undefined;
+  for (const item of items) {
+    await work(item).catch((error: unknown) => {
+      failure ??= describeError(error);
+    });
+  }
+  return failure;
+}
+
+/** The driver of one member. */
+export class SecretDriver implements SecretPort {
+  readonly #options: SecretDriverOptions;
+  readonly #folders: ValueFolders;
+  readonly #queue = new KeyedQueue();
+  readonly #watcher: Watcher<FoundSecrets>;
+  /** The `valueIndex` in each file that this process has written. */
+  readonly #written = new Map<string, number>();
+  /** The files whose last change has failed. */
+  readonly #problems = new Map<string, { readonly valueIndex: number | undefined; readonly text: string }>();
+  #keys: readonly AgeKey[] | undefined;
+  #isWatching = false;
+  /** The error of the last change of the keys that has failed. */
+  keyError: unknown;
+
+  constructor(options: SecretDriverOptions) {
+    this.#options = options;
+    this.#folders = valueFolders(options.runDir);
+    this.#watcher = new Watcher({
+      pollMs: POLL_MS,
+      look: () => this.#look(),
+      report: (found) => options.tell({ type: 'secretsObserved', found }),
+      onError: (error) => options.journal.log('warn', 'secrets.delayed', { message: describeError(error) }),
+    });
+  }
+
+  perform(token: number, action: SecretAction): void {
+    if (this.#watcher.isStopped) return;
+    if (!this.#isWatching) void this.#watcher.start();
+    this.#isWatching = true;
+    void this.#do(action)
+      .catch((error: unknown) => ({ failure: describeError(error) }))
+      .then(async (outcome) => {
+        await this.#watcher.observe();
+        if (!this.#watcher.isStopped) this.#options.tell({ type: 'secretDone', token, outcome });
+      });
+  }
+
+  async #do(action: SecretAction): Promise<SecretOutcome> {
+    switch (action.type) {
+      case 'look':
+        return {};
+      case 'readKeys':
+        await this.#held();
+        return {};
+      case 'addKey':
+        await this.#changeKeys(async (held) => [await newKey(), ...held]);
+        return {};
+      case 'dropKeys':
+        await this.#changeKeys(async (held) => held.filter(({ recipient }) => !action.recipients.includes(recipient)));
+        return {};
+      case 'wrap': {
+        const wrapped: Wrapped[] = [];
+        const failure = await tryEach(action.orders, async ({ secret, missing }) => {
+          const wraps = await wrapAll(await this.#dataKey(secret), missing);
+          wrapped.push({ name: secret.name, valueIndex: secret.valueIndex, wraps });
+        });
+        return { failure, wrapped };
+      }
+      case 'writeFiles':
+        return {
+          failure: await this.#queue.run('files', () => tryEach(action.secrets, (one) => this.#writeFile(one))),
+        };
+      case 'removeFiles':
+        return { failure: await this.#queue.run('files', () => tryEach(action.names, (one) => this.#removeFile(one))) };
+      case 'removeDisks':
+        await this.removeDisks(action.names);
+        return {};
+    }
+  }
+
+  async #look(): Promise<FoundSecrets> {
+    const files = await this.#queue.run('files', async () => {
+      const names = await this.#folders.files.names();
+      const present = new Set(names);
+      for (const name of this.#written.keys()) if (!present.has(name)) this.#written.delete(name);
+      return names.map((name) => ({ name, valueIndex: this.#written.get(name) }));
+    });
+    const disks = await this.#queue.run('disks', () => this.#folders.disks.names());
+    return { keys: this.#keys?.map(({ recipient }) => recipient), files, disks };
+  }
+
+  async #held(): Promise<readonly AgeKey[]> {
+    const keys = this.#keys ?? (await readSealKeys(this.#options.dataDir));
+    this.#keys ??= keys;
+    return this.#keys;
+  }
+
+  #changeKeys(next: (held: readonly AgeKey[]) => Promise<readonly AgeKey[]>): Promise<void> {
+    return this.#queue.run('keys', async () => {
+      try {
+        const keys = await next(await this.#held());
+        await writeSealKeys(this.#options.dataDir, keys);
+        this.#keys = keys;
+      } catch (error) {
+        this.keyError = error;
+        throw error;
+      }
+    });
+  }
+
+  /** The recipients of its keys, newest first. Rejects with `N3X_STORAGE` or `N3X_CORRUPT`. */
+  async recipients(): Promise<string[]> {
+    return (await this.#held()).map(({ recipient }) => recipient);
+  }
+
+  async #dataKey(secret: Secret): Promise<Uint8Array> {
+    const dataKey = await unwrap(secret, await this.#held());
+    if (dataKey !== undefined) return dataKey;
+    const { name } = secret;
+    const message = `this host cannot read secret ${name} yet: try again, or ask a host that \`n3xctl secret show ${name}\` lists`;
+    throw new N3xError('N3X_REFUSED', message, { details: { name } });
+  }
+
+  /** The value of a secret. Rejects with `N3X_REFUSED` when it has no wrap for this host. */
+  async open(secret: Secret): Promise<Buffer> {
+    return unseal(secret, await this.#dataKey(secret));
+  }
+
+  #writeFile(secret: Secret): Promise<void> {
+    const { name, valueIndex } = secret;
+    return this.#noting(name, valueIndex, async () => {
+      await this.#folders.files.write(name, await this.open(secret));
+      this.#written.set(name, valueIndex);
+    });
+  }
+
+  #removeFile(name: string): Promise<void> {
+    return this.#noting(name, undefined, async () => {
+      await this.#folders.files.keepOnly((other) => other !== name);
+      this.#written.delete(name);
+    });
+  }
+
+  async #noting(name: string, valueIndex: number | undefined, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+      this.#problems.delete(name);
+    } catch (error) {
+      if (this.#problems.size > SECRETS_MAX) this.#problems.clear();
+      this.#problems.set(name, { valueIndex, text: describeError(error) });
+      throw error;
+    }
+  }
+
+  /** Why the file did not get this value, or without `valueIndex`, why it was not removed. Empty if nothing failed. */
+  problem(name: string, valueIndex?: number): string {
+    const problem = this.#problems.get(name);
+    return problem !== undefined && problem.valueIndex === valueIndex ? problem.text : '';
+  }
+
+  /** Whether the host has a file of this secret, with any value. */
+  hasFile(name: string): Promise<boolean> {
+    return this.#folders.files.has(name);
+  }
+
+  /** Whether the host's file has this value. */
+  isWritten({ name, valueIndex }: Secret): boolean {
+    return this.#written.get(name) === valueIndex;
+  }
+
+  /** Writes the disk of a VM, and returns its path. Rejects like {@link open}, or with an error of the file system. */
+  async writeDisk(vm: string, secrets: readonly Secret[]): Promise<string> {
+    const path = await this.#queue.run('disks', async () => {
+      const files = new Map<string, Buffer>();
+      for (const secret of secrets) files.set(localName(secret.name), await this.open(secret));
+      return await this.#folders.disks.write(vm, secretsDisk(files), await findOwner());
+    });
+    await this.#watcher.observe();
+    return path;
+  }
+
+  /** Removes the disks of these VMs. */
+  async removeDisks(vms: readonly string[]): Promise<void> {
+    await this.#queue.run('disks', () => this.#folders.disks.keepOnly((name) => !vms.includes(name)));
+  }
+
+  /** Takes no more actions, and waits for its writes. All files stay. */
+  async stop(): Promise<void> {
+    await this.#watcher.stop();
+    await this.#queue.idle();
+  }
+
+  /** Stops, and removes the host's values and keys. */
+  async forget(): Promise<void> {
+    await this.stop();
+    await removeValues(this.#options.runDir);
+    await writeSealKeys(this.#options.dataDir, []);
+  }
+}

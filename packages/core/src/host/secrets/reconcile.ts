@@ -1,0 +1,106 @@
+/** Compares a host's keys, wraps and plain values with the state. */
+import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
+import { canOpen, neededKeys, type Reader, wrapWork } from '../../machine/secret/readers.ts';
+import { secretUses } from '../../machine/secret/uses.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host.ts';
+import { isForHost, SEAL_KEYS_MAX, type Secret } from '../../model/secret.ts';
+import { isHalted } from '../../model/vm.ts';
+import type { FoundSecrets, SecretAction, WrapOrder, Wrapped } from '../../ports/secrets.ts';
+
+/** What the reconciler knows. */
+export interface SecretsView {
+  readonly state: ClusterState;
+  /** Whether the state was confirmed to be current. */
+  readonly current: boolean;
+  readonly host: Host;
+  readonly found: FoundSecrets;
+  /** Set once a request has asked for a key. */
+  readonly wish: { readonly replaces: string | undefined } | undefined;
+  /** The last recipient of each reader for which no wrap could be made. */
+  readonly invalid: ReadonlyMap<number, string>;
+}
+
+/** All that is left to do. */
+export interface SecretsPlan {
+  readonly actions: readonly SecretAction[];
+  readonly writes: readonly Secret[];
+  readonly orders: readonly WrapOrder[];
+  /** The keys that the cluster must hear of. */
+  readonly announce?: readonly string[];
+}
+
+/** Whether the host has keys, and the cluster knows exactly these. */
+export function isAnnounced(host: Host | undefined, keys: readonly string[]): boolean {
+  return host?.sealKeys?.join() === keys.join();
+}
+
+/** As many readers as fit into a command, this host first. */
+export function firstReaders(hostId: number, readers: readonly Reader[]): Reader[] {
+  const own = (reader: Reader): number => Number(reader.hostId === hostId);
+  return readers.toSorted((a, b) => own(b) - own(a)).slice(0, WRAPS_PER_COMMAND);
+}
+
+/** The wraps that are still wanted. Every member reads the log, so a wrap that `apply` refuses is given away too. */
+export function stillWanted(made: readonly Wrapped[], orders: readonly WrapOrder[]): Wrapped[] {
+  return made.flatMap((one) => {
+    const order = orders.find(({ secret }) => secret.name === one.name && secret.valueIndex === one.valueIndex);
+    if (order === undefined) return [];
+    const isMissing = (wrap: Reader): boolean =>
+      order.missing.some(({ hostId, recipient }) => hostId === wrap.hostId && recipient === wrap.recipient);
+    return { ...one, wraps: one.wraps.filter(isMissing) };
+  });
+}
+
+function keyAction({ state, host, found: { keys }, wish }: SecretsView): SecretAction | undefined {
+  if (keys === undefined) return { type: 'readKeys' };
+  if (keys.length === 0) return { type: 'addKey' };
+  const needed = neededKeys(state, host.id, keys);
+  const recipients = keys.filter((key) => !needed.includes(key));
+  if (recipients.length > 0) return { type: 'dropKeys', recipients };
+  const mayGrow = keys.length < SEAL_KEYS_MAX && isAnnounced(host, keys);
+  return mayGrow && keys[0] === wish?.replaces ? { type: 'addKey' } : undefined;
+}
+
+/**
+ * Files need no quorum, because the host may need one of them to reach its cluster. But a crash can set the state
+ * back, so the files of an earlier n3xd stay as they are until the state is current.
+ */
+function fileWork({ state, current, host, found }: SecretsView): { writes: Secret[]; unwanted: string[] } {
+  const files = new Map(found.files.map(({ name, valueIndex }) => [name, valueIndex]));
+  const mayChange = (name: string): boolean => current || !files.has(name) || files.get(name) !== undefined;
+  const wanted = [...state.table('secret').all()].filter((secret) => isForHost(secret, host.name));
+  const names = new Set(wanted.map(({ name }) => name));
+  const outdated = wanted.filter(({ name, valueIndex }) => files.get(name) !== valueIndex);
+  return {
+    writes: outdated.filter((secret) => mayChange(secret.name) && canOpen(host, secret)),
+    unwanted: [...files.keys()].filter((name) => !names.has(name) && mayChange(name)),
+  };
+}
+
+/** The disks of VMs that have ended without a stop, and will not start here again. */
+function leftDisks({ state, host, found }: SecretsView): string[] {
+  return found.disks.filter((name) => {
+    const vm = state.vm(name);
+    return vm?.assignment?.hostId !== host.id || vm.power !== 'running' || isHalted(vm);
+  });
+}
+
+/** Decides what the host must do about secrets. */
+export function reconcileSecrets(view: SecretsView): SecretsPlan {
+  const { state, host, found, invalid } = view;
+  const { writes, unwanted } = fileWork(view);
+  const actions: SecretAction[] = unwanted.length === 0 ? [] : [{ type: 'removeFiles', names: unwanted }];
+  const plan = { actions, writes, orders: [] };
+  if (!view.current) return plan;
+  const disks = leftDisks(view);
+  if (disks.length > 0) actions.push({ type: 'removeDisks', names: disks });
+  if (state.table('secret').size === 0 && view.wish === undefined) return plan;
+  const change = keyAction(view);
+  if (change !== undefined) actions.push(change);
+  if (found.keys === undefined || found.keys.length === 0) return plan;
+  // Otherwise it could replace its own wrap with one for a key that it no longer has.
+  if (!isAnnounced(host, found.keys)) return { ...plan, announce: found.keys };
+  const work = wrapWork(state, host.id, secretUses(state), (one) => invalid.get(one.hostId) !== one.recipient);
+  return { ...plan, orders: work.map(({ secret, missing }) => ({ secret, missing: firstReaders(host.id, missing) })) };
+}

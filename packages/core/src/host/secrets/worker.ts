@@ -1,0 +1,155 @@
+/** The worker that keeps a host's seal keys, the wraps for others, and its plain values in step with the state. */
+import type { BackoffLimits } from '../../base/backoff.ts';
+import { SECRETS_PER_COMMAND } from '../../machine/secret/commands.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { RECOVERY, type Secret } from '../../model/secret.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import {
+  type FoundSecrets,
+  SECRET_LANES,
+  type SecretAction,
+  type SecretOutcome,
+  type WrapOrder,
+  type Wrapped,
+} from '../../ports/secrets.ts';
+import { Attempts } from '../attempts.ts';
+import { type Turn, Worker } from '../worker.ts';
+import { reconcileSecrets, type SecretsView, stillWanted } from './reconcile.ts';
+
+const RETRY: BackoffLimits = [1_000, 4_000];
+/** Time in ms for which a follower leaves the wraps of a secret to the leader. */
+const LEADER_FIRST_MS = 1_000;
+/** Fewest ticks between two runs for changes of the state, because a run reads all VMs. */
+const REST_TICKS = 2;
+
+function purposeOf({ secret, missing }: WrapOrder): string {
+  return [secret.modifiedIndex, ...missing.map(({ recipient }) => recipient)].join();
+}
+
+/** It leaves its driver alone until the cluster has a secret, or the host has or needs a key. */
+export class SecretWorker extends Worker<'secrets', SecretAction> {
+  #found: FoundSecrets | undefined;
+  #wish: SecretsView['wish'];
+  readonly #invalid = new Map<number, string>();
+  /** Failed actions, by type. */
+  readonly #failed = new Attempts<{ readonly failure: string }>(RETRY);
+  /** By secret, so that a damaged one delays no other. Wraps that got lost on their way are made again. */
+  readonly #writes = new Attempts<object>(RETRY);
+  readonly #wraps = new Attempts<object>(RETRY);
+  /** Since when each secret has needed wraps. */
+  #dueSinceMs = new Map<string, number>();
+  #made: { readonly token: number; readonly wrapped: readonly Wrapped[] } | undefined;
+  /** The state in which the last run found nothing to do. A snapshot replaces it, and its versions begin again. */
+  #settledIn: ClusterState | undefined;
+  protected override readonly schedule = {
+    runsAlways: true as const,
+    pollTicks: 4,
+    restTicks: 0,
+    revision: (state: ClusterState): number => {
+      const { version } = state.table('secret');
+      if (this.#found === undefined) return version;
+      return version + state.hostsVersion + state.table('vm').version + (state.cluster?.modifiedIndex ?? 0);
+    },
+  };
+
+  override handle(input: DriverInput, nowMs: number): void {
+    if (input.type === 'secretsObserved') this.#found = input.found;
+    else if (input.type === 'secretDone') this.#done(input.token, input.outcome, nowMs);
+    else if (input.type === 'sealKeyWanted') {
+      this.#wish = { replaces: input.replaces ?? this.#wish?.replaces };
+      // The request waits for the result of an attempt.
+      this.#failed.clear();
+    } else return;
+    this.schedule.restTicks = 0;
+    this.wake();
+  }
+
+  #done(token: number, { failure, wrapped = [] }: SecretOutcome, nowMs: number): void {
+    const action = this.ended(token);
+    if (action === undefined) return;
+    if (failure === undefined) this.#failed.delete(action.type);
+    else {
+      const isNews = this.#failed.get(action.type)?.failure !== failure;
+      if (isNews) this.host.ports.journal.log('warn', 'secrets.delayed', { message: failure });
+      this.#failed.record(action.type, '', nowMs, { failure });
+    }
+    if (action.type === 'writeFiles') {
+      for (const { name, modifiedIndex } of action.secrets) this.#writes.record(name, `${modifiedIndex}`, nowMs, {});
+    }
+    if (action.type !== 'wrap') return;
+    this.#made = { token, wrapped };
+    for (const order of action.orders) {
+      this.#wraps.record(order.secret.name, purposeOf(order), nowMs, {});
+      const made = wrapped.find(({ name }) => name === order.secret.name);
+      if (made !== undefined) this.#noteInvalid(order, made);
+    }
+  }
+
+  #noteInvalid({ missing }: WrapOrder, { wraps }: Wrapped): void {
+    for (const { hostId, recipient } of missing) {
+      if (wraps.some((wrap) => wrap.hostId === hostId) || this.#invalid.get(hostId) === recipient) continue;
+      this.#invalid.set(hostId, recipient);
+      this.host.ports.journal.log('warn', 'secrets.invalidRecipient', { hostId, recipient });
+    }
+  }
+
+  protected override isSettled(state: ClusterState): boolean {
+    return state === this.#settledIn;
+  }
+
+  protected reconcile(turn: Turn): void {
+    const { state, current, nowMs } = turn;
+    const [host, found, wish] = [state.host(this.host.id), this.#found, this.#wish];
+    const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || wish !== undefined;
+    const isIdle = this.host.ports.secrets === undefined || (!isUsed && found === undefined);
+    this.#settledIn = isIdle ? state : undefined;
+    if (isIdle || host === undefined) return;
+    this.schedule.restTicks = REST_TICKS;
+    if (found === undefined) {
+      this.#attempt({ type: 'look' }, nowMs);
+      return;
+    }
+    const invalid = this.#invalid;
+    for (const id of invalid.keys()) if (id !== RECOVERY && state.host(id) === undefined) invalid.delete(id);
+    const { actions, writes, orders, announce } = reconcileSecrets({ state, current, host, found, wish, invalid });
+    for (const action of actions) this.#attempt(action, nowMs);
+    this.#write(writes, nowMs);
+    this.#share(orders, turn);
+    if (announce !== undefined) {
+      this.host.offer('hostSealKeys', { type: 'hostSealKeys', hostId: host.id, sealKeys: [...announce] });
+    } else if (current && actions.length + writes.length + orders.length === 0) this.#settledIn = state;
+  }
+
+  #attempt(action: SecretAction, nowMs: number): void {
+    if (!this.#failed.isWaiting(action.type, '', nowMs)) this.#beginIfFree(action);
+  }
+
+  #beginIfFree(action: SecretAction): void {
+    if (!this.lanes(({ type }) => SECRET_LANES[type]).has(SECRET_LANES[action.type]))
+      this.begin(this.host.ports.secrets, action);
+  }
+
+  #write(writes: readonly Secret[], nowMs: number): void {
+    const names = new Set(writes.map(({ name }) => name));
+    this.#writes.forget((name) => !names.has(name));
+    const secrets = writes.filter(
+      ({ name, modifiedIndex }) => !this.#writes.isWaiting(name, `${modifiedIndex}`, nowMs),
+    );
+    if (secrets.length > 0) this.#beginIfFree({ type: 'writeFiles', secrets });
+  }
+
+  #share(orders: readonly WrapOrder[], { nowMs, isLeader }: Turn): void {
+    const secrets = stillWanted(this.#made?.wrapped ?? [], orders);
+    if (secrets.length > 0) this.host.offer(`secretWrap/${this.#made?.token}`, { type: 'secretWrap', secrets });
+    this.#made = undefined;
+    this.#dueSinceMs = new Map(orders.map(({ secret: { name } }) => [name, this.#dueSinceMs.get(name) ?? nowMs]));
+    this.#wraps.forget((name) => !this.#dueSinceMs.has(name));
+    const due = orders.filter((order) => {
+      const { name } = order.secret;
+      // Followers step in, because a new leader may be unable to read a secret.
+      const isLate = nowMs - (this.#dueSinceMs.get(name) ?? nowMs) >= LEADER_FIRST_MS;
+      return (isLeader === true || isLate) && !this.#wraps.isWaiting(name, purposeOf(order), nowMs);
+    });
+    if (due.length > 0) this.#beginIfFree({ type: 'wrap', orders: due.slice(0, SECRETS_PER_COMMAND) });
+  }
+}

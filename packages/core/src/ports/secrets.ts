@@ -1,0 +1,71 @@
+/** The cryptography and the files of secrets. No plain value, data key or private key passes through this port. */
+import type { Secret, Wrap } from '../model/secret.ts';
+
+/** A secret, and the readers that need a wrap of it. */
+export interface WrapOrder {
+  readonly secret: Secret;
+  readonly missing: readonly Omit<Wrap, 'key'>[];
+}
+
+/** Work for the driver. */
+export type SecretAction =
+  /** Changes nothing. The driver is idle before its first action, and observes the host from then on. */
+  | { readonly type: 'look' }
+  | { readonly type: 'readKeys' }
+  /** Makes a new newest key, each time. A key is durable before it is observed. */
+  | { readonly type: 'addKey' }
+  | { readonly type: 'dropKeys'; readonly recipients: readonly string[] }
+  | { readonly type: 'wrap'; readonly orders: readonly WrapOrder[] }
+  /** A file keeps its old value if the new one cannot be written. */
+  | { readonly type: 'writeFiles'; readonly secrets: readonly Secret[] }
+  | { readonly type: 'removeFiles' | 'removeDisks'; readonly names: readonly string[] };
+
+/** The worker begins one action per lane at a time. The write of a VM's disk never overtakes its removal. */
+export const SECRET_LANES = {
+  look: 'look',
+  readKeys: 'keys',
+  addKey: 'keys',
+  dropKeys: 'keys',
+  wrap: 'wraps',
+  writeFiles: 'files',
+  removeFiles: 'files',
+  removeDisks: 'disks',
+} as const satisfies Record<SecretAction['type'], string>;
+
+/** What a host has. Files and disks outlive n3xd, but not a reboot. */
+export interface FoundSecrets {
+  /** The recipients of its seal keys, newest first. Undefined until they were read. */
+  readonly keys: readonly string[] | undefined;
+  /** The host's own files. `valueIndex` is undefined for a file of an earlier n3xd. */
+  readonly files: readonly { readonly name: string; readonly valueIndex: number | undefined }[];
+  /** The VMs that have a disk with secrets. The driver of VMs has it written at each start. */
+  readonly disks: readonly string[];
+}
+
+/** New wraps of one version of a secret. */
+export interface Wrapped {
+  readonly name: string;
+  readonly valueIndex: number;
+  readonly wraps: Wrap[];
+}
+
+/** The end of an action. A secret that fails does not keep the others of its action back. */
+export interface SecretOutcome {
+  /** One line about the first thing that has failed. */
+  readonly failure?: string | undefined;
+  /** Of `wrap`: the secrets that could be opened. A reader is left out only if its recipient is not valid. */
+  readonly wrapped?: readonly Wrapped[];
+}
+
+/** What the host must implement for secrets. */
+export interface SecretPort {
+  /** The `secretDone` input repeats `token`. `secretsObserved` has shown the effect before it. */
+  perform(token: number, action: SecretAction): void;
+}
+
+/** The inputs about secrets. */
+export type SecretInput =
+  | { readonly type: 'secretDone'; readonly token: number; readonly outcome: SecretOutcome }
+  | { readonly type: 'secretsObserved'; readonly found: FoundSecrets }
+  /** A request needs a seal key, even without secrets. With `replaces`, that one must not stay the newest. */
+  | { readonly type: 'sealKeyWanted'; readonly replaces?: string | undefined };

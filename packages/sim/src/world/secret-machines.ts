@@ -1,0 +1,85 @@
+/** Connects the twins of the secret driver to the daemons of a world. */
+import type { Random } from '@n3x/core/base/random';
+import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-gate';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { secretsOf } from '@n3x/core/machine/secret/uses';
+import type { DriverPort } from '@n3x/core/ports/driver';
+import type { ObservedHost, WorldObserver } from './observer.ts';
+import { type SecretWatch, type SimulatedSecretDriver, SimulatedSecrets } from './simulated-secrets.ts';
+import type { Tampering } from './tampering.ts';
+import type { World } from './world.ts';
+
+/** As in n3xd, a start first writes the VM's disk and fails without it, and a stop removes the disk. */
+function withDisks(
+  host: ObservedHost,
+  driver: DriverPort,
+  secrets: SimulatedSecretDriver,
+  deliver: (input: LoopInput) => void,
+): DriverPort {
+  return {
+    ...driver,
+    perform: (token, action) => {
+      if (action.type === 'stop' || action.type === 'remove') secrets.removeDisk(action.name);
+      if (action.type !== 'start' || action.vm.spec.secrets === undefined) return driver.perform(token, action);
+      const { name, spec } = action.vm;
+      const values = secretsOf(name, spec).flatMap((one) => host.loop?.state.table('secret').get(one) ?? []);
+      secrets.writeDisk(name, values, (message) => {
+        if (message === undefined) return driver.perform(token, action);
+        const outcome = { ok: false, reason: SECRET_NOT_READY, message, retriable: true } as const;
+        deliver({ type: 'driverDone', token, outcome });
+      });
+    },
+  };
+}
+
+/** The keys and values of all machines. It must be among the observers of its world. */
+export class SecretMachines implements WorldObserver {
+  readonly #machines = new Map<ObservedHost, SimulatedSecrets>();
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #watch: ((host: ObservedHost) => SecretWatch) | undefined;
+  #isFlaky = false;
+
+  constructor(world: () => World, random: Random, watch?: (host: ObservedHost) => SecretWatch) {
+    this.#world = world;
+    this.#random = random;
+    this.#watch = watch;
+  }
+
+  /** The keys and values of one machine. */
+  of(host: ObservedHost): SimulatedSecrets {
+    let machine = this.#machines.get(host);
+    if (machine === undefined) {
+      machine = new SimulatedSecrets(this.#world().timeline, this.#random.fork(`${host.id}`), this.#watch?.(host));
+      machine.isFlaky = this.#isFlaky;
+      this.#machines.set(host, machine);
+    }
+    return machine;
+  }
+
+  /** Begins or ends the random delays and failures. */
+  setFlaky(isFlaky: boolean): void {
+    this.#isFlaky = isFlaky;
+    for (const machine of this.#machines.values()) machine.isFlaky = isFlaky;
+  }
+
+  stopped(host: ObservedHost, kind: 'process' | 'power'): void {
+    this.#machines.get(host)?.detach(kind);
+  }
+
+  discarded(host: ObservedHost): void {
+    this.#machines.delete(host);
+  }
+
+  /** Gives each daemon its port. `planted` changes the ports after that. */
+  around(planted: Tampering): Tampering {
+    return {
+      ...planted,
+      ports: (host, ports, deliver) => {
+        const secrets = this.of(host).attach(deliver);
+        const own = { ...ports, secrets, driver: withDisks(host, ports.driver, secrets, deliver) };
+        return planted.ports?.(host, own, deliver) ?? own;
+      },
+    };
+  }
+}

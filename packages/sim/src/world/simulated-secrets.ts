@@ -1,0 +1,226 @@
+/**
+ * The twin of the secret driver. It encrypts nothing: a wrap names its recipient and the sealed text that it opens, and
+ * that text stands for the value. Keys survive everything, and values survive the daemon but not a power cut.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Reader } from '@n3x/core/machine/secret/readers';
+import type { Secret, Wrap } from '@n3x/core/model/secret';
+import {
+  SECRET_LANES,
+  type SecretAction,
+  type SecretInput,
+  type SecretOutcome,
+  type SecretPort,
+} from '@n3x/core/ports/secrets';
+import type { DriverTime } from './driver-parts.ts';
+
+/** Has the form of a recipient, but a wrong checksum. */
+export const INVALID_RECIPIENT = 'age1'.padEnd(62, 'q');
+/** Longest time in ms of a usual step, and of a slow one. */
+const [STEP_MS, SLOW_MS] = [40, 2_000];
+/** With faults, one step in so many is slow, and one use of a file in so many fails. */
+const [SLOW_ONE_IN, FAILS_ONE_IN] = [15, 12];
+
+/** Draws the recipient of a new key. */
+export function drawRecipient(random: Random): string {
+  return `age1${Array.from({ length: 16 }, () => 2 + random.below(8)).join('')}`.padEnd(62, 'q');
+}
+
+/** The wraps of a sealed text, for the readers with a valid recipient. */
+export function wrapsOf(data: string, readers: readonly Reader[]): Wrap[] {
+  const valid = readers.filter(({ recipient }) => recipient !== INVALID_RECIPIENT);
+  return valid.map(({ hostId, recipient }) => ({ hostId, recipient, key: `${recipient} ${data}` }));
+}
+
+/** Whether this wrap opens the secret, for the holder of its key. */
+export function fits({ recipient, key }: Wrap, { sealed }: Secret): boolean {
+  return key === `${recipient} ${sealed.data}`;
+}
+
+/** Is told of each change, before it happens. */
+export interface SecretWatch {
+  key?(recipient: string, isHeld: boolean): void;
+  file?(before: Secret | undefined, after: Secret | undefined): void;
+  disk?(vm: string, secrets: readonly Secret[]): void;
+  /** The worker removes the disk of a VM. */
+  swept?(vm: string): void;
+}
+
+/** The driver of one run of a daemon. */
+export interface SimulatedSecretDriver extends SecretPort {
+  writeDisk(vm: string, secrets: readonly Secret[], done: (failure: string | undefined) => void): void;
+  removeDisk(vm: string): void;
+}
+
+/** What a daemon forgets when it ends. */
+interface Daemon {
+  readonly tell: (input: SecretInput) => void;
+  readonly written: Set<string>;
+  /** The steps of each lane. The first one is in progress. */
+  readonly lanes: Map<string, (() => void)[]>;
+  keys: readonly string[] | undefined;
+}
+
+/** The keys and values of one machine. */
+export class SimulatedSecrets {
+  /** The recipients in the file of keys, newest first. A daemon reads it once. */
+  keys: readonly string[] = [];
+  readonly files = new Map<string, Secret>();
+  readonly disks = new Map<string, readonly Secret[]>();
+  /** What fails every time. */
+  readonly broken = new Set<'readKeys' | 'writeKeys' | 'memory'>();
+  /** Whether steps are slow or fail at random. */
+  isFlaky = false;
+  readonly #time: DriverTime;
+  readonly #random: Random;
+  readonly #watch: SecretWatch;
+  #daemon: Daemon | undefined;
+
+  constructor(time: DriverTime, random: Random, watch: SecretWatch = {}) {
+    this.#time = time;
+    this.#random = random;
+    this.#watch = watch;
+  }
+
+  /** A daemon starts. */
+  attach(tell: Daemon['tell']): SimulatedSecretDriver {
+    const daemon: Daemon = { tell, written: new Set(), lanes: new Map(), keys: undefined };
+    this.#daemon = daemon;
+    return {
+      perform: (token, action) =>
+        this.#step(daemon, SECRET_LANES[action.type], () => {
+          const outcome = this.#do(daemon, action);
+          // The daemon may end between an effect and its report.
+          this.#observe(daemon, () => tell({ type: 'secretDone', token, outcome }));
+        }),
+      writeDisk: (vm, secrets, done) =>
+        this.#step(daemon, 'disks', () => {
+          const failure = secrets.map((secret) => this.#open(daemon, secret)).find(Boolean) ?? this.#use('memory');
+          if (failure === undefined) {
+            this.#watch.disk?.(vm, secrets);
+            this.disks.set(vm, secrets);
+          }
+          this.#observe(daemon, () => done(failure));
+        }),
+      removeDisk: (vm) => this.#step(daemon, 'disks', () => void this.disks.delete(vm)),
+    };
+  }
+
+  /** The daemon ends, or with `power` the machine. */
+  detach(kind: 'process' | 'power'): void {
+    this.#daemon = undefined;
+    if (kind === 'process') return;
+    this.files.clear();
+    this.disks.clear();
+  }
+
+  /** Whether one of these keys opens the secret. */
+  opens(secret: Secret, keys = this.keys): boolean {
+    return secret.wraps.some((wrap) => keys.includes(wrap.recipient) && fits(wrap, secret));
+  }
+
+  #later(daemon: Daemon, work: () => void): void {
+    const isSlow = this.isFlaky && this.#random.below(SLOW_ONE_IN) === 0;
+    this.#time.after(1 + this.#random.below(isSlow ? SLOW_MS : STEP_MS), () => {
+      if (this.#daemon === daemon) work();
+    });
+  }
+
+  #step(daemon: Daemon, lane: string, work: () => void): void {
+    const steps = daemon.lanes.get(lane) ?? [];
+    daemon.lanes.set(lane, steps);
+    const next = (): void => {
+      steps[0]?.();
+      steps.shift();
+      if (steps.length > 0) this.#later(daemon, next);
+    };
+    if (steps.push(work) === 1) this.#later(daemon, next);
+  }
+
+  #observe(daemon: Daemon, then: () => void): void {
+    this.#later(daemon, () => {
+      const files = [...this.files.keys()].sort().map((name) => ({
+        name,
+        valueIndex: daemon.written.has(name) ? this.files.get(name)?.valueIndex : undefined,
+      }));
+      const found = { keys: daemon.keys, files, disks: [...this.disks.keys()].sort() };
+      daemon.tell({ type: 'secretsObserved', found });
+      if (this.#daemon === daemon) then();
+    });
+  }
+
+  /** This and the next methods return their failure. */
+  #use(what: 'readKeys' | 'writeKeys' | 'memory'): string | undefined {
+    const fails = this.broken.has(what) || (this.isFlaky && this.#random.below(FAILS_ONE_IN) === 0);
+    return fails ? `simulated failure: ${what}` : undefined;
+  }
+
+  #read(daemon: Daemon): string | undefined {
+    const failure = daemon.keys === undefined ? this.#use('readKeys') : undefined;
+    if (failure === undefined) daemon.keys ??= this.keys;
+    return failure;
+  }
+
+  #open(daemon: Daemon, secret: Secret): string | undefined {
+    return this.#read(daemon) ?? (this.opens(secret, daemon.keys) ? undefined : `cannot read secret ${secret.name}`);
+  }
+
+  #changeKeys(daemon: Daemon, added: readonly string[], dropped: readonly string[]): string | undefined {
+    const failure = this.#read(daemon) ?? this.#use('writeKeys');
+    if (failure !== undefined) return failure;
+    for (const key of [...added, ...dropped]) this.#watch.key?.(key, added.includes(key));
+    this.keys = [...added, ...(daemon.keys ?? []).filter((key) => !dropped.includes(key))];
+    daemon.keys = this.keys;
+    return undefined;
+  }
+
+  #writeFile(daemon: Daemon, secret: Secret): string | undefined {
+    const failure = this.#open(daemon, secret) ?? this.#use('memory');
+    if (failure !== undefined) return failure;
+    this.#watch.file?.(this.files.get(secret.name), secret);
+    this.files.set(secret.name, secret);
+    daemon.written.add(secret.name);
+    return undefined;
+  }
+
+  #remove(from: 'files' | 'disks', names: readonly string[]): string | undefined {
+    const failure = this.#use('memory');
+    if (failure !== undefined) return failure;
+    for (const name of names.filter((one) => this[from].has(one))) {
+      if (from === 'files') this.#watch.file?.(this.files.get(name), undefined);
+      else this.#watch.swept?.(name);
+      this[from].delete(name);
+    }
+    return undefined;
+  }
+
+  #do(daemon: Daemon, action: SecretAction): SecretOutcome {
+    switch (action.type) {
+      case 'look':
+        return {};
+      case 'readKeys':
+        return { failure: this.#read(daemon) };
+      case 'addKey':
+        return { failure: this.#changeKeys(daemon, [drawRecipient(this.#random)], []) };
+      case 'dropKeys':
+        return { failure: this.#changeKeys(daemon, [], action.recipients) };
+      case 'wrap': {
+        const failures = action.orders.map(({ secret }) => this.#open(daemon, secret));
+        const wrapped = action.orders
+          .filter((_order, at) => failures[at] === undefined)
+          .map(({ secret: { name, valueIndex, sealed }, missing }) => ({
+            name,
+            valueIndex,
+            wraps: wrapsOf(sealed.data, missing),
+          }));
+        return { failure: failures.find(Boolean), wrapped };
+      }
+      case 'writeFiles':
+        return { failure: action.secrets.map((secret) => this.#writeFile(daemon, secret)).find(Boolean) };
+      case 'removeFiles':
+        return { failure: this.#remove('files', action.names) };
+      case 'removeDisks':
+        return { failure: this.#remove('disks', action.names) };
+    }
+  }
+}
