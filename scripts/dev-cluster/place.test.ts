@@ -2,7 +2,8 @@ import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { valueFolders } from '@n3x/agent/secrets/memory-folder';
 import t from 'tap';
 import { findMarked, startTicks } from '../processes/marked.ts';
 import { MARK, removePlace, takePlace } from './place.ts';
@@ -13,6 +14,15 @@ t.test('a clone has room for one cluster', async (t) => {
   await t.rejects(takePlace(clone), { message: /already running/ });
   t.same(await removePlace(place), []);
   t.notOk(existsSync(join(clone, '.n3x')));
+});
+
+t.test('the secrets of its hosts do not stay in shared memory', async (t) => {
+  const place = await takePlace(t.testdir({}));
+  mkdirSync(join(place.short, 'n1'));
+  const folders = Object.values(valueFolders(join(place.short, 'n1')));
+  const paths = await Promise.all(folders.map((folder) => folder.write('pw', Buffer.from('value'))));
+  await removePlace(place);
+  t.same(paths.map(dirname).filter(existsSync), []);
 });
 
 t.test('what a killed run left is ended and removed', async (t) => {

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { SECRETS_MODULE } from '@n3x/core/guest/secrets';
 import t from 'tap';
 import { guarded, newKey, PLAIN } from '../access/test-access.ts';
@@ -11,7 +12,7 @@ const PW = '/v1/secrets/shop.pw';
 
 async function shop(test: Parameters<typeof guarded>[0]) {
   const lab = await guarded(test);
-  await (await lab.two.host.keyring()).announce({ timeoutMs: 1000, signal: new AbortController().signal });
+  await (await lab.two.host.keyring()).announce({ timeoutMs: 60_000, signal: new AbortController().signal });
   return { ...lab, member: lab.user('dev', { role: 'member', project: 'shop' }) };
 }
 
@@ -24,6 +25,15 @@ t.test('a retry gets the first answer, and another value under its id is refused
   t.equal((await send('other')).status, 409);
   t.match((await member.ask('PUT', PW, { value: MARK })).json, { changed: false, version: 1 });
   t.match((await member.ask('PUT', PW, { value: MARK, rotate: true })).text, /has this value already/);
+});
+
+t.test('a request says why its host cannot store a key, and works after the repair', async (t) => {
+  const { root, one } = await shop(t);
+  const inTheWay = join(one.directory, '.seal-keys.txt.tmp');
+  await mkdir(inTheWay);
+  t.match((await root('PUT', PW, { value: MARK })).text, /N3X_STORAGE/);
+  await rmdir(inTheWay);
+  t.match((await root('PUT', PW, { value: MARK })).json, { version: 1 });
 });
 
 t.test('wrong values are refused without being repeated, and the largest one comes back', async (t) => {

@@ -63,7 +63,12 @@ export class SecretDriver implements SecretPort {
     this.#folders = valueFolders(options.runDir);
     this.#watcher = new Watcher({
       pollMs: POLL_MS,
-      look: () => this.#look(),
+      look: () =>
+        this.#look().catch((error: unknown) => {
+          // The worker would repeat each action whose effect it does not see, and make key after key.
+          this.#watcher.report(this.#found([...this.#written.keys()], []));
+          throw error;
+        }),
       report: (found) => options.tell({ type: 'secretsObserved', found }),
       onError: (error) => options.journal.log('warn', 'secrets.delayed', { message: describeError(error) }),
     });
@@ -119,9 +124,14 @@ export class SecretDriver implements SecretPort {
       const names = await this.#folders.files.names();
       const present = new Set(names);
       for (const name of this.#written.keys()) if (!present.has(name)) this.#written.delete(name);
-      return names.map((name) => ({ name, valueIndex: this.#written.get(name) }));
+      return names;
     });
     const disks = await this.#queue.run('disks', () => this.#folders.disks.names());
+    return this.#found(files, disks);
+  }
+
+  #found(names: readonly string[], disks: readonly string[]): FoundSecrets {
+    const files = names.map((name) => ({ name, valueIndex: this.#written.get(name) }));
     return { keys: this.#keys?.map(({ recipient }) => recipient), files, disks };
   }
 

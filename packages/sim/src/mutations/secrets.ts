@@ -67,7 +67,7 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...WHERE,
-    profile: 'crashing',
+    profile: 'slow-disks',
     name: 'secret-file-follows-old-state',
     summary: 'a restarted daemon takes files back to its stored state',
     rewrites: [{ find: 'current || !files.has(name)', replace: 'true' }],
@@ -85,15 +85,16 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...WHERE,
+    profile: 'crashing',
+    hosts: 2,
     name: 'only-leader-wraps',
     summary: 'followers make no wraps, even for a leader that cannot read',
     rewrites: [{ find: 'isLeader === true || isLate', replace: 'isLeader === true' }],
   },
   {
     ...WHERE,
-    hosts: 1,
-    name: 'wraps-made-once',
-    summary: 'wraps that failed or got lost are not made again',
-    rewrites: [{ find: 'purposeOf(order), nowMs, {})', replace: 'purposeOf(order), nowMs, { retriable: false })' }],
+    name: 'secret-file-tried-once',
+    summary: 'a failed write of a file is not repeated',
+    rewrites: [{ find: 'modifiedIndex}`, nowMs, {})', replace: 'modifiedIndex}`, nowMs, { retriable: false })' }],
   },
 ];
