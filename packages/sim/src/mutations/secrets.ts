@@ -93,8 +93,8 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...WHERE,
-    name: 'secret-file-tried-once',
-    summary: 'a failed write of a file is not repeated',
-    rewrites: [{ find: 'modifiedIndex}`, nowMs, {})', replace: 'modifiedIndex}`, nowMs, { retriable: false })' }],
+    name: 'secret-action-tried-once',
+    summary: 'a failed change of keys or removal of values is not repeated',
+    rewrites: [{ find: "'', nowMs, { failure })", replace: "'', nowMs, { failure, retriable: false })" }],
   },
 ];
