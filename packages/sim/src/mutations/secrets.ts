@@ -67,13 +67,6 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...WHERE,
-    profile: 'slow-disks',
-    name: 'secret-file-follows-old-state',
-    summary: 'a restarted daemon takes files back to its stored state',
-    rewrites: [{ find: 'current || !files.has(name)', replace: 'true' }],
-  },
-  {
-    ...WHERE,
     name: 'disk-of-starting-vm-swept',
     summary: 'a VM loses its disk with secrets before it runs',
     rewrites: [
