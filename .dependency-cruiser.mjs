@@ -131,6 +131,12 @@ export default {
       code('^packages/agent/src/', '^packages/agent/src/base/exec\\.ts$'),
       { path: '^(node:)?child_process$', dependencyTypesNot: ['type-only'] },
     ),
+    rule(
+      'one-place-limits-disks',
+      'In the daemon, files go through base/disk.ts, which keeps a hanging pool from taking all threads.',
+      code('^packages/agent/src/', '^packages/agent/src/base/disk\\.ts$'),
+      { path: '^(node:)?fs/promises$' },
+    ),
     rule('level-in-store', 'Only the store knows the database.', code('^packages/', '^packages/agent/src/store/'), {
       path: 'node_modules/(level|classic-level|abstract-level)/',
     }),

@@ -1,8 +1,9 @@
 /** Creates the Unix socket in the file system, with the right owner and access. */
-import { chmod, chown, lstat, mkdir, readFile, unlink } from 'node:fs/promises';
+
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { chmod, chown, lstat, mkdir, readFile, unlink } from '../base/disk.ts';
 import { unlessCode } from '../base/files.ts';
 import { SOCKET_PATH_BYTES_MAX } from '../config/schema.ts';
 

@@ -8,9 +8,9 @@
 
 import { hash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { open, readdir, stat } from '../base/disk.ts';
 import { unlessCode } from '../base/files.ts';
 
 /** Length of a day in ms. */

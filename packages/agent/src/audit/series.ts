@@ -1,7 +1,8 @@
 /** A series of chained lines on the disk: appends that are whole or absent after a crash, daily files, and retention. */
-import { mkdir, rm, truncate } from 'node:fs/promises';
+
 import { dirname, join } from 'node:path';
 import { syncDirectory } from '../base/atomic-file.ts';
+import { mkdir, rm, truncate } from '../base/disk.ts';
 import {
   DAY_MS,
   type Head,

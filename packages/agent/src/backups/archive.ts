@@ -1,12 +1,12 @@
 /** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup. */
 
 import { createHash } from 'node:crypto';
-import { type FileHandle, open } from 'node:fs/promises';
 import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { type FileHandle, open } from '../base/disk.ts';
 import { filled, type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
 /** Most bytes of `whole.json` without its list of pieces. */

@@ -1,6 +1,5 @@
 /** The backups port: runs restic, and reads and writes the files of exports. The loop decides what to do, and when. */
 
-import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -9,6 +8,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
 import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { readdir, rm } from '../base/disk.ts';
 import { errorCode, isMissing } from '../base/files.ts';
 import { listStored } from './catalog.ts';
 import { Clients } from './clients.ts';

@@ -1,7 +1,8 @@
 /** Turns the files of a target into restic's options and environment. Their content goes nowhere else. */
-import { readFile, stat } from 'node:fs/promises';
+
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
+import { readFile, stat } from '../base/disk.ts';
 import { childEnvironment } from '../base/exec.ts';
 
 /** Variables that a credentials file may set, and whether their values are secret. */

@@ -2,11 +2,12 @@
  * The runs of restic on this host whose lock may be in a repository. A lock has only a host name, a pid and a time, and
  * other machines may have the same name. So n3xd writes down what it starts, in a file that outlives a reboot.
  */
-import { mkdir } from 'node:fs/promises';
+
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { mkdir } from '../base/disk.ts';
 import { readJsonFile } from '../base/files.ts';
 import { readBootId, readProcess } from '../base/process-identity.ts';
 

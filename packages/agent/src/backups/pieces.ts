@@ -1,7 +1,7 @@
 /** Cuts images into pieces that are named by their content, and leaves out the zeros. */
 import { subtle } from 'node:crypto';
-import { type FileHandle, open } from 'node:fs/promises';
 import { z } from 'zod';
+import { type FileHandle, open } from '../base/disk.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the edge of one. */

@@ -1,8 +1,8 @@
 /** Deletes single files on a REST or S3 server. Source of the signature: AWS Signature Version 4. */
 import { createHash, createHmac } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
+import { readFile } from '../base/disk.ts';
 import { Tail } from '../base/exec.ts';
 import { sendRequest } from '../base/http-client.ts';
 import type { Reach, RepositoryFiles } from './repository-reach.ts';

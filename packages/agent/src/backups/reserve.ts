@@ -3,8 +3,8 @@
  * disk without any room could never be pruned. REST and S3 have no place for such a file.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { mkdir, stat, writeFile } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';
 import type { Restic } from './restic.ts';
 

@@ -1,6 +1,7 @@
 /** Tells a slow restic from one that waits for ever. Source of the figures: proc_pid_io(5), proc_pid_stat(5). */
-import { readFile } from 'node:fs/promises';
+
 import { bootMs } from '../base/boot-clock.ts';
+import { readFile } from '../base/disk.ts';
 import { unlessGone } from '../base/files.ts';
 
 /** Fewer bytes are only keepalives, and the renewal of a lock. */

@@ -3,7 +3,7 @@
  * parent snapshot has is only a hole with the right name, size and time: restic takes its content from the parent. New
  * pieces go in steps, after which they become holes too. So the folder stays small, whatever the size of the volumes.
  */
-import { mkdir, open, rm, statfs, writeFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
@@ -11,6 +11,7 @@ import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
+import { mkdir, open, rm, statfs, writeFile } from '../base/disk.ts';
 import { manifestFile } from './archive.ts';
 import { listStored, STEP_TAG, tagsOf, WHOLE_TAG } from './catalog.ts';
 import { folderOf, type Image, type Index, type Piece, piecesOf, sha256 } from './pieces.ts';

@@ -1,21 +1,9 @@
 /** A folder for plain values. It is always in memory, and exists only while it has files. */
 import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
-import {
-  chmod,
-  chown,
-  lstat,
-  mkdir,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  statfs,
-  symlink,
-  writeFile,
-} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
+import { chmod, chown, lstat, mkdir, readdir, readFile, rename, rm, statfs, symlink, writeFile } from '../base/disk.ts';
 import { exists, unlessMissing } from '../base/files.ts';
 import type { Owner } from '../base/owner.ts';
 

@@ -1,8 +1,9 @@
 /** The file with a host's private keys for secrets. It is an identity file of age, with the newest key first. */
-import { readFile, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { writeFileAtomically } from '../base/atomic-file.ts';
+import { readFile, rm } from '../base/disk.ts';
 import { isMissing } from '../base/files.ts';
 import { type AgeKey, parseKeys } from './cipher.ts';
 

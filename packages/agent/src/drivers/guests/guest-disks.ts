@@ -1,6 +1,7 @@
 /** The drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
-import { realpath } from 'node:fs/promises';
+
 import { z } from 'zod';
+import { realpath } from '../../base/disk.ts';
 import { pathOf } from '../microvm/qemu-monitor.ts';
 import type { Conversation } from './conversation.ts';
 import { withControl } from './guest-pause.ts';

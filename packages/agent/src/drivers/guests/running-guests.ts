@@ -1,7 +1,8 @@
 /** Gives snapshots and growth access to the guests of a host, while nothing starts or stops them. */
-import { rm } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';

@@ -1,8 +1,8 @@
 /** Finds the process of a VM that n3x did not start, or no longer knows, when no unit names it. */
 
-import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
+import { readdir, readFile, readlink, realpath } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
 import { HELPER_ID_VARIABLE, RUN_ID_VARIABLE, readProcess, ticksMs } from '../../base/process-identity.ts';
 

@@ -14,7 +14,6 @@
  * and are replaced by rename, so that there is always one.
  */
 
-import { lchown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
@@ -23,6 +22,7 @@ import { TEMPORARY } from '../../base/atomic-file.ts';
 import { bootMs } from '../../base/boot-clock.ts';
 import { bootedAtMs } from '../../base/boot-wall.ts';
 import { closeToOthers } from '../../base/close-file.ts';
+import { lchown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isFull, readIfThere, unlessMissing } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';

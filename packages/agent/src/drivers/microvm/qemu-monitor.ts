@@ -1,7 +1,8 @@
 /** QEMU's control socket (qemu-qmp-ref(7), `human-monitor-command`), found through the arguments of its process. */
-import { readFile } from 'node:fs/promises';
+
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
+import { readFile } from '../../base/disk.ts';
 
 /** Time, in ms, for one answer. QEMU serves one client, and a running shutdown keeps its connection. */
 const ANSWER_MS = 2_000;

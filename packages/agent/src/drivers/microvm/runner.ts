@@ -1,11 +1,11 @@
 /** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
 
-import { open, readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SYSTEM_LINK } from '@n3x/core/guest/fill-template';
 import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Forward } from '@n3x/core/model/vm';
+import { open, readFile, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
 import { findForeignProcesses } from './foreign-process.ts';

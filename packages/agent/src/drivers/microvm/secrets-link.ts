@@ -1,9 +1,10 @@
 /** The link from a VM's state directory to the disk with its secrets. The runner names only the link. */
-import { rm, symlink } from 'node:fs/promises';
+
 import { describeError } from '@n3x/core/base/errors';
 import { SECRETS_DISK } from '@n3x/core/guest/secrets';
 import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-gate';
 import type { DriverVm } from '@n3x/core/ports/driver';
+import { rm, symlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import type { Layout } from './layout.ts';

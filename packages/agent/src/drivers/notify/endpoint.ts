@@ -1,7 +1,8 @@
 /** Reads the files of a webhook or of ntfy. They are read for each message, so a token may change. No error quotes them. */
-import { readFile, stat } from 'node:fs/promises';
+
 import { N3xError } from '@n3x/core/base/errors';
 import type { ChannelSettings } from '@n3x/core/model/channel';
+import { readFile, stat } from '../../base/disk.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
 

@@ -1,6 +1,7 @@
 /** The image of a snapshot while the QEMU of a running guest writes it. */
-import { type FileHandle, link, open, readFile, rm } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { type FileHandle, link, open, readFile, rm } from '../../../base/disk.ts';
 import type { DiskMirror } from '../../guests/disk-mirrors.ts';
 import { announceSize } from '../../guests/guest-disks.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
