@@ -13,6 +13,11 @@ export type MirrorEngine = z.infer<typeof mirrorEngineSchema>;
 /** Name of a DRBD resource or RBD image: the start of the cluster's id, and the Raft index that created it. */
 export const mirrorNameSchema = z.string().regex(/^n3x-[0-9a-f]{8}-\d{1,16}$/, 'a mirror is like n3x-0123abcd-1042');
 
+/** The name of the mirror that a cluster creates at this Raft index. */
+export function mirrorName(clusterId: string, index: number): string {
+  return `n3x-${clusterId.slice(0, 8)}-${index}`;
+}
+
 /** An IP address, as it is written into the configuration of DRBD. */
 export const mirrorAddressSchema = z.union([z.ipv4(), z.ipv6()]);
 

@@ -34,6 +34,10 @@ export type MirrorWork =
   | { readonly type: 'begin' }
   /** DRBD: look for the peer. With `discards`, this host loses a split brain. */
   | { readonly type: 'connect'; readonly discards: boolean }
+  /** DRBD: drop the connection without a word, as if the link had failed. */
+  | { readonly type: 'disconnect' }
+  /** DRBD: note that the image has all data of this epoch. */
+  | { readonly type: 'stamp'; readonly epoch: number }
   /** DRBD: answer the request to go on without the peer. */
   | { readonly type: 'answer'; readonly ask: string; readonly isGranted: boolean }
   /**
@@ -62,6 +66,8 @@ export interface ObservedDrbd {
    * image is behind. `equal`: connected, and both are up to date.
    */
   readonly link: 'alone' | 'searching' | 'blank' | 'unequal' | 'equal';
+  /** Set while the connected peer is primary. */
+  readonly isPeerOpen?: true;
   /** Identifies a waiting request to go on without the peer. DRBD acknowledges no write until it is granted. */
   readonly ask?: string;
 }
@@ -69,6 +75,7 @@ export interface ObservedDrbd {
 /** What this host has of a mirror. */
 export interface ObservedMirror {
   readonly name: string;
+  readonly pool: string;
   /** The last epoch for which this host opened it, or 0. */
   readonly epoch: number;
   /** Whether this host is primary, or has the image mapped. */

@@ -11,6 +11,9 @@ import type { DrbdSetup, MirrorWork, ObservedDrbd, ObservedMirror } from '../../
 import { isFromLostFuture } from '../lost-future.ts';
 import { assignedEpoch, type MirrorStep, stepWhenOpen } from './step.ts';
 
+/** Failed promotions after which the former owner has had its time to become secondary. */
+const PATIENT_OPENS = 3;
+
 /** A resource that is up, and what the log says about it. */
 interface Resource extends Mirrored {
   readonly hostId: number;
@@ -25,10 +28,14 @@ function setupOf({ members, drbd }: Mirror, hostId: number): DrbdSetup | undefin
   return { ...drbd, node, address, peerAddress };
 }
 
+function recordedEpoch({ mirror, hostId }: Resource): number {
+  return mirror.members.find((one) => one.hostId === hostId)?.epoch ?? 0;
+}
+
 /** Whether this host's image may be the only one from now on: it is whole, and not from an old disk. */
-function isTrusted({ mirror, hostId, found, drbd }: Resource): boolean {
-  const recorded = mirror.members.find((one) => one.hostId === hostId)?.epoch ?? 0;
-  return drbd.disk === 'good' && (found.epoch >= recorded || drbd.link === 'equal');
+function isTrusted(resource: Resource): boolean {
+  const { found, drbd } = resource;
+  return drbd.disk === 'good' && (found.epoch >= recordedEpoch(resource) || drbd.link === 'equal');
 }
 
 /** The step for a request of DRBD to go on without the peer. Only the log can grant it, and only to the owner. */
@@ -73,33 +80,37 @@ function stepToKnown(resource: Resource, isUsed: boolean): MirrorStep | undefine
   return { command: { type: 'mirrorInSync', hostId, name, revision } };
 }
 
-function stepToOpen(resource: Resource, epoch: number): MirrorStep {
+function stepToOpen(resource: Resource, epoch: number, failures: number): MirrorStep {
   const { volume, link, hostId, found, drbd } = resource;
   if (found.isOpen && found.epoch === epoch) return stepWhenOpen(resource, found, hostId);
+  // Without n3xd or a quorum, the former owner stays primary. DRBD allows no second one while they are connected.
+  const isBlocked = drbd.isPeerOpen === true && drbd.link === 'equal' && found.epoch === epoch;
+  if (isBlocked && failures >= PATIENT_OPENS) return { work: { type: 'disconnect' } };
   if (isTrusted(resource)) return { work: { type: 'open', epoch, isNew: !volume.created } };
   if (!volume.created && drbd.link === 'blank') return { work: { type: 'begin' } };
   if (!volume.created || drbd.link === 'unequal') return {};
   return { problem: `its image is not up to date: it needs the one on ${link.peer?.host}` };
 }
 
-function stepOfOwner(resource: Resource): MirrorStep {
+function stepOfOwner(resource: Resource, failures: number): MirrorStep {
   const { hostId, found, drbd } = resource;
   const epoch = assignedEpoch(resource, hostId);
   if (drbd.ask !== undefined) return {};
   if (found.isOpen && epoch === undefined) return { work: { type: 'close', isTakenOver: false } };
   const known = stepToKnown(resource, epoch !== undefined);
   if (known !== undefined) return known;
-  const step = epoch === undefined ? {} : stepToOpen(resource, epoch);
+  const step = epoch === undefined ? {} : stepToOpen(resource, epoch, failures);
   if (step.work !== undefined || drbd.link !== 'alone') return step;
   return { ...step, work: { type: 'connect', discards: false } };
 }
 
-/** The next step, apart from {@link answerStep}. */
+/** The next step, apart from {@link answerStep}. `failures` counts the attempts at the last action, if that has failed. */
 export function drbdStep(
   state: ClusterState,
   known: Mirrored,
   found: ObservedMirror | undefined,
   hostId: number,
+  failures: number,
 ): MirrorStep {
   const setup = setupOf(known.mirror, hostId);
   if (setup === undefined) return { problem: 'one of its hosts has no IP address for DRBD: set network.storage' };
@@ -108,9 +119,12 @@ export function drbdStep(
   const { drbd } = found;
   if (drbd === undefined) return { work: setUp };
   const resource = { ...known, hostId, found, drbd };
-  const step = known.place.hostId === hostId ? stepOfOwner(resource) : stepOfPeer(state, resource);
+  const step = known.place.hostId === hostId ? stepOfOwner(resource, failures) : stepOfPeer(state, resource);
   if (step.work?.type === 'close' || drbd.ask !== undefined) return step;
   if (drbd.disk === 'failed') return { work: setUp, problem: 'its image cannot be written: see the log of the kernel' };
   // With another configuration, the connected host may not be the peer that the log means.
-  return same(drbd.setup, setup) ? step : { work: setUp };
+  if (!same(drbd.setup, setup)) return { work: setUp };
+  // With its old stamp, an image that the peer has filled could not take over from that peer.
+  const epoch = recordedEpoch(resource);
+  return drbd.link === 'equal' && found.epoch < epoch ? { work: { type: 'stamp', epoch }, ...step } : step;
 }

@@ -7,10 +7,11 @@ import { type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
 import { announcedAddress, choosePairing, needsPairing } from '../../machine/mirror/pair.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host.ts';
-import { type Mirror, poolEngine } from '../../model/mirror.ts';
+import { type Mirror, mirrorName, poolEngine } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
+import { isFromLostFuture } from '../lost-future.ts';
 import { answerStep, drbdStep } from './drbd-step.ts';
 import { rbdStep } from './rbd-step.ts';
 import type { MirrorProposal, MirrorStep } from './step.ts';
@@ -25,8 +26,8 @@ export interface MirrorInput {
   readonly storageAddress: string | null | undefined;
   /** Whether this host has deleted its part of a mirror. */
   readonly isRemoved: (name: string) => boolean;
-  /** Why the last action on a mirror failed. */
-  readonly failure: (name: string) => string | undefined;
+  /** Why the last action on a mirror failed, and how often in a row it was tried. */
+  readonly failure: (name: string) => { readonly message: string; readonly count: number } | undefined;
 }
 
 /** Result of a reconciliation. The caller holds back actions that are in progress or have just failed. */
@@ -53,6 +54,22 @@ function stepToRemoved({ state, host, observed, isRemoved }: MirrorInput, mirror
   return hosts.length === 0 ? { command } : {};
 }
 
+/** A mirror without a volume has no owner. A promotion that still waits for its answer would hold up the removal. */
+function refusalOf(found: ObservedMirror | undefined): MirrorStep {
+  const ask = found?.drbd?.ask;
+  return ask === undefined ? {} : { work: { type: 'answer', ask, isGranted: false } };
+}
+
+/** Unmaps the images in Ceph that the cluster has deleted while this host was away. That deletes no data. */
+function closeForgotten({ state, host, observed }: MirrorInput): MirrorAction[] {
+  return [...observed.values()].flatMap(({ name, pool }) => {
+    if (state.table('mirror').get(name) !== undefined || poolEngine(host, pool) !== 'rbd') return [];
+    const index = Number(name.split('-').at(-1));
+    if (name !== mirrorName(state.cluster?.id ?? '', index) || isFromLostFuture(state, index)) return [];
+    return [{ type: 'close', isTakenOver: false, mirror: { name, engine: 'rbd', pool, sizeMib: 0 } }];
+  });
+}
+
 function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   const { state, host, storageAddress } = input;
   const { name, engine, members } = known.mirror;
@@ -69,13 +86,17 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   if (address !== undefined && address !== member.address) {
     return [answer, { command: { type: 'mirrorReport', hostId: host.id, name, address } }];
   }
-  return [answer, drbdStep(state, known, found, host.id), pairingOf(input, known.volume, known.vm)];
+  return [
+    answer,
+    drbdStep(state, known, found, host.id, input.failure(name)?.count ?? 0),
+    pairingOf(input, known.volume, known.vm),
+  ];
 }
 
 /** The report of a member whose problem has changed. */
 function reportOf({ host, failure }: MirrorInput, { name, members }: Mirror, steps: readonly MirrorStep[]): MirrorStep {
   const member = members.find(({ hostId }) => hostId === host.id);
-  const problem = (steps.find((step) => step.problem !== undefined)?.problem ?? failure(name))?.slice(0, 256);
+  const problem = (steps.find((step) => step.problem !== undefined)?.problem ?? failure(name)?.message)?.slice(0, 256);
   if (member === undefined || problem === member.problem) return {};
   return { command: { type: 'mirrorReport', hostId: host.id, name, ...(problem === undefined ? {} : { problem }) } };
 }
@@ -83,7 +104,7 @@ function reportOf({ host, failure }: MirrorInput, { name, members }: Mirror, ste
 /** Runs one reconciliation for one host. */
 export function reconcileMirrors(input: MirrorInput): MirrorSteps {
   const { state, host } = input;
-  const result: MirrorSteps = { actions: [], proposals: [] };
+  const result: MirrorSteps = { actions: closeForgotten(input), proposals: [] };
   const propose = (subject: string, { command }: MirrorStep): void => {
     if (command !== undefined) result.proposals.push({ key: `${command.type}/${subject}`, command });
   };
@@ -95,7 +116,10 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
   for (const mirror of state.table('mirror').all()) {
     const { name, engine, pool, sizeMib } = mirror;
     const known = mirrored(state, name);
-    const steps = known === undefined ? [stepToRemoved(input, mirror)] : stepsInUse(input, known);
+    const steps =
+      known === undefined
+        ? [refusalOf(input.observed.get(name)), stepToRemoved(input, mirror)]
+        : stepsInUse(input, known);
     for (const step of [...steps, reportOf(input, mirror, steps)]) {
       propose(name, step);
       if (step.work !== undefined) result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib } });

@@ -68,7 +68,10 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction> {
     const { actions, proposals } = reconcileMirrors({
       ...{ state, host, observed: this.#observed, storageAddress: this.#storageAddress },
       isRemoved: (name) => this.#removed.has(name),
-      failure: (name) => this.#attempts.get(name)?.failure,
+      failure: (name) => {
+        const last = this.#attempts.get(name);
+        return last?.failure === undefined ? undefined : { message: last.failure, count: last.attempts };
+      },
     });
     this.#isWaiting = actions.length + proposals.length + this.#attempts.size > 0;
     const busy = this.lanes(laneOf);

@@ -7,7 +7,7 @@ import { withoutMove } from '../../model/move.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
-import { isMirroredElsewhere } from '../mirror/take-over.ts';
+import { finishMirroredDeletions, isMirroredElsewhere } from '../mirror/take-over.ts';
 import { giveUpMovesTo } from '../move/moving.ts';
 import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
 import { heldOnlyBy } from '../snapshot/keeping.ts';
@@ -240,6 +240,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   giveUpVolumeMoves(tx, host);
   for (const vm of vms) abandon(tx, vm, host);
   exposeSecrets(tx, host);
+  finishMirroredDeletions(tx, host);
   tx.delete(host);
   if (inForce(tx.state, 4)) rememberHost(tx, host, false);
   tx.event(aboutHost(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);

@@ -1,7 +1,14 @@
 /** Creates mirrors: chooses the peer, and allocates the port and the minor number. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostZone } from '../../model/host.ts';
-import { FIRST_MINOR, MIRROR_PORTS, type Mirror, mirrorAddressSchema, poolEngine } from '../../model/mirror.ts';
+import {
+  FIRST_MINOR,
+  MIRROR_PORTS,
+  type Mirror,
+  mirrorAddressSchema,
+  mirrorName,
+  poolEngine,
+} from '../../model/mirror.ts';
 import { poolCapacity, poolFailure } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
@@ -102,7 +109,7 @@ export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorP
   if (found === undefined || owner === undefined || !needsPairing(state, found.volume, owner)) return unchanged();
   const { uid, pool, sizeMib } = found.volume;
   const before = state.table('mirror').get(found.volume.mirror?.name ?? '');
-  const name = before?.name ?? `n3x-${cluster.id.slice(0, 8)}-${tx.index}`;
+  const name = before?.name ?? mirrorName(cluster.id, tx.index);
   const engine = before?.engine ?? poolEngine(owner, pool) ?? 'drbd';
   const fields = { kind: 'mirror', name, engine, volume: uid, pool, sizeMib, revision: tx.index } as const;
   if (engine === 'rbd') {

@@ -6,6 +6,7 @@ import type { Host } from '../../model/host.ts';
 import { canTakeOver, type VolumeMirror } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 
@@ -30,6 +31,15 @@ export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, vol
 export function isMirroredElsewhere(vm: Vm): boolean {
   const volumes = vmVolumes(vm).filter(({ created }) => created);
   return volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined && mirror.peer?.inSync !== false);
+}
+
+/** Deletes the mirrored volumes that a removed host still had to delete. Other hosts then delete what is left of them. */
+export function finishMirroredDeletions(tx: Transaction, host: Host): void {
+  if (!inForce(tx.state, 6)) return;
+  const due = [...tx.state.table('volume').all()].filter(
+    ({ deleting, mirror, place }) => deleting === true && mirror !== undefined && place?.hostId === host.id,
+  );
+  for (const volume of due.sort((a, b) => (a.uid < b.uid ? -1 : 1))) tx.delete(volume);
 }
 
 /** `volumeMove` of a mirrored volume without a VM. It is done immediately, also when the former place is lost. */

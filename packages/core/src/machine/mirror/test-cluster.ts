@@ -92,10 +92,13 @@ export class MirrorLab extends JudgedCluster {
     this.apply({ type: 'hostRemoved', hostId });
   }
 
-  steps(hostId: number, found: ObservedMirror[] = [], storageAddress?: string | null) {
+  steps(hostId: number, found: Omit<ObservedMirror, 'pool'>[] = [], storageAddress?: string | null, count = 0) {
     const { state } = this;
-    const observed = new Map(found.map((one) => [one.name, one]));
-    const memory = { isRemoved: () => false, failure: () => undefined };
+    const observed = new Map(found.map((one) => [one.name, { ...one, pool: 'default' }]));
+    const memory = {
+      isRemoved: () => false,
+      failure: () => (count === 0 ? undefined : { message: 'it failed', count }),
+    };
     const { actions, proposals } = reconcileMirrors({
       state,
       host: there(state.host(hostId)),

@@ -79,7 +79,8 @@ export class DrbdEngine implements Engine {
       }
       const setup = setupSchema.parse(JSON.parse(text));
       const ask = await this.#ask(name, status);
-      const drbd = { setup, disk: status.disk, link: status.link, ...(ask === undefined ? {} : { ask }) };
+      const { disk, link, isPeerOpen } = status;
+      const drbd = { setup, disk, link, ...(isPeerOpen && { isPeerOpen }), ...(ask === undefined ? {} : { ask }) };
       found.push({ ...mirror, drbd, ...(mirror.isOpen ? { device: `/dev/drbd${setup.minor}` } : {}) });
     }
     return found;
@@ -95,6 +96,11 @@ export class DrbdEngine implements Engine {
         return await this.#adm('new-current-uuid', '--clear-bitmap', `${name}/0`);
       case 'connect':
         return await this.#adm('connect', ...(action.discards ? ['--discard-my-data'] : []), name);
+      case 'disconnect':
+        // A secondary that leaves a primary in order marks its own disk as outdated.
+        return await this.#adm('disconnect', '--force', name);
+      case 'stamp':
+        return await stampMirror(join(this.#options.path, name), { epoch: action.epoch });
       case 'answer':
         return await this.#answer(name, action.ask, action.isGranted);
       case 'open':

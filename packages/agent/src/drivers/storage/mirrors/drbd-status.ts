@@ -2,7 +2,7 @@
 import type { ObservedDrbd } from '@n3x/core/ports/mirrors';
 
 /** The state of a resource in the kernel. */
-export interface DrbdStatus extends Pick<ObservedDrbd, 'disk' | 'link'> {
+export interface DrbdStatus extends Pick<ObservedDrbd, 'disk' | 'link' | 'isPeerOpen'> {
   readonly isPrimary: boolean;
   /** Whether DRBD holds back all reads and writes. */
   readonly isFrozen: boolean;
@@ -45,6 +45,7 @@ export function parseStatus(text: string): Map<string, DrbdStatus> {
     isFrozen: (fields.get('resource.suspended') ?? 'no') !== 'no',
     disk: diskOf(fields.get('device.disk')),
     link: linkOf(fields),
+    ...(fields.get('connection.role') === 'Primary' ? { isPeerOpen: true } : {}),
   });
   return new Map([...resources].map(([name, fields]) => [name, statusOf(fields)]));
 }

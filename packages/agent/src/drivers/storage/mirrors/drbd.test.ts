@@ -34,6 +34,8 @@ for (const [version, release] of [
     for (const words of [...wanted, 'ipv4:192.0.2.1:7800 ipv6:[2001:db8::2]:7800'])
       t.ok(stdout.replaceAll('\\', '').includes(words), words);
     t.equal(stdout.includes('new-resource n3x-0123abcd-12 1 --auto-promote=no'), version === 9);
+    const cut = await exec(['drbdadm', '-d', '-c', file, 'disconnect', '--force', 'all'], { env, timeoutMs: 60_000 });
+    t.match(cut.stdout, /drbdsetup\S* disconnect .*--force/);
   });
 }
 
@@ -69,4 +71,5 @@ exists -
   t.match(status('Connected', 'Inconsistent', 'Established Inconsistent'), { link: 'blank', disk: 'partial' });
   t.match(status('Connecting', 'UpToDate', 'Off DUnknown', 'fencing'), { link: 'searching', isFrozen: true });
   t.match(status('StandAlone', 'Diskless', 'Off Outdated'), { link: 'alone', disk: 'failed' });
+  t.ok(parseStatus('exists connection name:r connection:Connected role:Primary').get('r')?.isPeerOpen);
 });

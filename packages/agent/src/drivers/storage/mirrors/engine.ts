@@ -9,7 +9,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { namesIn, readIfThere } from '../../../base/files.ts';
 
 /** What an engine finds of a mirror. `device` is set while it is open. */
-export type FoundMirror = ObservedMirror & { readonly device?: string };
+export type FoundMirror = Omit<ObservedMirror, 'pool'> & { readonly device?: string };
 
 /** Keeps the mirrors of one pool. */
 export interface Engine {

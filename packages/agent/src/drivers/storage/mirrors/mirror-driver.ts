@@ -119,7 +119,7 @@ export class MirrorDriver implements MirrorPort {
       try {
         this.#lastSeen.set(
           pool,
-          (await engine.look()).map(({ device: _, ...found }) => found),
+          (await engine.look()).map(({ device: _, ...found }) => ({ ...found, pool })),
         );
         this.#failing.delete(pool);
       } catch (error) {
