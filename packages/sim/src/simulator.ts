@@ -44,6 +44,7 @@ import { collectionUsers } from './workloads/collections.ts';
 import { History } from './workloads/history.ts';
 import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
+import { MirrorParts } from './workloads/mirrors.ts';
 import { movers as makeMovers } from './workloads/moves.ts';
 import { NetworkClients } from './workloads/networks.ts';
 import { NotificationParts } from './workloads/notifications.ts';
@@ -152,6 +153,8 @@ class Run {
     if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
+    const { mirrors } = options.workload;
+    if (mirrors) this.#parts.push(new MirrorParts(world, view.state, this.#random, mirrors, trustsLeases));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
@@ -265,15 +268,10 @@ class Run {
     const agents = Math.max(profile.agents ?? 0, workload.agents ?? 0);
     this.#world.found();
     for (let number = 2; number <= hosts + agents; number++) {
-      let joined = false;
-      this.#world.join(
-        () => {
-          joined = true;
-        },
-        number <= hosts ? 'server' : 'agent',
-      );
+      const joined: string[] = [];
+      this.#world.join((host) => joined.push(host.name), number <= hosts ? 'server' : 'agent');
       this.#until(
-        () => joined,
+        () => joined.length > 0,
         () => SETUP_MS_PER_HOST,
         () => `host ${number} cannot join`,
       );

@@ -94,7 +94,9 @@ export class NeedlessEnds implements WorldObserver {
       const run = runs.get(host);
       if (run?.vm.uid !== course.uid) continue;
       if (runs.delete(host) && runs.size === 0) this.#runs.delete(name);
-      if (course.cutShort === 'switch' && run.freezes)
+      // A guest on a mirror must let go of its device. `mirrors.ts` checks that it does.
+      const isMirrored = run.vm.volumes?.some(({ mirror }) => mirror !== undefined) === true;
+      if (course.cutShort === 'switch' && run.freezes && !isMirrored)
         throw new Violation(NOT_ENDED, `the dead-man's switch of ${host.name} kills VM ${name}`);
     }
   }

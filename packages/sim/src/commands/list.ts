@@ -21,6 +21,7 @@ import { LINEARIZABILITY } from '../checkers/linearizability.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { SAFE_MEMBERSHIP } from '../checkers/membership.ts';
+import { MIRROR_RULES } from '../checkers/mirrors.ts';
 import { DRAIN_WAITS, TARGET_STARTS } from '../checkers/moved-vms.ts';
 import { NOT_ENDED } from '../checkers/needless-ends.ts';
 import { NOTIFIED_ONCE } from '../checkers/notifications.ts';
@@ -118,6 +119,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [REMOVED_GONE]: 'a volume that the log calls removed is gone from its disk',
   [POOL_AVOIDED]: 'a pool that is known to have failed gets no new volumes or replicas',
   [REPLICA_HOST_REPLACED]: 'replicas leave a pool that stays failed or full, if another host can take them',
+  ...MIRROR_RULES,
   [BACKUP_THERE]: 'the last good backup of a VM is whole in its target, with the data of its snapshot',
   [BACKUP_KEPT]: 'a backup stays until its user or its own schedule gives it up',
   [BACKUP_NEWEST]: 'a restore by name takes the newest backup by the order of the log',

@@ -1,5 +1,6 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
 import { BACKUP_MEANINGS } from './backup-meanings.ts';
+import { MIRROR_MEANINGS } from './mirror-meanings.ts';
 import { POOL_MEANINGS } from './pool-meanings.ts';
 import { PROTECTED_MEANINGS } from './protected-meanings.ts';
 import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
@@ -170,6 +171,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
   },
   ...SNAPSHOT_MEANINGS,
   ...BACKUP_MEANINGS,
+  ...MIRROR_MEANINGS,
   ...POOL_MEANINGS,
   'S5 replica-newest': {
     promise: 'A VM fails over to the newest replica that the log knows.',

@@ -9,6 +9,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
+import { MirrorFaults } from './mirror-faults.ts';
 import { Outages } from './outages.ts';
 import { PoolFaults } from './pool-faults.ts';
 
@@ -32,6 +33,8 @@ export interface AimedRates {
   readonly outages?: true;
   /** Pools fail or are full for a long time. */
   readonly pools?: true;
+  /** Hosts with mirrors are away for longer than a lease, or lose their storage network or disk. */
+  readonly mirrors?: true;
 }
 
 /** Maximum time in ms from the message to the failure, and from the failure to the restart. */
@@ -53,6 +56,7 @@ export class AimedFaults implements WorldObserver {
   readonly #names: () => readonly { readonly id: NodeId; readonly name: string }[];
   readonly #outages: Outages | undefined;
   readonly #pools: PoolFaults | undefined;
+  readonly #mirrors: MirrorFaults | undefined;
   #isOn = false;
 
   /** `later` schedules a fault, `names` lists all hosts, and `nowMs` is the true time. */
@@ -68,6 +72,7 @@ export class AimedFaults implements WorldObserver {
     this.#later = later;
     this.#names = names;
     this.#outages = rates.outages && new Outages(random.fork('outages'), nowMs, later);
+    this.#mirrors = rates.mirrors && new MirrorFaults(random.fork('mirrors'), nowMs, later);
     this.#pools = rates.pools && new PoolFaults(random.fork('pools'), nowMs, later);
   }
 
@@ -78,6 +83,7 @@ export class AimedFaults implements WorldObserver {
 
   sending(host: ObservedHost, to: NodeId, peer: PeerMessage): void {
     if (!this.#isOn) return;
+    if (host.loop !== undefined) this.#mirrors?.look(host.loop.state);
     if (peer.type === 'snapshotAck') this.#powerOff(host, this.#rates.snapshot ?? 0);
     if (peer.type !== 'raft') return;
     const { message } = peer;

@@ -53,6 +53,10 @@ export const LASTING_FAULTS = [
   'broken-switch',
   /** The daemon can neither read nor write its pool. */
   'broken-pool',
+  /** DRBD and Ceph do not reach the host, but the other daemons do. */
+  'cut-storage',
+  /** The machine loses power, and returns with empty mirrored pools. */
+  'lose-mirrors',
 ] as const;
 
 /** Faults of one host that happen at one moment. */

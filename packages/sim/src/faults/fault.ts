@@ -43,6 +43,8 @@ export const FAULT_FORMS: Readonly<Record<Fault['type'], string>> = {
   'full-driver': 'full-driver n1 for 30s',
   'broken-switch': 'broken-switch n1 for 30s',
   'broken-pool': 'broken-pool n1 for 30s',
+  'cut-storage': 'cut-storage n1 for 10s',
+  'lose-mirrors': 'lose-mirrors n1 for 10s',
   restart: 'restart n1',
   rot: 'rot n1',
   wipe: 'wipe n1',

@@ -208,6 +208,13 @@ export class Nemesis {
       case 'broken-pool':
         this.#lasts(this.#others, host.volumes.break(), fault.forMs);
         return;
+      case 'cut-storage':
+        if (host.volumes.mirrors !== undefined) this.#lasts(this.#others, host.volumes.mirrors.cut(), fault.forMs);
+        return;
+      case 'lose-mirrors':
+        this.#onHost(host, { type: 'power', host: host.name, downMs: fault.forMs });
+        host.volumes.mirrors?.powerOff(true);
+        return;
       case 'rot':
         if (this.#help.mayLose(host)) host.disk.rot();
         return;

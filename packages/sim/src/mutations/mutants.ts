@@ -15,6 +15,7 @@ import { LOCK_MUTATIONS } from './locks.ts';
 import { LOOP_MUTATIONS } from './loop.ts';
 import { MACHINE_MUTATIONS } from './machine.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership.ts';
+import { MIRROR_MUTATIONS } from './mirrors.ts';
 import { MOVE_MUTATIONS } from './moves.ts';
 import type { Mutation } from './mutation.ts';
 import { NETWORK_MUTATIONS } from './networks.ts';
@@ -80,6 +81,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VOLUME_SNAPSHOT_MUTATIONS,
   ...REPLICA_MUTATIONS,
   ...POOL_MUTATIONS,
+  ...MIRROR_MUTATIONS,
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,

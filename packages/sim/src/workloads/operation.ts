@@ -1,9 +1,11 @@
 /** Operations of clients. Each concerns one object, whose history is checked. */
+
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterSettings } from '@n3x/core/model/cluster';
+import type { MirrorEngine } from '@n3x/core/model/mirror';
 import type { AimedRates } from '../faults/aims.ts';
 
 /** A client's view of a VM. It has only the parts that users control, since the others change on their own. */
@@ -121,6 +123,8 @@ export interface Workload {
   readonly standby?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */
   readonly notifications?: true;
+  /** Hosts have mirrored pools. Adds users who keep VMs on these engines. */
+  readonly mirrors?: readonly MirrorEngine[];
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];
   /** Machines fail permanently during the run, and others must replace them. */

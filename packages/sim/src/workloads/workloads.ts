@@ -1,5 +1,6 @@
 /** The workloads by name. */
 import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { mirrorWorkloads } from './mirror-workloads.ts';
 import type { Operation, OperationSource, Workload } from './operation.ts';
 import { nextInProjects } from './projects.ts';
 
@@ -461,4 +462,5 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'secret-hosts', summary: 'like secrets, while hosts join, are drained and leave' },
     ...{ clients: 1, pauseMs: 1_000, membership: true, moves: true, agents: 1, secrets: true, next: vmRead },
   },
+  ...mirrorWorkloads(vmRead),
 };

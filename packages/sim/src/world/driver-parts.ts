@@ -36,8 +36,18 @@ export interface DriverListener {
   done(token: number, outcome: DriverOutcome): void;
 }
 
+/** The mirrors of a machine, for its other parts and for faults. */
+export interface MirrorDevices {
+  isOpen(name: string, epoch: number): boolean;
+  hasImages(): boolean;
+  powerOff(isDiskLost: boolean): void;
+  /** Cuts the machine off the storage network. Returns a function that ends that. */
+  cut(): () => void;
+}
+
 /** The disks of the host, for a runner and its guest. */
 export interface DriverDisks {
+  readonly mirrors?: MirrorDevices | undefined;
   open(volumes: readonly AttachedVolume[], epoch: number): void;
   write(volumes: readonly AttachedVolume[]): void;
 }

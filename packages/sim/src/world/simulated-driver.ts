@@ -436,6 +436,8 @@ export class SimulatedDriver {
     if (vm === undefined) return refusal('NotBuilt', `${name} has no runner`);
     if (vm.process !== undefined) return { ok: true };
     if (fenced && !this.#machine.mayStart()) return refusal(NO_LEASE, `the lease expired before ${name} was started`);
+    if (volumes?.some(({ mirror }) => mirror !== undefined && !this.#machine.disks.mirrors?.isOpen(mirror, epoch)))
+      return refusal('VolumeMissing', `a mirror of ${name} is not open for epoch ${epoch}`);
     vm.fenced = fenced;
     this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;

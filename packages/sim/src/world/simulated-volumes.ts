@@ -20,7 +20,7 @@ import type {
 } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
-import type { DriverTime } from './driver-parts.ts';
+import type { DriverTime, MirrorDevices } from './driver-parts.ts';
 import type { VolumeEvent } from './observer.ts';
 import {
   BROKEN,
@@ -77,6 +77,8 @@ export class SimulatedVolumes {
   readonly #removed = new Set<string>();
   /** The member whose daemon runs here. */
   tenant: Tenant = NOBODY;
+  /** Set on a machine with mirrored pools. They are on the same disk. */
+  mirrors: MirrorDevices | undefined;
   /** Whether actions fail now and then. */
   isFlaky = true;
   /** Whether the disk has no room. */
@@ -122,7 +124,9 @@ export class SimulatedVolumes {
     this.#power++;
     this.#mount();
     const { images, snapshots } = this.#disk;
-    if (images.size + snapshots.size > 0 && this.#random.below(1_000) < LATE_PERMILLE) this.#isMounted = false;
+    this.mirrors?.powerOff(false);
+    const hasData = images.size + snapshots.size > 0 || this.mirrors?.hasImages() === true;
+    if (hasData && this.#random.below(1_000) < LATE_PERMILLE) this.#isMounted = false;
   }
 
   /** The machine has disappeared. */
@@ -201,7 +205,8 @@ export class SimulatedVolumes {
    * creates an empty image in place of a missing one. Other code must prevent that case.
    */
   open(volumes: readonly AttachedVolume[], epoch: number): void {
-    for (const { uid, pool, sizeMib } of volumes) {
+    for (const { uid, pool, sizeMib, mirror } of volumes) {
+      if (mirror !== undefined) continue;
       const { mark } = this.tenant;
       const { images, others } = this.#mounted;
       const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };

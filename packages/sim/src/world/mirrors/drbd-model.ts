@@ -4,7 +4,10 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { DrbdSetup, MirrorAction, ObservedDrbd, ObservedMirror } from '@n3x/core/ports/mirrors';
-import type { EngineModel } from './engine.ts';
+import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';
+
+/** Mean times in ms until an end notices a broken connection, finds its peer, and has copied an image. */
+const [NOTICE_MS, MEET_MS, COPY_MS] = [1_500, 1_000, 700];
 
 /** The state of a resource in the kernel. It ends with the power. */
 interface Kernel {
@@ -21,7 +24,7 @@ interface Kernel {
 interface Image {
   readonly hostId: number;
   readonly name: string;
-  data: number[];
+  data: Set<number>;
   isWhole: boolean;
   /** It has begun a new generation of data without its peer. */
   wasAlone: boolean;
@@ -46,15 +49,23 @@ function sourceOf(a: Up, b: Up): Up | 'split' | undefined {
     return a.kernel.discards ? b : a;
   }
   if (a.wasAlone || b.wasAlone) return a.wasAlone ? a : b;
-  if (a.data.length === b.data.length) return undefined;
-  return a.data.length > b.data.length ? a : b;
+  if (a.data.size === b.data.size) return undefined;
+  return a.data.size > b.data.size ? a : b;
 }
 
 /** DRBD on all hosts. */
 export class DrbdModel implements EngineModel {
   #images: Image[] = [];
-  readonly #cut = new Set<number>();
+  readonly #around: Surroundings;
+  readonly #random: Random;
+  /** The promotions that have run the handler. */
+  readonly #asked = new WeakSet<MirrorAction>();
   #asks = 0;
+
+  constructor(around: Surroundings, random: Random) {
+    this.#around = around;
+    this.#random = random;
+  }
 
   #find(hostId: number, name: string): Image | undefined {
     return this.#images.find((one) => one.hostId === hostId && one.name === name);
@@ -77,10 +88,18 @@ export class DrbdModel implements EngineModel {
       .filter((image) => image.hostId === hostId)
       .map((image) => {
         const { name, epoch, isFormatted, isWhole } = image;
-        if (!isUp(image)) return { name, epoch, isFormatted, isOpen: false };
+        if (!isUp(image)) return { name, pool: 'drbd', epoch, isFormatted, isOpen: false };
         const { setup, isPrimary, ask } = image.kernel;
-        const drbd = { setup, disk: isWhole ? 'good' : 'partial', link: this.#linkOf(image) } as const;
-        return { name, epoch, isFormatted, isOpen: isPrimary, drbd: ask === undefined ? drbd : { ...drbd, ask } };
+        const role = this.#peerOf(image)?.kernel.isPrimary === true && ({ isPeerOpen: true } as const);
+        const drbd = { setup, ...role, disk: isWhole ? 'good' : 'partial', link: this.#linkOf(image) } as const;
+        return {
+          name,
+          pool: 'drbd',
+          epoch,
+          isFormatted,
+          isOpen: isPrimary,
+          drbd: ask === undefined ? drbd : { ...drbd, ask },
+        };
       });
   }
 
@@ -88,27 +107,74 @@ export class DrbdModel implements EngineModel {
     const { name } = action.mirror;
     const image = this.#find(hostId, name);
     if (action.type === 'setUp') this.#setUp(hostId, name, action.setup);
-    else if (action.type === 'remove') this.#images = this.#images.filter((one) => one !== image);
+    else if (action.type === 'remove') return this.#remove(image);
     else if (!isUp(image)) return 'failed';
-    else if (action.type === 'open') return this.#promote(image, action.epoch);
+    else if (action.type === 'open') return this.#promote(image, action);
+    else if (action.type === 'close') return this.#demote(image, action.isTakenOver);
+    else if (action.type === 'format') return this.#format(image);
+    else if (action.type === 'begin') return this.#begin(image);
     else this.#change(image, action);
     return 'done';
   }
 
   #setUp(hostId: number, name: string, setup: DrbdSetup): void {
-    const blank = { data: [], isWhole: false, wasAlone: false, isPeerOutdated: false, epoch: 0, isFormatted: false };
+    const blank = {
+      data: new Set<number>(),
+      isWhole: false,
+      wasAlone: false,
+      isPeerOutdated: false,
+      epoch: 0,
+      isFormatted: false,
+    };
     const image = this.#find(hostId, name) ?? { hostId, name, ...blank, kernel: undefined };
     if (!this.#images.includes(image)) this.#images.push(image);
     const idle = { isPrimary: false, isFrozen: false, discards: false, ask: undefined, peer: undefined };
     image.kernel ??= { setup, link: 'searching', ...idle };
+    if (image.kernel.setup.pairedAt !== setup.pairedAt) this.#break(image);
+    if (image.kernel.link === 'alone') image.kernel.link = 'searching';
     image.kernel.setup = setup;
+  }
+
+  #remove(image: Image | undefined): 'done' | 'failed' {
+    if (image === undefined) return 'done';
+    if (this.#around.isBusy(image.hostId, image.name)) return 'failed';
+    this.#break(image);
+    this.#images = this.#images.filter((one) => one !== image);
+    return 'done';
+  }
+
+  #begin(image: Up): 'done' | 'failed' {
+    const peer = this.#peerOf(image);
+    if (peer === undefined) return 'failed';
+    [image.isWhole, peer.isWhole] = [true, true];
+    return 'done';
+  }
+
+  #format(image: Up): 'done' | 'failed' | 'waits' {
+    if (image.isFormatted) return 'done';
+    if (!image.kernel.isPrimary) return 'failed';
+    if (image.kernel.isFrozen) return 'waits';
+    for (const one of [image, this.#peerOf(image)]) one?.data.clear();
+    image.isFormatted = true;
+    return 'done';
+  }
+
+  /** With `letsGo`, writes are acknowledged again, also to a guest that still runs and so keeps the device. */
+  #demote(image: Up, letsGo: boolean): 'done' | 'failed' {
+    const { kernel, hostId, name } = image;
+    if (letsGo && kernel.isFrozen) [image.wasAlone, kernel.isFrozen] = [true, false];
+    if (kernel.isFrozen || this.#around.isBusy(hostId, name)) return 'failed';
+    kernel.isPrimary = false;
+    return 'done';
   }
 
   #change(image: Up, action: MirrorAction): void {
     const { kernel } = image;
-    const peer = this.#peerOf(image);
-    if (action.type === 'format') image.isFormatted = true;
-    if (action.type === 'begin' && peer !== undefined) [image.isWhole, peer.isWhole] = [true, true];
+    if (action.type === 'stamp') image.epoch = action.epoch;
+    if (action.type === 'disconnect') {
+      this.#break(image);
+      this.#lose(kernel, 'alone');
+    }
     if (action.type === 'connect' && kernel.link === 'alone')
       [kernel.link, kernel.discards] = ['searching', action.discards];
     if (action.type === 'answer' && kernel.ask === action.ask) {
@@ -118,22 +184,20 @@ export class DrbdModel implements EngineModel {
       image.wasAlone ||= kernel.isPrimary;
       kernel.isFrozen = false;
     }
-    if (action.type === 'close' && (action.isTakenOver || !kernel.isFrozen)) {
-      image.wasAlone ||= kernel.isFrozen;
-      [kernel.isPrimary, kernel.isFrozen] = [false, false];
-    }
   }
 
-  #promote(image: Up, epoch: number): 'done' | 'failed' | 'waits' {
+  #promote(image: Up, action: Extract<MirrorAction, { type: 'open' }>): 'done' | 'failed' | 'waits' {
     const { kernel } = image;
-    image.epoch = epoch;
+    image.epoch = action.epoch;
     if (kernel.isPrimary) return 'done';
     if (!image.isWhole) return 'failed';
     if (kernel.link === 'connected' && this.#peerOf(image)?.kernel.isPrimary !== false) return 'failed';
     if (kernel.link !== 'connected' && !image.isPeerOutdated) {
       if (kernel.ask !== undefined) return 'waits';
+      if (this.#asked.has(action)) return 'failed';
+      this.#asked.add(action);
       kernel.ask = `ask-${++this.#asks}`;
-      return 'failed';
+      return 'waits';
     }
     image.wasAlone ||= kernel.link !== 'connected';
     [kernel.isPrimary, kernel.discards] = [true, false];
@@ -143,38 +207,62 @@ export class DrbdModel implements EngineModel {
   write(hostId: number, name: string, id: number): 'acknowledged' | 'stored' | 'held' {
     const image = this.#find(hostId, name);
     if (!isUp(image) || !image.kernel.isPrimary || image.kernel.isFrozen) return 'held';
-    image.data.push(id);
+    image.data.add(id);
     if (image.kernel.link !== 'connected') return 'acknowledged';
     const peer = this.#peerOf(image);
-    peer?.data.push(id);
+    peer?.data.add(id);
     return peer === undefined ? 'stored' : 'acknowledged';
   }
 
-  data(hostId: number, name: string): readonly number[] | undefined {
+  data(hostId: number, name: string): ReadonlySet<number> | undefined {
     const image = this.#find(hostId, name);
     return image?.isWhole === true ? image.data : undefined;
   }
 
-  work(random: Random): void {
-    const image = this.#images[random.below(Math.max(1, this.#images.length))];
-    if (!isUp(image)) return;
-    const { kernel } = image;
-    const peer = this.#peerOf(image);
-    if (kernel.link === 'connected' && peer === undefined) {
-      [kernel.link, kernel.peer] = ['searching', undefined];
-      if (kernel.isPrimary) [kernel.isFrozen, kernel.ask] = [true, `ask-${++this.#asks}`];
-    } else if (peer?.isWhole === true && !image.isWhole) {
-      [image.data, image.isWhole] = [[...peer.data], true];
+  shared(): string[] {
+    return [];
+  }
+
+  work(): string[] {
+    const copied: string[] = [];
+    for (const image of this.#images.filter(isUp)) {
+      this.#keepLink(image);
+      if (image.kernel.isFrozen) image.kernel.ask ??= `ask-${++this.#asks}`;
+      const peer = this.#peerOf(image);
+      if (peer?.isWhole !== true || image.isWhole || !this.#isDue(COPY_MS)) continue;
+      [image.data, image.isWhole] = [new Set(peer.data), true];
       [image.wasAlone, peer.wasAlone] = [false, false];
-    } else if (kernel.link === 'searching') {
-      const other = this.#images.find((one) => one !== image && one.name === image.name);
+      copied.push(image.name);
+    }
+    return copied;
+  }
+
+  #isDue(meanMs: number): boolean {
+    return this.#random.below(meanMs) < WORK_MS;
+  }
+
+  #keepLink(image: Up): void {
+    const { kernel, name } = image;
+    const peer = this.#peerOf(image);
+    if (peer !== undefined) {
+      if (!this.#around.reaches(image.hostId, peer.hostId)) this.#break(image);
+    } else if (kernel.link === 'connected' && this.#isDue(NOTICE_MS)) this.#lose(kernel, 'searching');
+    else if (kernel.link === 'searching' && this.#isDue(MEET_MS)) {
+      const { pairedAt } = kernel.setup;
+      const other = this.#images.find(
+        (one) => one !== image && one.name === name && one.kernel?.setup.pairedAt === pairedAt,
+      );
       if (isUp(other) && other.kernel.link === 'searching') this.#meet(image, other);
     }
-    if (kernel.isFrozen) kernel.ask ??= `ask-${++this.#asks}`;
+  }
+
+  #lose(kernel: Kernel, link: Kernel['link']): void {
+    [kernel.link, kernel.peer] = [link, undefined];
+    if (kernel.isPrimary) [kernel.isFrozen, kernel.ask] = [true, `ask-${++this.#asks}`];
   }
 
   #meet(a: Up, b: Up): void {
-    if (this.#cut.has(a.hostId) || this.#cut.has(b.hostId)) return;
+    if (!this.#around.reaches(a.hostId, b.hostId)) return;
     const source = sourceOf(a, b);
     const target = source === a ? b : source === b ? a : undefined;
     const isRefused = source === 'split' || target?.kernel.isPrimary || (a.kernel.isPrimary && b.kernel.isPrimary);
@@ -186,29 +274,22 @@ export class DrbdModel implements EngineModel {
       one.kernel.link = isRefused ? 'alone' : 'connected';
       if (!isRefused) [one.kernel.peer, one.kernel.isFrozen, one.isPeerOutdated] = [other, false, false];
     }
-    if (target !== undefined && !isRefused) [target.data, target.isWhole] = [[], false];
+    if (target !== undefined && !isRefused) [target.data, target.isWhole] = [new Set(), false];
   }
 
-  /** Breaks the connections of a host. Each end notices that later. */
-  #break(hostId: number): void {
-    for (const image of this.#images) {
-      const peer = image.kernel?.peer;
-      // Each end keeps its last picture of the other.
-      if (isUp(image) && peer !== undefined && (image.hostId === hostId || peer.hostId === hostId)) {
-        image.kernel.peer = { ...peer, kernel: undefined };
-      }
-    }
-  }
-
-  cut(hostId: number, isCut: boolean): void {
-    if (!isCut) return void this.#cut.delete(hostId);
-    this.#cut.add(hostId);
-    this.#break(hostId);
+  /** Breaks a connection. Each end notices that later, and keeps its last picture of the other until then. */
+  #break(image: Image): void {
+    const peer = isUp(image) ? this.#peerOf(image) : undefined;
+    if (!isUp(image) || peer === undefined) return;
+    image.kernel.peer = { ...peer, kernel: undefined };
+    peer.kernel.peer = { ...image, kernel: undefined };
   }
 
   powerOff(hostId: number, isDiskLost: boolean): void {
-    this.#break(hostId);
-    for (const image of this.#images) if (image.hostId === hostId) image.kernel = undefined;
+    for (const image of this.#images.filter((one) => one.hostId === hostId)) {
+      this.#break(image);
+      image.kernel = undefined;
+    }
     if (isDiskLost) this.#images = this.#images.filter((image) => image.hostId !== hostId);
   }
 }

@@ -4,7 +4,7 @@ import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
 import type { SampleCluster } from '@n3x/core/machine/sample';
 import type { MirrorPort } from '@n3x/core/ports/mirrors';
-import { applyNext, VM } from './cluster.ts';
+import { applyNext, VM } from './mirror-log.ts';
 
 const JOURNAL = {
   log: () => undefined,
@@ -46,12 +46,10 @@ export class MirrorHost {
     return this.worker;
   }
 
-  /** Applies up to `count` more entries. Returns whether it has them all. */
-  follow(entries: readonly Command[], count = entries.length): boolean {
-    const next = entries.slice(this.#applied, this.#applied + count);
-    for (const command of next) applyNext(this.#sample.state, command);
-    this.#applied += next.length;
-    return this.#applied === entries.length;
+  /** Applies the entries that it lacks. */
+  follow(entries: readonly Command[]): void {
+    for (const command of entries.slice(this.#applied)) applyNext(this.#sample.state, command);
+    this.#applied = entries.length;
   }
 
   /** Lets the worker act. */

@@ -1,0 +1,63 @@
+/** Faults of the hosts that have mirrors: they are away for longer than a lease, or lose their storage network or disk. */
+import type { Random } from '@n3x/core/base/random';
+import { mirrored } from '@n3x/core/machine/mirror/mirrored';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Fault } from './fault.ts';
+
+/** Least and most time in ms that a host is away, of a brief fault, and between two faults of one sort. */
+const AWAY_MS = [9_000, 18_000] as const;
+const BRIEF_MS = [300, 5_000] as const;
+const PAUSE_MS = [500, 10_000] as const;
+
+/** Plans one outage at a time, and one fault of the storage beside it. */
+export class MirrorFaults {
+  readonly #random: Random;
+  readonly #nowMs: () => number;
+  readonly #later: (delayMs: number, fault: Fault) => void;
+  #nextOutageMs = 0;
+  #nextStorageMs = 0;
+
+  /** `later` schedules a fault. */
+  constructor(random: Random, nowMs: () => number, later: (delayMs: number, fault: Fault) => void) {
+    [this.#random, this.#nowMs, this.#later] = [random, nowMs, later];
+  }
+
+  /** Call this often, with the state of any host. */
+  look(state: ClusterState): void {
+    const nowMs = this.#nowMs();
+    if (nowMs < Math.min(this.#nextOutageMs, this.#nextStorageMs)) return;
+    const known = mirrored(state, this.#pick([...state.table('mirror').all()])?.name ?? '');
+    if (known === undefined) return;
+    const { place, link } = known;
+    if (nowMs >= this.#nextOutageMs) this.#nextOutageMs = nowMs + this.#outage(place.host);
+    else this.#nextStorageMs = nowMs + this.#storage((this.#pick([place, link.peer]) ?? place).host);
+  }
+
+  #outage(host: string): number {
+    const forMs = this.#between(AWAY_MS);
+    return this.#plan(forMs, [
+      ...(['power', 'power', 'crash'] as const).map((type) => ({ type, host, downMs: forMs })),
+      ...(['isolate', 'isolate', 'mute', 'deaf', 'stall'] as const).map((type) => ({ type, host, forMs })),
+    ]);
+  }
+
+  #storage(host: string): number {
+    const forMs = this.#between(BRIEF_MS);
+    return this.#plan(forMs, [{ type: this.#random.below(8) === 0 ? 'lose-mirrors' : 'cut-storage', host, forMs }]);
+  }
+
+  /** Schedules one of these faults after a pause. Returns the time in ms until it is over. */
+  #plan(forMs: number, faults: readonly Fault[]): number {
+    const [fault, pauseMs] = [this.#pick(faults), this.#between(PAUSE_MS)];
+    if (fault !== undefined) this.#later(pauseMs, fault);
+    return pauseMs + forMs;
+  }
+
+  #pick<T>(from: readonly T[]): T | undefined {
+    return from.length === 0 ? undefined : from[this.#random.below(from.length)];
+  }
+
+  #between([least, most]: readonly [number, number]): number {
+    return least + this.#random.below(most - least);
+  }
+}

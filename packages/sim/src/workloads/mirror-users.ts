@@ -1,0 +1,69 @@
+/** The requests of users whose VMs have mirrors. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type MirrorEngine, poolEngine } from '@n3x/core/model/mirror';
+import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
+import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
+import type { Pick } from './asker.ts';
+
+/** The VMs. The one that stays with its host runs without a lease. */
+const VMS = [
+  { name: 'db-0', volumes: ['data'], failover: 'restart' },
+  { name: 'db-1', volumes: ['data', 'log'], failover: 'restart' },
+  { name: 'db-2', volumes: ['data'], failover: 'restart' },
+  { name: 'db-3', volumes: ['data'], failover: 'stay' },
+] as const;
+
+/** The next request. Users mostly leave their VMs alone, so that these live to see a failover. */
+export function nextRequest(
+  state: ClusterState,
+  engines: readonly MirrorEngine[],
+  pick: Pick,
+  random: Random,
+): Command | undefined {
+  const { name, volumes: names, failover } = pick(VMS) ?? VMS[0];
+  const [vm, host] = [state.vm(name), pick([...state.hosts()])];
+  const kept = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
+  // Hosts can report such pools only from command format 5 on.
+  if (host === undefined || [...state.hosts()].some((one) => one.settings.pools && !poolEngine(one, 'rbd')))
+    return undefined;
+  if (vm === undefined) {
+    const old = kept !== undefined && random.below(2) === 0 ? { from: kept.uid, pool: kept.pool } : {};
+    const volumes = names.map((one, at) => ({ name: one, sizeMib: 64, pool: pick(engines), ...(at === 0 ? old : {}) }));
+    const spec = vmSpecSchema.parse({ memoryMib: 64, failover, source: { kind: 'inline', volumes } });
+    return { type: 'vmCreate', name, uid: `m${random.below(2 ** 30)}`, spec, power: 'running' };
+  }
+  if (vm.power === 'stopped') return { type: 'vmSetPower', name, power: 'running' };
+  const targetId = vmVolumes(vm)[0]?.mirror?.peer?.hostId ?? host.id;
+  const move = { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 1, cause: 'migrate' } as const;
+  const asked: readonly (Command | undefined)[] = [
+    { ...move, targetId },
+    { ...move, targetId: host.id },
+    { type: 'vmRestart', name },
+    { type: 'vmSetPower', name, power: 'stopped' },
+    { type: 'vmDelete', name, keepVolumes: random.below(2) === 0 },
+    kept && { type: 'volumeMove', uid: kept.uid, host: kept.mirror?.peer?.host ?? host.name },
+    kept && { type: 'volumeDelete', uid: kept.uid },
+  ];
+  return asked[random.below(8 * asked.length)];
+}
+
+/** The requests after the faults. They bring all hosts, VMs and volumes back into use, and delete what `mustGo`. */
+export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | StoredVolume) => boolean): Command[] {
+  const asked: Command[] = [];
+  for (const { name, drain } of state.hosts()) if (drain !== undefined) asked.push({ type: 'hostUndrain', name });
+  for (const vm of state.vms()) {
+    if (vm.deleting) continue;
+    if (vmVolumes(vm).some(mustGo)) asked.push({ type: 'vmDelete', name: vm.name });
+    else if (vm.power === 'stopped') asked.push({ type: 'vmSetPower', name: vm.name, power: 'running' });
+  }
+  for (const volume of state.table('volume').all()) {
+    const { uid, deleting, place, mirror } = volume;
+    if (deleting === true) continue;
+    const heir = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
+    if (mustGo(volume)) asked.push({ type: 'volumeDelete', uid });
+    else if (state.host(place?.hostId ?? 0) === undefined) asked.push({ type: 'volumeMove', uid, host: heir });
+  }
+  return asked;
+}

@@ -1,0 +1,15 @@
+/** The workloads with mirrors. */
+import type { Workload } from './operation.ts';
+
+/** By name. `next` is what the ordinary clients do meanwhile. */
+export function mirrorWorkloads(next: Workload['next']): Record<string, Workload> {
+  const common = { clients: 1, pauseMs: 3_000, membership: false, aims: { mirrors: true }, next } as const;
+  return {
+    drbd: { ...common, name: 'drbd', summary: 'VMs on DRBD, whose hosts, links and disks fail', mirrors: ['drbd'] },
+    ceph: { ...common, name: 'ceph', summary: 'VMs on Ceph, whose hosts and links fail', mirrors: ['rbd'] },
+    'mirror-moves': {
+      ...{ ...common, name: 'mirror-moves', summary: 'VMs on DRBD and Ceph, while hosts are drained, join and leave' },
+      ...{ mirrors: ['drbd', 'rbd'], membership: true, moves: true },
+    },
+  };
+}

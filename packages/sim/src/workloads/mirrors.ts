@@ -1,0 +1,87 @@
+/**
+ * The parts of a run with mirrors. After the faults, every VM must write to whole mirrors again. Then the users delete
+ * everything, and nothing may be left in the log, on a host or in Ceph.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { MirrorEngine } from '@n3x/core/model/mirror';
+import { MirrorRules } from '../checkers/mirrors.ts';
+import type { Trace } from '../trace/trace.ts';
+import { SimulatedMirrors } from '../world/simulated-mirrors.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import { nextRequest, tidyRequests } from './mirror-users.ts';
+import type { Parts } from './parts.ts';
+
+/** The parts. */
+export class MirrorParts implements Parts {
+  readonly rules: MirrorRules;
+  readonly observer: SimulatedMirrors;
+  readonly #world: () => World;
+  readonly #engines: readonly MirrorEngine[];
+  readonly #random: Random;
+  #phase: 'load' | 'healing' | 'clearing' = 'load';
+
+  constructor(
+    world: () => World,
+    state: () => ClusterState | undefined,
+    random: Random,
+    engines: readonly MirrorEngine[],
+    isLeaseTrusted: boolean,
+  ) {
+    [this.#world, this.#engines, this.#random] = [world, engines, random.fork('mirror users')];
+    this.rules = new MirrorRules(state, () => this.observer, isLeaseTrusted);
+    this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.rules);
+  }
+
+  around(inner: Tampering): Tampering {
+    return this.observer.around(inner);
+  }
+
+  start(trace: Trace): void {
+    this.observer.work();
+    new Asker(this.#world(), this.#random, trace, {
+      ...{ name: 'mirrors', pauseMs: 250 },
+      choose: (state, _through, pick) => this.#requests(state, pick),
+      text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
+    }).start();
+  }
+
+  finish(): void {
+    this.#phase = 'healing';
+    this.observer.isFlaky = false;
+    this.rules.relent();
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    if (this.#phase === 'load') return undefined;
+    const why = this.#phase === 'healing' ? this.#whyNotHealed(state) : undefined;
+    if (why !== undefined) return why;
+    this.#phase = 'clearing';
+    return this.#whyLeftOver(state);
+  }
+
+  #requests(state: ClusterState, pick: Pick): Command[] {
+    if (this.#phase === 'load') return [nextRequest(state, this.#engines, pick, this.#random) ?? []].flat();
+    return tidyRequests(state, ({ mirror }) => this.#phase === 'clearing' || this.rules.isLost(mirror?.name ?? ''));
+  }
+
+  #whyNotHealed(state: ClusterState): string | undefined {
+    const down = [...state.vms()].find(({ status }) => status.phase !== 'running');
+    if (down !== undefined) return `VM ${down.name} is ${down.status.phase}: ${down.status.message}`;
+    return [...state.table('mirror').all()].map(({ name }) => this.rules.whyNotHealed(name)).find(Boolean);
+  }
+
+  #whyLeftOver(state: ClusterState): string | undefined {
+    const [record] = [...state.vms(), ...state.table('volume').all(), ...state.table('mirror').all()];
+    if (record !== undefined) return `${record.kind} ${record.name} is left over in the log`;
+    for (const { id, name } of state.hosts()) {
+      const [found] = this.observer.look(id);
+      if (found !== undefined) return `mirror ${found.name} is left over on ${name}`;
+    }
+    const [image] = this.observer.engines.rbd.shared();
+    return image === undefined ? undefined : `mirror ${image} is left over in Ceph`;
+  }
+}

@@ -1,0 +1,100 @@
+/** A model of images in Ceph: every client that is not shut out can write. */
+import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
+import type { EngineModel, Surroundings } from './engine.ts';
+
+/** The stamp in a host's pool, and its client while the image is mapped. */
+interface Mapping {
+  readonly hostId: number;
+  readonly name: string;
+  epoch: number;
+  isFormatted: boolean;
+  client: string | undefined;
+}
+
+/** Ceph and its clients. */
+export class CephModel implements EngineModel {
+  readonly #around: Surroundings;
+  readonly #images = new Map<string, Set<number>>();
+  readonly #shutOut = new Set<string>();
+  #mappings: Mapping[] = [];
+  #clients = 0;
+
+  constructor(around: Surroundings) {
+    this.#around = around;
+  }
+
+  #find(hostId: number, name: string): Mapping | undefined {
+    return this.#mappings.find((one) => one.hostId === hostId && one.name === name);
+  }
+
+  #isServed({ hostId, client }: Mapping): boolean {
+    return client !== undefined && !this.#shutOut.has(client) && this.#around.reaches(hostId);
+  }
+
+  look(hostId: number): ObservedMirror[] {
+    return this.#mappings
+      .filter((one) => one.hostId === hostId)
+      .map(({ name, epoch, isFormatted, client }) => ({
+        ...{ name, pool: 'rbd', epoch, isFormatted, isOpen: client !== undefined },
+        ...(client === undefined ? {} : { client }),
+      }));
+  }
+
+  act(hostId: number, action: MirrorAction): 'done' | 'failed' | 'waits' {
+    const { name } = action.mirror;
+    const before = this.#find(hostId, name);
+    // The tools of Ceph wait for its monitors.
+    if (!this.#around.reaches(hostId)) return 'waits';
+    if (action.type === 'format') return this.#format(before);
+    if (action.type === 'close' && !action.isTakenOver && this.#around.isBusy(hostId, name)) return 'failed';
+    if (action.type !== 'open' && action.type !== 'close' && action.type !== 'remove') return 'done';
+    this.#mappings = this.#mappings.filter((one) => one !== before);
+    if (action.type !== 'open') return action.type === 'remove' ? this.#remove(name) : 'done';
+    if (action.formerClient !== undefined) this.#shutOut.add(action.formerClient);
+    if (action.isNew && !this.#images.has(name)) this.#images.set(name, new Set());
+    const client = this.#images.has(name) ? `10.77.0.${hostId}:0/${++this.#clients}` : undefined;
+    this.#mappings.push({ hostId, name, epoch: action.epoch, isFormatted: before?.isFormatted ?? false, client });
+    return client === undefined ? 'failed' : 'done';
+  }
+
+  #format(mapping: Mapping | undefined): 'done' | 'failed' {
+    if (mapping?.isFormatted === true) return 'done';
+    if (mapping === undefined || !this.#isServed(mapping)) return 'failed';
+    this.#images.get(mapping.name)?.clear();
+    mapping.isFormatted = true;
+    return 'done';
+  }
+
+  /** Ceph deletes no image that a client watches. */
+  #remove(name: string): 'done' | 'failed' {
+    if (this.#images.has(name) && this.#mappings.some((one) => one.name === name && this.#isServed(one)))
+      return 'failed';
+    this.#images.delete(name);
+    return 'done';
+  }
+
+  write(hostId: number, name: string, id: number): 'acknowledged' | 'held' {
+    const [mapping, image] = [this.#find(hostId, name), this.#images.get(name)];
+    if (mapping === undefined || image === undefined || !this.#isServed(mapping)) return 'held';
+    image.add(id);
+    return 'acknowledged';
+  }
+
+  data(_hostId: number, name: string): ReadonlySet<number> {
+    return this.#images.get(name) ?? new Set();
+  }
+
+  shared(): string[] {
+    return [...this.#images.keys()];
+  }
+
+  /** Ceph repairs itself without its clients. */
+  work(): string[] {
+    return [];
+  }
+
+  powerOff(hostId: number, isDiskLost: boolean): void {
+    for (const mapping of this.#mappings) if (mapping.hostId === hostId) mapping.client = undefined;
+    if (isDiskLost) this.#mappings = this.#mappings.filter((one) => one.hostId !== hostId);
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * The mirror drivers of all hosts, on models of DRBD and Ceph, and the guests that write to their devices. The engines
+ * belong to the machines, so they go on without a daemon. In a third of the runs they have a separate network.
+ */
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { type MirrorEngine, mirrorEngineSchema } from '@n3x/core/model/mirror';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { MirrorAction, MirrorPort, ObservedMirror } from '@n3x/core/ports/mirrors';
+import { refusal } from './driver-failures.ts';
+import type { MirrorDevices } from './driver-parts.ts';
+import { CephModel } from './mirrors/ceph-model.ts';
+import { DrbdModel } from './mirrors/drbd-model.ts';
+import { type EngineModel, type Surroundings, WORK_MS } from './mirrors/engine.ts';
+import { withLateReports } from './mirrors/late-reports.ts';
+import type { ObservedHost, VmCourse, WorldObserver } from './observer.ts';
+import type { SimulatedHost } from './simulated-host.ts';
+import type { Tampering } from './tampering.ts';
+import type { World } from './world.ts';
+
+/** In ms: time between two looks, and the longest time of an action or a look. A slow one takes ten times as long. */
+const [LOOK_MS, STEP_MS] = [1_000, 150];
+/** In permille: slow actions and looks, and failing actions. */
+const [SLOW_PERMILLE, FAIL_PERMILLE] = [50, 30];
+
+const ROOM = { path: '/srv', capacityMib: 1_048_576, reserveMib: 0 };
+/** Each mirrored pool has the name of its engine. */
+const POOLS = [
+  { name: DEFAULT_POOL, ...ROOM },
+  ...mirrorEngineSchema.options.map((mirror) => ({ name: mirror, ...ROOM, mirror })),
+];
+
+/** One process of a VM on one mirror. */
+export interface Writer {
+  readonly host: ObservedHost;
+  /** Uid of the VM. */
+  readonly vm: string;
+  readonly name: string;
+  readonly engine: MirrorEngine;
+  readonly epoch: number;
+  /** `killed`: it has ended, but its writes may be on their way until the device is closed or used again. */
+  state: 'runs' | 'frozen' | 'killed';
+}
+
+/** Sees what happens to the data. */
+export interface MirrorObserver {
+  opened(writer: Writer): void;
+  /** The write with this number has reached a disk. */
+  stored(writer: Writer, id: number, isAcknowledged: boolean): void;
+  /** An action or a resynchronisation may have changed the images. */
+  changed(name: string): void;
+  /** A fault destroys a host's part of a mirror. */
+  destroyed(name: string): void;
+}
+
+/** The drivers, their engines and their guests. */
+export class SimulatedMirrors implements WorldObserver, Surroundings {
+  readonly engines: Readonly<Record<MirrorEngine, EngineModel>>;
+  /** Whether actions fail and reports are late now and then. */
+  isFlaky = true;
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #observer: MirrorObserver;
+  readonly #hasOwnNetwork: boolean;
+  readonly #cuts = new Set<{ readonly hostId: number }>();
+  /** The port of each running daemon, by its host. */
+  readonly #ports = new Map<number, MirrorPort>();
+  #writers: Writer[] = [];
+  #writes = 0;
+
+  constructor(world: () => World, random: Random, observer: MirrorObserver) {
+    [this.#world, this.#random, this.#observer] = [world, random, observer];
+    this.#hasOwnNetwork = random.below(3) === 0;
+    this.engines = { drbd: new DrbdModel(this, random.fork('drbd')), rbd: new CephModel(this) };
+  }
+
+  /** Gives every daemon its pools and its driver. */
+  around(inner: Tampering): Tampering {
+    return {
+      ...inner,
+      input: (host, input) => {
+        const own = input.type === 'hostInfo' ? { ...input, settings: { ...input.settings, pools: POOLS } } : input;
+        return inner.input?.(host, own) ?? [own];
+      },
+      ports: (host, ports, deliver) => {
+        const machine = this.#world().hostById(host.id);
+        const transport = withLateReports(ports.transport, this.#world().timeline, this.#random, () => this.isFlaky);
+        const own = machine === undefined ? ports : { ...ports, transport, mirrors: this.#attach(machine, deliver) };
+        return inner.ports?.(host, own, deliver) ?? own;
+      },
+    };
+  }
+
+  /** Lets engines and guests work from now on. */
+  work(): void {
+    for (const engine of Object.values(this.engines)) for (const name of engine.work()) this.#observer.changed(name);
+    for (const writer of this.#writers) {
+      if (writer.state === 'frozen' || this.#random.below(2) === 0) continue;
+      const id = ++this.#writes;
+      const result = this.engines[writer.engine].write(writer.host.id, writer.name, id);
+      if (result !== 'held') this.#observer.stored(writer, id, result === 'acknowledged' && writer.state === 'runs');
+    }
+    this.#world().timeline.after(WORK_MS, () => this.work());
+  }
+
+  /** All that a machine has of mirrors. */
+  look(hostId: number): ObservedMirror[] {
+    return Object.values(this.engines).flatMap((engine) => engine.look(hostId));
+  }
+
+  /** The processes that have a mirror open. */
+  users(name: string): Writer[] {
+    return this.#writers.filter((one) => one.name === name && one.state !== 'killed');
+  }
+
+  isBusy(hostId: number, name: string): boolean {
+    return this.users(name).some(({ host }) => host.id === hostId);
+  }
+
+  reaches(hostId: number, other?: number): boolean {
+    for (const cut of this.#cuts) if (cut.hostId === hostId || cut.hostId === other) return false;
+    const { network, hosts } = this.#world();
+    if (this.#hasOwnNetwork || hosts.length === 1) return true;
+    if (other !== undefined) return network.isOpen(hostId, other);
+    return hosts.some(({ id }) => id !== hostId && network.isOpen(hostId, id));
+  }
+
+  course(host: ObservedHost, course: VmCourse): void {
+    if (course.type !== 'started') return;
+    const { uid: vm, epoch, volumes = [] } = course.vm;
+    for (const { mirror: name, pool } of volumes) {
+      if (name === undefined) continue;
+      this.#dropKilled(host.id, name);
+      const writer: Writer = { host, vm, name, engine: mirrorEngineSchema.parse(pool), epoch, state: 'runs' };
+      this.#writers.push(writer);
+      this.#observer.opened(writer);
+    }
+  }
+
+  vm(host: ObservedHost, uid: string, runs: boolean): void {
+    if (!runs) this.#become(host, uid, 'killed');
+  }
+
+  frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
+    this.#become(host, uid, isFrozen ? 'frozen' : 'runs');
+  }
+
+  stopped({ id }: ObservedHost): void {
+    this.#ports.delete(id);
+  }
+
+  discarded({ id }: ObservedHost): void {
+    this.#powerOff(id, true);
+  }
+
+  #become(host: ObservedHost, uid: string, state: Writer['state']): void {
+    for (const one of this.#writers)
+      if (one.host === host && one.vm === uid && one.state !== 'killed') one.state = state;
+  }
+
+  #dropKilled(hostId: number, name: string): void {
+    this.#writers = this.#writers.filter(
+      (one) => one.host.id !== hostId || one.name !== name || one.state !== 'killed',
+    );
+  }
+
+  #powerOff(hostId: number, isDiskLost: boolean): void {
+    for (const { name } of isDiskLost ? this.engines.drbd.look(hostId) : []) this.#observer.destroyed(name);
+    this.#writers = this.#writers.filter(({ host }) => host.id !== hostId);
+    for (const engine of Object.values(this.engines)) engine.powerOff(hostId, isDiskLost);
+  }
+
+  #devices(hostId: number): MirrorDevices {
+    return {
+      isOpen: (name, epoch) => this.look(hostId).some((one) => one.name === name && one.isOpen && one.epoch === epoch),
+      hasImages: () => this.look(hostId).length > 0,
+      powerOff: (isDiskLost) => this.#powerOff(hostId, isDiskLost),
+      cut: () => {
+        const cut = { hostId };
+        this.#cuts.add(cut);
+        return () => this.#cuts.delete(cut);
+      },
+    };
+  }
+
+  #stepMs(): number {
+    return (1 + this.#random.below(STEP_MS)) * (this.#random.below(1_000) < SLOW_PERMILLE ? 10 : 1);
+  }
+
+  #attach(host: SimulatedHost, deliver: (input: LoopInput) => void): MirrorPort {
+    const { id, volumes } = host;
+    const { timeline } = this.#world();
+    volumes.mirrors = this.#devices(id);
+    const later = (delayMs: number, run: () => void) =>
+      timeline.after(delayMs, () => this.#ports.get(id) === port && run());
+    let [told, toldMs] = ['', 0];
+    // What a look has found is old when it arrives, but looks and results stay in order.
+    const tell = (...after: LoopInput[]): void => {
+      const mirrors = volumes.failure === undefined ? this.look(id) : [];
+      const text = JSON.stringify(mirrors);
+      const news =
+        text === told ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
+      [told, toldMs] = [text, Math.max(toldMs, timeline.nowMs + this.#stepMs())];
+      for (const input of [...news, ...after]) timeline.at(toldMs, () => deliver(input));
+    };
+    const poll = (): void => {
+      tell();
+      later(LOOK_MS, poll);
+    };
+    const port: MirrorPort = {
+      perform: (token, action) => {
+        const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
+        const attempt = (): void => {
+          const result = fails || volumes.failure !== undefined ? 'failed' : this.#act(id, action);
+          const failure = refusal('MirrorFailed', `the simulated ${action.type} failed`);
+          if (result === 'waits') later(WORK_MS, attempt);
+          else tell({ type: 'mirrorDone', token, outcome: result === 'done' ? { ok: true } : failure });
+        };
+        later(this.#stepMs(), attempt);
+      },
+    };
+    this.#ports.set(id, port);
+    later(0, poll);
+    return port;
+  }
+
+  #act(hostId: number, action: MirrorAction): ReturnType<EngineModel['act']> {
+    const { engine, name } = action.mirror;
+    const result = this.engines[engine].act(hostId, action);
+    // What waited for a closed device never reaches it.
+    if (result === 'done' && ['close', 'open', 'remove'].includes(action.type)) this.#dropKilled(hostId, name);
+    if (result !== 'waits') this.#observer.changed(name);
+    return result;
+  }
+}
