@@ -71,3 +71,12 @@ for (const engine of ['drbd', 'rbd'] as const) {
     }
   });
 }
+
+await t.test('a deleted volume that had no mirror yet goes with its removed host', async (t) => {
+  const lab = new MirrorLab();
+  lab.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 300 }] } });
+  lab.assign('db', 1);
+  lab.apply({ type: 'vmDelete', name: 'db' });
+  lab.remove(1);
+  t.equal(lab.state.table('volume').size, 0);
+});

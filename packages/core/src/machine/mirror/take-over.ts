@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
-import { canTakeOver, type VolumeMirror } from '../../model/mirror.ts';
+import { canTakeOver, poolEngine, type VolumeMirror } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
@@ -36,9 +36,9 @@ export function isMirroredElsewhere(vm: Vm): boolean {
 /** Deletes the mirrored volumes that a removed host still had to delete. Other hosts then delete what is left of them. */
 export function finishMirroredDeletions(tx: Transaction, host: Host): void {
   if (!inForce(tx.state, 6)) return;
-  const due = [...tx.state.table('volume').all()].filter(
-    ({ deleting, mirror, place }) => deleting === true && mirror !== undefined && place?.hostId === host.id,
-  );
+  const due = [...tx.state.table('volume').all()]
+    .filter(({ deleting, place }) => deleting === true && place?.hostId === host.id)
+    .filter(({ mirror, created, pool }) => mirror !== undefined || (!created && poolEngine(host, pool) !== undefined));
   for (const volume of due.sort((a, b) => (a.uid < b.uid ? -1 : 1))) tx.delete(volume);
 }
 
