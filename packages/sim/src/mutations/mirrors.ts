@@ -8,7 +8,7 @@ const CEPH = { ...DRBD, workload: 'ceph' } as const;
 
 /** No defect: the first reports of openings are lost, so that a host can fail before the log has its client. */
 function lostOpenings(): Tampering {
-  let left = 20;
+  let left = 40;
   return {
     input: (_host, input) =>
       input.type === 'received' && proposedTypes(input.message).includes('mirrorOpened') && left-- > 0 ? [] : [input],
@@ -26,7 +26,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
     rewrites: [{ find: 'if (known.mirror.granted === ask) return', replace: 'return' }],
   },
   {
-    ...{ name: 'late-in-sync-counts', summary: 'a late report declares the peer in sync', ...DRBD },
+    ...{ name: 'late-in-sync-counts', summary: 'a late report declares the peer in sync', ...DRBD, budget: 200 },
     rewrites: [{ find: ' || found.mirror.revision !== command.revision', replace: '' }],
   },
   {
@@ -47,7 +47,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'client-not-recorded', summary: 'a guest starts before its client of Ceph is recorded', ...CEPH },
-    make: lostOpenings,
+    ...{ make: lostOpenings, hosts: 5 },
     rewrites: [{ file: 'host/mirrors/gate', find: 'isRecorded(known, found)', replace: 'volume.created' }],
   },
   {
@@ -56,6 +56,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...{ name: 'deleted-image-mapped', summary: 'a host that was away keeps a deleted image mapped', ...CEPH },
+    budget: 150,
     rewrites: [{ find: 'actions: closeForgotten(input)', replace: 'actions: []' }],
   },
   {
