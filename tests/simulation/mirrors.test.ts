@@ -33,5 +33,11 @@ t.test('DRBD keeps all acknowledged writes, while hosts, links and disks fail', 
 });
 
 t.test('Ceph has one writer, while hosts and links fail', async (t) => {
-  holds(t, 'ceph', ['default', 'leases-drift'], { mirrorWrites: 500, mirrorFailovers: 2 }, 45_000);
+  holds(
+    t,
+    'ceph',
+    ['default', 'leases-drift', 'calm', 'lossy', 'clocks'],
+    { mirrorWrites: 500, mirrorFailovers: 2 },
+    45_000,
+  );
 });
