@@ -7,10 +7,11 @@ import { Violation } from '../world/observer.ts';
 import type { MirrorObserver, SimulatedMirrors, Writer } from '../world/simulated-mirrors.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
-const MIRROR_START = 'S5 mirror-start';
-const MIRROR_WRITES = 'S5 mirror-writes';
-const MIRROR_WRITER = 'S5 mirror-writer';
-const MIRROR_FENCED = 'S5 mirror-fenced';
+/** Names of the rules. */
+export const MIRROR_START = 'S5 mirror-start';
+export const MIRROR_WRITES = 'S5 mirror-writes';
+export const MIRROR_WRITER = 'S5 mirror-writer';
+export const MIRROR_FENCED = 'S5 mirror-fenced';
 
 /** The rules, each in one line. */
 export const MIRROR_RULES = {
