@@ -112,16 +112,19 @@ export class AddressNews {
   }
 
   async #tell(peerId: string): Promise<void> {
+    // A connection may be just closing, while another one with the same peer works.
+    const refused = new Set<Connection>();
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const [connection] = this.#options.node.connections(peerId);
+      const connection = this.#options.node.connections(peerId).find((one) => !refused.has(one));
       // The next connection will bring the news.
       if (connection === undefined) return;
-      if (await this.#exchange(connection, peerId)) return;
+      const outcome = await this.#exchange(connection, peerId);
+      if (outcome === 'told') return;
+      if (outcome === 'refused') refused.add(connection);
     }
   }
 
-  /** Returns false when a retry makes sense. */
-  async #exchange(connection: Connection, peerId: string): Promise<boolean> {
+  async #exchange(connection: Connection, peerId: string): Promise<'told' | 'late' | 'refused'> {
     const signal = AbortSignal.timeout(EXCHANGE_MS);
     try {
       const stream = await connection.newStream([ADDRESS_PROTOCOL], { signal });
@@ -131,11 +134,11 @@ export class AddressNews {
       const answer = await exchange.receive();
       await exchange.close();
       this.#take(answer, peerId);
-      return true;
+      return 'told';
     } catch (error) {
       this.#options.log('debug', 'transport.addressesNotTold', { peerId, problem: errorText(error) });
       // A build without this protocol refuses it immediately, and always will.
-      return !signal.aborted;
+      return signal.aborted ? 'late' : 'refused';
     }
   }
 
