@@ -128,3 +128,18 @@ t.test('a volume with more than half of its pool is restored if the data that it
   lab.run({ type: 'volumeDetach', uid: lab.uid() });
   t.equal(attach(), 'ok', 'a restore can be undone');
 });
+
+t.test('a volume whose host was removed during its deletion can be forgotten', async (t) => {
+  const lab = new DataCluster();
+  const uid = lab.uid(0);
+  lab.stop();
+  lab.run({ type: 'volumeDetach', uid });
+  lab.reach(1, false);
+  lab.run({ type: 'volumeDelete', uid });
+  lab.must(lab.apply({ type: 'hostRemove', name: 'n1', force: true }));
+  lab.members([2, 3]);
+  lab.must(lab.apply({ type: 'hostRemoved', hostId: 1 }));
+  t.match(lab.state.table('volume').get(uid), { deleting: true });
+  lab.must(lab.apply({ type: 'volumeDelete', uid }));
+  t.equal(lab.state.table('volume').get(uid), undefined);
+});

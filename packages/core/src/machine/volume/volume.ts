@@ -139,8 +139,10 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
     return no(ERROR_CODES.refused, `volume ${uid} is ${found.volume.name} of VM ${name}: ${wayOut}`, { uid, vm: name });
   }
   const volume = tx.state.table('volume').get(uid);
-  if (volume === undefined || volume.deleting === true) return unchanged();
+  if (volume === undefined) return unchanged();
   const isGone = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
+  // A host that was removed meanwhile will never report that it has deleted the image.
+  if (volume.deleting === true && !(isGone && inForce(tx.state, 6))) return unchanged();
   const { moving: _, ...rest } = volume;
   if (isGone) tx.delete(volume);
   else tx.put({ ...rest, deleting: true });
