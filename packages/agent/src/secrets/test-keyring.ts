@@ -16,7 +16,8 @@ export function testKeyring(hostId: number, directory: string, shell: Omit<Secre
   const worker = new SecretWorker({
     id: hostId,
     ports: { journal, secrets: keyring.driver },
-    offer: (_key, command) => void shell.command(command, { ...limits, requestId: randomUUID() }),
+    // As in the loop, a worker does not hear of a refusal.
+    offer: (_key, command) => void Promise.allSettled([shell.command(command, { ...limits, requestId: randomUUID() })]),
   });
   return keyring;
 }
