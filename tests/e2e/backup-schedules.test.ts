@@ -46,10 +46,10 @@ t.test('a schedule prunes its own backups, also after a change, and not those of
 });
 
 t.test('a restore gives the command that puts the settings of its volumes back', async (t) => {
-  await ok(host, 'volume set db/data snapshots=1h keep=5,2d');
+  await ok(host, 'volume set db/data replicate=off keep=5,2d');
   await ok(host, 'backup create db');
   const { stderr } = await ctl(host, 'backup restore db --as copy --no-start');
-  const command = 'volume set copy/data snapshots=3600s keep=5,2d';
+  const command = 'volume set copy/data replicate=off keep=5,2d';
   t.match(stderr, command);
   await t.resolves(ok(host, command));
 });
