@@ -211,7 +211,12 @@ fi
 
 # Writes a growing number to the file `count` of each volume in turn, and waits for the disk each time.
 if has tiny.write; then
-  # Otherwise an early snapshot would lack the number of boots.
+  # Tests read images without their journal. So `count` must exist, with its block, before this sync.
+  for entry in $mounts; do
+    path=${entry#*:}
+    [ -s "${path%%:*}/count" ] || printf '%12d\n' 0 >"${path%%:*}/count"
+  done
+  # Otherwise an early snapshot would also lack the number of boots.
   sync
   while :; do
     written=$((${written:-0} + 1))
