@@ -12,6 +12,7 @@ import { scratch } from '@n3x/agent/base/test-scratch';
 import { tlsFiles } from '@n3x/agent/http/test-tls';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
+import root from 'tap';
 import { flipByte, packsOf } from '../backup-tools.ts';
 import { writeLock } from './sealing.ts';
 import { SECRET, type Server, startServer } from './servers.ts';
@@ -125,6 +126,17 @@ export function testDisk(server: Server): void {
     await writeFile(join(path, 'data/other'), '');
     await forget(restic, []);
     t.same(await packsOf(path), [join(path, 'data/other')], 'nothing of restic is left, and all else stays');
+  });
+
+  // The real deadlock needs a race: the uploaders end on the full disk while the last packs are flushed.
+  root.test('a restic that hangs without a word is ended early only on a full disk', async (t) => {
+    const [bin, before] = [await scratch(t), process.env['PATH']];
+    await writeFile(join(bin, 'restic'), '#!/bin/sh\nexec sleep 3600\n', { mode: 0o755 });
+    process.env['PATH'] = `${bin}:${before}`;
+    t.teardown(() => void Object.assign(process.env, { PATH: before }));
+    const [full, roomy] = [await openVault(t, server, { diskMib: 8 }), await openVault(t, server, { diskMib: 128 })];
+    await t.rejects(full.start({ fullMs: 400 })().run(['backup']), { message: /is full/ });
+    await t.rejects(roomy.start({ fullMs: 400, stallMs: 3000 })().run(['backup']), { message: /has moved for 3 s/ });
   });
 
   withEachRestic('a disk without a free byte is checked, and pruned', async (t) => {

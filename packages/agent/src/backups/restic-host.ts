@@ -13,9 +13,11 @@ export interface ResticLimits {
   readonly lockWaitMs: number;
   /** A run ends when it has moved nothing for this long. That is before others may remove its lock. */
   readonly stallMs: number;
+  /** The same for a backup to a full disk. restic 0.18 may wait for ever there, without a word. */
+  readonly fullMs: number;
 }
 
-const LIMITS: ResticLimits = { staleMs: 30 * 60_000, lockWaitMs: 35 * 60_000, stallMs: 15 * 60_000 };
+const LIMITS: ResticLimits = { staleMs: 30 * 60_000, lockWaitMs: 35 * 60_000, stallMs: 15 * 60_000, fullMs: 60_000 };
 
 /** One host. */
 export interface ResticHost {

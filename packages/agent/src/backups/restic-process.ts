@@ -42,6 +42,8 @@ export interface Launch extends ResticRun {
   readonly access: Access;
   readonly args: readonly string[];
   readonly signal: AbortSignal;
+  /** Whether the target's disk is known to be full. Rejects only when `signal` is aborted. */
+  readonly isFull: (signal: AbortSignal) => Promise<boolean>;
 }
 
 /** How a process has ended. */
@@ -49,6 +51,13 @@ export interface Ended {
   readonly result: RunResult;
   /** Undefined after a success. */
   readonly failure?: Finding & { readonly gaveUpOn?: Retry | undefined };
+}
+
+/** Why n3x has ended a process. */
+interface Reason {
+  readonly line?: string;
+  readonly retry?: Retry | undefined;
+  readonly stalledMs?: number;
 }
 
 /** A process that hangs in the kernel, for example on a dead mount. */
@@ -66,8 +75,9 @@ class ResticProcess {
   readonly #tries = new Map<string, number>();
   /** The last line of its standard error, until that is whole. */
   #rest = '';
-  /** Why n3x has ended it. */
-  #reason: { readonly line?: string; readonly retry?: Retry | undefined; readonly hasStalled?: true } | undefined;
+  #reason: Reason | undefined;
+  /** Whether the disk is full, asked once while the process is quiet. A dead target never answers. */
+  #room: 'unknown' | 'asked' | 'full' | 'free' = 'unknown';
 
   constructor(launch: Launch) {
     this.#launch = launch;
@@ -102,14 +112,15 @@ class ResticProcess {
   }
 
   #judge(result: RunResult, cache: string): Ended {
-    const { host, access, alsoFine } = this.#launch;
+    const { access, alsoFine } = this.#launch;
     const reason = this.#reason;
     // An interrupted restic 0.14 may exit with 0.
     if (reason === undefined && !result.timedOut && (result.code === 0 || result.code === alsoFine)) return { result };
     const finding = findingOf(result, { secrets: access.secrets, cache, fatal: reason?.line });
-    if (reason?.hasStalled !== true) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
-    const said = `nothing has moved for ${limitText(host.limits.stallMs)}`;
-    return { result, failure: { problem: 'silent', said, lacksLock: false, mayBeFull: false } };
+    if (reason?.stalledMs === undefined) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
+    const said = `nothing has moved for ${limitText(reason.stalledMs)}`;
+    const problem = this.#room === 'full' ? 'full' : 'silent';
+    return { result, failure: { problem, said, lacksLock: false, mayBeFull: false } };
   }
 
   /** Runs until the process has ended, and returns its record. */
@@ -118,7 +129,7 @@ class ResticProcess {
     const isExclusive = this.#isExclusive;
     const own = this.#locks ? await host.runs.add({ repository, pid, isExclusive, fromMs }) : undefined;
     for (const { signal } = this.#over; ; ) {
-      await pause(Math.min(LOOK_MS, host.limits.stallMs / 8), signal);
+      await pause(Math.min(LOOK_MS, host.limits.stallMs / 8, host.limits.fullMs / 4), signal);
       if (signal.aborted) return own;
       if (own !== undefined) await host.runs.extend(own);
       if (output?.writableNeedDrain === true) this.#stall.excuse();
@@ -126,7 +137,23 @@ class ResticProcess {
         host.journal.log('warn', 'backup.watchFailed', { error: String(error) });
         return false;
       });
-      if (hasStalled) this.#giveUp({ hasStalled });
+      if (hasStalled) this.#giveUp({ stalledMs: host.limits.stallMs });
+      else if (this.#reason === undefined) this.#checkRoom();
+    }
+  }
+
+  /** Only commands that write packs wait for room. A prune gets its whole time, because it frees the disk. */
+  #checkRoom(): void {
+    const { host, args, isFull } = this.#launch;
+    if ((args[0] !== 'backup' && args[0] !== 'prune') || this.#room === 'asked') return;
+    if (this.#stall.quietMs < host.limits.fullMs) this.#room = 'unknown';
+    else if (this.#room === 'full' && args[0] === 'backup') this.#giveUp({ stalledMs: host.limits.fullMs });
+    else if (this.#room === 'unknown') {
+      this.#room = 'asked';
+      const answer = (isSo: boolean): void => {
+        this.#room = isSo ? 'full' : 'free';
+      };
+      isFull(this.#over.signal).then(answer, () => answer(false));
     }
   }
 
@@ -156,7 +183,7 @@ class ResticProcess {
     return tries >= TRIES_MAX && (isHurried || isHopeless);
   }
 
-  #giveUp(reason: { line?: string; retry?: Retry | undefined; hasStalled?: true }): void {
+  #giveUp(reason: Reason): void {
     this.#reason ??= reason;
     this.#givenUp.abort();
   }

@@ -131,15 +131,19 @@ export class Restic {
     const access = await accessTo(target.settings, host.name);
     this.#signal.throwIfAborted();
     const { repository } = target.settings;
-    const { result, failure } = await runRestic({ ...run, host, repository, access, args, signal: this.#signal });
+    const isFull = (signal: AbortSignal): Promise<boolean> => new Restic(target, host, signal).#isFull();
+    const launch = { ...run, host, repository, access, args, signal: this.#signal, isFull };
+    const { result, failure } = await runRestic(launch);
     this.#signal.throwIfAborted();
     if (failure === undefined) return result;
     if (result.spawnError !== undefined || result.code === 127)
       throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
-    const free = failure.mayBeFull
-      ? await this.unlessFailed('backup.roomUnknown', async ({ disk }) => disk?.freeBytes())
-      : undefined;
-    throw this.#error(free !== undefined && free < FULL_BYTES ? { ...failure, problem: 'full' } : failure);
+    throw this.#error(failure.mayBeFull && (await this.#isFull()) ? { ...failure, problem: 'full' } : failure);
+  }
+
+  async #isFull(): Promise<boolean> {
+    const free = await this.unlessFailed('backup.roomUnknown', async ({ disk }) => disk?.freeBytes());
+    return free !== undefined && free < FULL_BYTES;
   }
 
   #error(facts: ConstructorParameters<typeof ResticError>[2]): ResticError {

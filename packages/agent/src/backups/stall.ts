@@ -63,6 +63,11 @@ export class Stall {
     this.#movedMs = bootMs();
   }
 
+  /** For how long it had not moved at the last look. */
+  get quietMs(): number {
+    return this.#lookedMs - this.#movedMs;
+  }
+
   /** Whether it has not moved within the limit. A sleep of the machine counts, because its lock has aged meanwhile. */
   async isOver(pid: number): Promise<boolean> {
     const [used, nowMs] = [await usedBy(pid), bootMs()];
