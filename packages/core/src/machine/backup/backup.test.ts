@@ -2,6 +2,7 @@ import t from 'tap';
 import type { BackupJob } from '../../model/backup-job.ts';
 import { vmSpecSchema } from '../../model/vm.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
+import { copiesOf } from '../warning/copies.ts';
 import { warningsOf } from '../warning/warnings.ts';
 import { activeJobs } from './queue.ts';
 import { expired, vanished } from './stored.ts';
@@ -235,6 +236,7 @@ t.test('damage is a warning until a check has read the same data', async (t) => 
   t.same(verify('a', damaged), ['BackupUnreadable']);
   lab.run(NOW);
   lab.end('backup');
+  t.equal(copiesOf(lab.state, lab.db, lab.wallMs).backup?.problem?.code, 'BackupUnreadable', 'of a later backup too');
   t.same(verify('b', good), ['BackupUnreadable']);
   t.same(verify('a', good), []);
   for (const backup of ['a', 'b']) verify(backup, damaged);

@@ -56,9 +56,15 @@ function lateness(kind: CopyKind, code: WarningCode, withoutMs: number, message:
   return { code: 'ClockJumped', message: `the age of its ${kind} is unknown, because a time is in the future` };
 }
 
+/** Backups share their data, so even one that was made after the damage may lack a part. */
+function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, 'problem'> {
+  if (state.table('backuptarget').get(target ?? '')?.unreadable === undefined) return {};
+  return { problem: { code: 'BackupUnreadable', message: `its backup may not restore, because ${target} is damaged` } };
+}
+
 function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const { good } = backupsOf(vm);
-  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false };
+  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damageIn(state, good[0]?.target) };
   const table = state.table('backupschedule');
   const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(one, vm));
   const [worst] = schedules

@@ -122,7 +122,9 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   const copies = copiesOf(state, vm, wallMs);
   for (const kind of COPY_KINDS) {
     const problem = copies[kind]?.problem;
-    if (problem !== undefined) found.push(warning(vm, kind, problem.code, problem.message));
+    // The target has that warning, once for all its VMs.
+    if (problem !== undefined && problem.code !== 'BackupUnreadable')
+      found.push(warning(vm, kind, problem.code, problem.message));
   }
   const [degraded] = vm.deleting ? [] : vmVolumes(vm).flatMap((volume) => mirrorProblem(state, volume) ?? []);
   if (degraded !== undefined) found.push(warning(vm, 'mirror', 'MirrorDegraded', degraded));
