@@ -16,7 +16,7 @@ import root from 'tap';
 import { flipByte, packsOf } from '../backup-tools.ts';
 import { writeLock } from './sealing.ts';
 import { SECRET, type Server, startServer } from './servers.ts';
-import { MIB, mount, openVault, skipMinutes, withEachRestic } from './vault.ts';
+import { MIB, mount, openVault, replaceRestic, skipMinutes, withEachRestic } from './vault.ts';
 
 /** Takes all room that is left on a disk. */
 async function fillUp(path: string): Promise<void> {
@@ -130,10 +130,7 @@ export function testDisk(server: Server): void {
 
   // The real deadlock needs a race: the uploaders end on the full disk while the last packs are flushed.
   root.test('a restic that hangs without a word is ended early only on a full disk', async (t) => {
-    const [bin, before] = [await scratch(t), process.env['PATH']];
-    await writeFile(join(bin, 'restic'), '#!/bin/sh\nexec sleep 3600\n', { mode: 0o755 });
-    process.env['PATH'] = `${bin}:${before}`;
-    t.teardown(() => void Object.assign(process.env, { PATH: before }));
+    await replaceRestic(t, 'exec sleep 3600');
     const [full, roomy] = [await openVault(t, server, { diskMib: 8 }), await openVault(t, server, { diskMib: 128 })];
     await t.rejects(full.start({ fullMs: 400 })().run(['backup']), { message: /is full/ });
     await t.rejects(roomy.start({ fullMs: 400, stallMs: 3000 })().run(['backup']), { message: /has moved for 3 s/ });

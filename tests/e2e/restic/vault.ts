@@ -34,6 +34,14 @@ export function withEachRestic(name: string, test: (t: Test) => Promise<void>): 
   }
 }
 
+/** Puts a script in the place of restic, for a failure that the real one shows only after a race. */
+export async function replaceRestic(t: Test, script: string): Promise<void> {
+  const [bin, before] = [await scratch(t), process.env['PATH']];
+  await writeFile(join(bin, 'restic'), `#!/bin/sh\nPATH='${before}'\n${script}\n`, { mode: 0o755 });
+  process.env['PATH'] = `${bin}:${before}`;
+  t.teardown(() => void Object.assign(process.env, { PATH: before }));
+}
+
 /** Moves the monotonic clock of this process ahead. */
 export function skipMinutes(minutes: number): void {
   const now = performance.now.bind(performance);

@@ -20,6 +20,8 @@ export interface Finding {
   readonly lacksLock: boolean;
   /** Whether a full disk may be the hidden cause. restic 0.14 then often crashes, and over SFTP only says "Failure". */
   readonly mayBeFull: boolean;
+  /** Set when ssh has failed, and restic has ended before it passed ssh's words on. */
+  readonly lacksCause?: true;
 }
 
 /** A request that has failed, and that restic will try again. */
@@ -122,9 +124,8 @@ export function findingOf(
   const crash = all.findIndex((line) => line.startsWith('panic: '));
   const before = crash < 0 ? all : all.slice(0, crash + 1);
   const own = before.filter((line) => !RETRY.test(line) && !RECOVERED.test(line) && !FROM_SSH.test(line));
-  const ssh = /sftp session|ssh command exited/.test(stderr)
-    ? before.findLast((line) => FROM_SSH.test(line))
-    : undefined;
+  const hasSshFailed = /sftp session|ssh command exited/.test(stderr);
+  const ssh = hasSshFailed ? before.findLast((line) => FROM_SSH.test(line)) : undefined;
   const retry = crash < 0 ? undefined : before.findLast((line) => RETRY.test(line));
   // restic 0.14 does not say when it gives a request up.
   const lists = before.filter((line) => retryIn(line)?.verb === 'List');
@@ -145,5 +146,6 @@ export function findingOf(
     said: words.join('; ') || `restic ended with ${signal ?? `code ${code}`}`,
     lacksLock: problem !== 'locked' && lines.some((line) => /unable to create lock|Save\(<lock\//.test(line)),
     mayBeFull: problem === 'other' && (crash >= 0 || lines.some((line) => WRITE_FAILED.test(line))),
+    ...(hasSshFailed && ssh === undefined && { lacksCause: true }),
   };
 }

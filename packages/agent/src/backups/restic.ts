@@ -138,6 +138,8 @@ export class Restic {
     if (failure === undefined) return result;
     if (result.spawnError !== undefined || result.code === 127)
       throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
+    // sftp meets the same failure, and rejects with its cause.
+    if (failure.lacksCause) await (await this.files()).disk?.bytesOf('config');
     throw this.#error(failure.mayBeFull && (await this.#isFull()) ? { ...failure, problem: 'full' } : failure);
   }
 
