@@ -1,6 +1,8 @@
 /** The source of a VM's guest: a flake of the user's, or a description for which n3x writes the flake. */
 
 import { z } from 'zod';
+import { bootSchema, diskBusSchema, imageRefSchema } from './boot.ts';
+import { EFI_VOLUME, TPM_VOLUME } from './boot-limits.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
@@ -38,6 +40,10 @@ export const volumeSchema = z.strictObject({
   keep: z.boolean().optional(),
   /** Uid of an existing volume without a VM to use here. Its size, file system and pool stay as they are. */
   from: volumeUidSchema.optional(),
+  /** The image that it begins as a copy of. Only with `boot`, and with the file system `none`. */
+  image: imageRefSchema.optional(),
+  /** Only with `boot`. Default: its `diskBus`. */
+  bus: diskBusSchema.optional(),
 });
 
 /** Most volumes of one VM. */
@@ -108,7 +114,7 @@ export const flakeSourceSchema = z.strictObject({
   networks: z.array(networkChoiceSchema).max(8).optional(),
 });
 
-/** A guest described inline. n3x writes its flake. */
+/** A guest described inline. n3x writes its flake, or with `boot` its runner. */
 export const inlineSourceSchema = z
   .strictObject({
     kind: z.literal('inline'),
@@ -122,6 +128,18 @@ export const inlineSourceSchema = z
     /** Flake references that override those in the host's configuration. */
     nixpkgs: flakeRefSchema.optional(),
     microvm: flakeRefSchema.optional(),
+    /** Set if the guest boots its own system. The volumes of its firmware and TPM are added if they are missing. */
+    boot: bootSchema.optional(),
+  })
+  .overwrite((source) => {
+    const { boot, volumes } = source;
+    if (boot === undefined) return source;
+    const needed = [...(boot.firmware === 'bios' ? [] : [EFI_VOLUME]), ...(boot.tpm ? [TPM_VOLUME] : [])];
+    const missing = needed.filter(({ name }) => !volumes.some((one) => one.name === name));
+    // They belong to the first disk, and share its fate.
+    const { pool, keep } = volumes[0] ?? {};
+    const added = missing.map((one) => ({ ...one, ...(pool && { pool }), ...(keep && { keep }) }));
+    return { ...source, volumes: [...volumes, ...added] };
   })
   .superRefine((source, context) => {
     for (const [position, entry] of source.interfaces.entries()) {
@@ -165,4 +183,9 @@ export type InlineSource = z.infer<typeof inlineSourceSchema>;
 /** Whether the hypervisor forwards the ports of a VM. Otherwise the host's firewall does. */
 export function forwardsItself({ interfaces }: InlineSource): boolean {
   return interfaces.some(({ type }) => type === 'user');
+}
+
+/** The machine of a VM that boots its own system. Undefined if Nix builds its guest. */
+export function bootOf(source: InlineSource | { readonly kind: 'flake' }): InlineSource['boot'] {
+  return source.kind === 'inline' ? source.boot : undefined;
 }

@@ -10,8 +10,8 @@ import { vmNameSchema } from './vm-name.ts';
 /** The pool that every host has: a directory next to the state of its VMs. */
 export const DEFAULT_POOL = 'default';
 
-/** File systems that a volume may have. */
-export const fileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat']);
+/** File systems that a volume may have. With `none`, its content is the guest's business. */
+export const fileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
 /** A file system. */
 export type FileSystem = z.infer<typeof fileSystemSchema>;
 
@@ -175,7 +175,7 @@ export interface AttachedVolume extends HostVolume {
 /**
  * Longest label by file system: mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8). None for vfat, whose labels are upper case only.
  */
-const LABEL_CHARACTERS = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0 } as const;
+const LABEL_CHARACTERS = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0 } as const;
 
 /** The file system label of a volume; undefined when its name is too long for one. */
 export function fileSystemLabel(name: string, fsType: FileSystem): string | undefined {

@@ -6,7 +6,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 const MKFS_TIMEOUT_MS = 600_000;
 
 /** Options for unattended use, and the option for the label (mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8), mkfs.fat(8)). */
-const ARGUMENTS: Readonly<Record<FileSystem, { readonly quiet: readonly string[]; readonly label: string }>> = {
+const ARGUMENTS = {
   ext2: { quiet: ['-q', '-F'], label: '-L' },
   ext3: { quiet: ['-q', '-F'], label: '-L' },
   ext4: { quiet: ['-q', '-F'], label: '-L' },
@@ -17,6 +17,7 @@ const ARGUMENTS: Readonly<Record<FileSystem, { readonly quiet: readonly string[]
 
 /** Creates a file system in an image. Rejects with `DriverFailure` `FileSystemFailed` or `DiskFull`. */
 export async function makeFileSystem(exec: Exec, image: string, fsType: FileSystem, name: string): Promise<void> {
+  if (fsType === 'none') return;
   const tool = `mkfs.${fsType}`;
   const { quiet, label } = ARGUMENTS[fsType];
   const text = fileSystemLabel(name, fsType);

@@ -1,0 +1,28 @@
+/** Choices and limits of VMs that boot their own system. n3xctl reads them without loading a schema. */
+
+/** Kinds of firmware. */
+export const FIRMWARES = ['uefi', 'secure', 'bios'] as const;
+/** Systems that need different machines. */
+export const GUEST_SYSTEMS = ['linux', 'windows', 'other'] as const;
+/** Buses of disks. `scsi` is virtio-scsi. */
+export const DISK_BUSES = ['virtio', 'scsi', 'sata', 'ide'] as const;
+/** Models of network cards. */
+export const NIC_MODELS = ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'] as const;
+/** What a firmware can boot from. */
+export const BOOT_DEVICES = ['disk', 'cdrom', 'net'] as const;
+/** Number of CD-ROM drives. */
+export const CDROMS = 2;
+/** Most characters of user-data. */
+export const USER_DATA_MAX = 65_536;
+
+/** Name of the volume that `--disk` creates. */
+export const ROOT_VOLUME = 'root';
+/** The volume with the UEFI variables. It begins with a store for OVMF's flash of 4 MiB. */
+export const EFI_VOLUME = { name: 'n3x-efi', sizeMib: 1, fsType: 'none' } as const;
+/** The volume with the state of the TPM, in the format of swtpm's `file://` backend. */
+export const TPM_VOLUME = { name: 'n3x-tpm', sizeMib: 4, fsType: 'none' } as const;
+
+/** Whether a volume belongs to the machine, and is no disk of its guest. */
+export function isMachineVolume({ name }: { readonly name: string }): boolean {
+  return name === EFI_VOLUME.name || name === TPM_VOLUME.name;
+}

@@ -1,0 +1,54 @@
+/** The machine of a VM that boots its own system from a disk, a CD-ROM or the network. Nix builds nothing for it. */
+import { z } from 'zod';
+import {
+  BOOT_DEVICES,
+  CDROMS,
+  DISK_BUSES,
+  FIRMWARES,
+  GUEST_SYSTEMS,
+  NIC_MODELS,
+  USER_DATA_MAX,
+} from './boot-limits.ts';
+import { nameSchema } from './names.ts';
+
+/** An image of the VM's project by its name there, or an entry of the catalogue such as `debian/13`. */
+export const imageRefSchema = z.union(
+  [nameSchema, z.string().regex(/^[a-z][a-z0-9-]{0,15}\/[a-z0-9][a-z0-9.]{0,11}$/)],
+  {
+    error: 'an image is a name like haos, or an entry of the catalogue like debian/13',
+  },
+);
+
+/** How a guest reaches a disk. */
+export const diskBusSchema = z.enum(DISK_BUSES);
+
+/** A machine type of QEMU with its version. */
+export const machineTypeSchema = z.string().regex(/^pc-(?:q35|i440fx)-\d{1,2}\.\d{1,2}$/);
+
+/** The machine of a VM that boots its own system. */
+export const bootSchema = z.strictObject({
+  /** `secure`: UEFI with Secure Boot and Microsoft's keys. */
+  firmware: z.enum(FIRMWARES).default('uefi'),
+  tpm: z.boolean().default(false),
+  /** `windows` gets local time, and the interfaces of Hyper-V. */
+  os: z.enum(GUEST_SYSTEMS).default('linux'),
+  /** Without a version, the VM keeps the one of its first host. */
+  machine: z
+    .union([z.enum(['q35', 'i440fx']), machineTypeSchema], { error: 'a machine is q35, i440fx, or like pc-q35-9.2' })
+    .default('q35'),
+  /** For the volumes that name no bus. */
+  diskBus: diskBusSchema.default('virtio'),
+  nic: z.enum(NIC_MODELS).default('virtio'),
+  /** The uuid in its SMBIOS tables. Default: its instance id. */
+  uuid: z.guid().optional(),
+  /** What the firmware tries. Disks come in the order of the volumes. */
+  order: z.array(z.enum(BOOT_DEVICES)).min(1).max(BOOT_DEVICES.length).default(['disk', 'cdrom']),
+  /** The image in each drive; null for an empty one. A change needs no restart. */
+  cdroms: z.array(imageRefSchema.nullable()).max(CDROMS).default([]),
+  /** Whether the guest gets a disk with settings for cloud-init. */
+  cloudInit: z.boolean().default(true),
+  /** Given to cloud-init as it is. */
+  userData: z.string().min(1).max(USER_DATA_MAX).optional(),
+});
+/** The machine of a VM that boots its own system. */
+export type Boot = z.infer<typeof bootSchema>;
