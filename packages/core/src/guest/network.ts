@@ -42,44 +42,52 @@ function interfacesOf(source: InlineSource, allocation: Allocation): Interface[]
  * when a module adds to the same network, which replaces the main file.
  */
 export function networkFiles(source: InlineSource, allocation: Allocation): Record<string, string[]> {
-  // Only one interface per IP version gets a default route, because two would conflict.
-  const defaults = new Set<Family>();
   const files: Record<string, string[]> = {};
-  for (const one of interfacesOf(source, allocation)) {
-    const path = `systemd/network/10-n3x-${one.given.position}.network`;
+  for (const { position, mac, mtu, addresses, dns, domains, routes } of guestNetworks(source, allocation)) {
+    const path = `systemd/network/10-n3x-${position}.network`;
     files[path] = ['# The settings are in the drop-in.'];
-    files[`${path}.d/n3x.conf`] = unit(one, defaults);
+    files[`${path}.d/n3x.conf`] = [
+      '[Match]',
+      `MACAddress=${mac}`,
+      ...(mtu === undefined ? [] : ['[Link]', `MTUBytes=${mtu}`]),
+      '[Network]',
+      ...addresses.map((address) => `Address=${address}`),
+      ...dns.map((server) => `DNS=${server}`),
+      ...domains.map((domain) => `Domains=${domain}`),
+      ...routes.flatMap(({ to, via, isOnLink }) => [
+        '[Route]',
+        `Destination=${to}`,
+        via === undefined ? 'Scope=link' : `Gateway=${via}`,
+        ...(isOnLink ? ['GatewayOnLink=true'] : []),
+      ]),
+    ];
   }
   return files;
 }
 
-/** One networkd file. `defaults` holds the IP versions that already have a default route. */
-function unit({ given, mac, routed }: Interface, defaults: Set<Family>): string[] {
-  const addresses: string[] = [];
-  const routes: string[] = [];
-  for (const family of FAMILIES) {
-    const ip = given[family];
-    if (ip === undefined) continue;
-    addresses.push(`Address=${ip.address}/${routed ? ADDRESS_BITS[family] : ip.prefix}`);
-    // An IPv6 link-local address needs no route.
-    if (routed && family === 'ipv4') routes.push('[Route]', `Destination=${HOST_ON_TAP.ipv4}`, 'Scope=link');
-    const gateway = routed ? HOST_ADDRESS[family] : ip.gateway;
-    if (gateway === undefined || defaults.has(family)) continue;
-    defaults.add(family);
-    routes.push('[Route]', `Destination=${EVERYTHING[family]}`, `Gateway=${gateway}`);
-    if (routed) routes.push('GatewayOnLink=true');
-  }
-  return [
-    '[Match]',
-    `MACAddress=${mac}`,
-    ...(given.mtu === undefined ? [] : ['[Link]', `MTUBytes=${given.mtu}`]),
-    '[Network]',
-    ...addresses,
-    ...(given.dns ?? []).map((server) => `DNS=${server}`),
+/** The settings of each interface that is on a network, whatever configures the guest. */
+export function guestNetworks(source: InlineSource, allocation: Allocation) {
+  // Only one interface per IP version gets a default route, because two would conflict.
+  const defaults = new Set<Family>();
+  return interfacesOf(source, allocation).map(({ given, mac, routed }) => {
+    const addresses: string[] = [];
+    const routes: { to: string; via?: string; isOnLink?: boolean }[] = [];
+    for (const family of FAMILIES) {
+      const ip = given[family];
+      if (ip === undefined) continue;
+      addresses.push(`${ip.address}/${routed ? ADDRESS_BITS[family] : ip.prefix}`);
+      // An IPv6 link-local address needs no route.
+      if (routed && family === 'ipv4') routes.push({ to: HOST_ON_TAP.ipv4 });
+      const via = routed ? HOST_ADDRESS[family] : ip.gateway;
+      if (via === undefined || defaults.has(family)) continue;
+      defaults.add(family);
+      routes.push({ to: EVERYTHING[family], via, isOnLink: routed });
+    }
+    const { position, mtu, dns = [], network } = given;
     // So that a name without a domain means a VM on the same network.
-    ...(given.mtu === undefined ? [] : [`Domains=${given.network}.${NAME_DOMAIN}`]),
-    ...routes,
-  ];
+    const domains = mtu === undefined ? [] : [`${network}.${NAME_DOMAIN}`];
+    return { position, mac, mtu, addresses, dns, domains, routes };
+  });
 }
 
 /**
