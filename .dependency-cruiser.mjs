@@ -89,6 +89,7 @@ export default {
       'Host reconcilers turn desired and observed state into actions.',
     ),
     layer('guest', ['base', 'model'], 'guest writes the flake of a VM from what the model says of it.'),
+    layer('runner', ['base', 'model', 'guest'], 'runner writes the runner and the seed of a VM with its own system.'),
     rule('agent-imports-core', 'The daemon stands on core alone.', code('^packages/agent/'), {
       path: '^packages/(cli|sim)/|^tests/|^scripts/',
     }),

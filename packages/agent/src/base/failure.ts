@@ -19,6 +19,7 @@ export type FailureReason =
   | 'StopFailed'
   | 'NotBuilt'
   | 'KvmMissing'
+  | 'QemuMissing'
   | typeof PORT_IN_USE
   | 'NotManaged'
   | 'NotFound'

@@ -11,6 +11,7 @@ import type { AgentConfig } from '../config/config.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { collectFacts, nixSystem } from '../drivers/host/facts.ts';
 import { probeKvm } from '../drivers/host/kvm.ts';
+import { findQemu } from '../drivers/host/qemu.ts';
 import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import { MirrorDriver } from '../drivers/storage/mirrors/mirror-driver.ts';
@@ -72,6 +73,7 @@ export async function createDrivers(
     stateDir: config.microvm.stateDir,
   });
   journal.log('info', 'daemon.kvm', { ...kvm });
+  const qemu = await findQemu();
   const fence = await openFenceDirectory(config, isMember);
   const { pools } = config;
   for (const directory of [config.microvm.stateDir, ...pools.map(({ path }) => path)]) separateDisk(directory);
@@ -114,6 +116,7 @@ export async function createDrivers(
     },
     system: nixSystem(),
     kvm: kvm.works,
+    qemu,
     ...buildOptions(config),
     journal,
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'driverDone', token, outcome }),
@@ -150,6 +153,7 @@ export async function createDrivers(
     n3xVersion: N3X_VERSION,
     commandFormats: COMMAND_FORMATS,
     kvm: kvm.works,
+    qemu: qemu?.facts,
     nixBinary: config.nix.binary,
   });
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>

@@ -1,11 +1,12 @@
 /** Builds a runner with Nix, and classifies failures. */
 
-import { join } from 'node:path';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
 import type { Pin } from '@n3x/core/model/built';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { z } from 'zod';
-import { lchown, lstat, mkdir, readlink, rm } from '../base/disk.ts';
+import { lchown, lstat, mkdir, mkdtemp, readlink, rm, writeFile } from '../base/disk.ts';
 import { type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { exists, readIfThere } from '../base/files.ts';
@@ -113,6 +114,34 @@ export class Nix {
       return await this.#make(target, root, log, signal, what);
     } finally {
       await log.end();
+    }
+  }
+
+  /** Puts files into the store without an evaluation. Those in `bin` become programs. Rejects with a `DriverFailure`. */
+  async add(
+    name: string,
+    files: Readonly<Record<string, string>>,
+    directory: string,
+    signal: AbortSignal,
+  ): Promise<string> {
+    // Not in the VM's directory: its user could change a script there that root runs later.
+    const draft = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
+    try {
+      for (const [file, text] of Object.entries(files)) {
+        await mkdir(dirname(join(draft, name, file)), { recursive: true });
+        await writeFile(join(draft, name, file), text, { mode: file.startsWith('bin/') ? 0o755 : 0o644 });
+      }
+      const argv = [storeProgram(this.#options.binary), '--add', join(draft, name)] as const;
+      const result = await callNix(this.#exec, this.#options, directory, argv, {
+        timeoutMs: this.#options.buildTimeoutMs,
+        signal,
+      });
+      if (result.code === 0) return result.stdout.trim();
+      const { reason, message } = classify({ ref: name, attribute: name }, result, this.#options);
+      // The files are n3x's own, so the fault is the host's.
+      throw new DriverFailure(reason, message, true);
+    } finally {
+      await rm(draft, { recursive: true, force: true });
     }
   }
 

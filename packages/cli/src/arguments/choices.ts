@@ -16,7 +16,7 @@ export const HYPERVISORS = [
   'alioth',
 ] as const;
 /** File systems of a volume. */
-export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat'] as const;
+export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none'] as const;
 /** Modes of a macvtap interface. */
 export const MACVTAP_MODES = ['bridge', 'private', 'vepa', 'passthru'] as const;
 /** Roles of a host. */

@@ -10,6 +10,7 @@ type Spec = VmCreateRequest['spec'];
 interface Parts {
   spec: Omit<Spec, 'source' | 'placement' | 'health' | 'restart'>;
   source: Omit<Extract<Spec['source'], { kind: 'inline' }>, 'kind'>;
+  boot: NonNullable<Parts['source']['boot']>;
   placement: NonNullable<Spec['placement']>;
   health: NonNullable<Spec['health']>;
   restart: NonNullable<Spec['restart']>;
@@ -60,7 +61,8 @@ export class VmFlag {
     this.write = (fields, texts, base) => {
       fields[part][field] = reader.read(this.long, texts, base);
     };
-    return this.written(reader).at(...(part === 'spec' ? [field] : [part, field]));
+    const owner = part === 'spec' ? [] : part === 'boot' ? ['source', part] : [part];
+    return this.written(reader).at(...owner, field);
   }
 
   /** The place of its setting in a spec. */

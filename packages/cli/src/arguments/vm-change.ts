@@ -2,6 +2,7 @@
 
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { parseAnnotations } from './annotations.ts';
+import { changedDisks } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
 import { parseNetworkChoice } from './network.ts';
@@ -62,7 +63,7 @@ function changedSource(
   { source }: Spec,
   name: string,
   flags: VmFlags,
-  { source: set }: Fields,
+  { source: set, boot }: Fields,
   base: PathBase,
 ): SpecInput['source'] {
   if (flags.flake !== undefined) {
@@ -84,11 +85,16 @@ function changedSource(
   const all = flags.net === undefined && has ? source.interfaces : interfaces;
   const { sshKeys, ...kept } = source;
   const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
-  const lists = {
-    volumes: changedVolumes(name, source.volumes, flags.disk, volumes),
-    interfaces: all ?? source.interfaces,
-  };
-  return { ...kept, ...login, ...named, ...lists };
+  const changed = { ...kept, ...login, ...named, interfaces: all ?? source.interfaces };
+  if (source.boot !== undefined)
+    return {
+      ...changed,
+      boot: { ...source.boot, ...boot },
+      volumes: changedDisks(name, source.volumes, flags, volumes),
+    };
+  if (isSet(boot) || flags.image !== undefined)
+    throw new UsageError(`Nix builds the guest of ${name}: for a guest with its own system, create another VM`);
+  return { ...changed, volumes: changedVolumes(name, source.volumes, flags.disk, volumes) };
 }
 
 /** `--volume` replaces the other volumes, and `--disk` changes only the size of the one at `/`. */

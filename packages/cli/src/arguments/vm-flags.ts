@@ -1,4 +1,6 @@
 /** Every flag of a VM: its help, its place in a spec, its parser, and the word that removes it. A new flag is one row. */
+import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/boot-limits';
+import { parseBootOrder, readUserData } from './boot.ts';
 import { FAILOVER_MODES, HYPERVISORS, PROBE_FORMS, RESTART_POLICIES, STRATEGIES, SYSTEMS } from './choices.ts';
 import { parseSeconds } from './duration.ts';
 import { all, each, one, oneOf, VmFlag, whole } from './flag-kinds.ts';
@@ -39,7 +41,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     ).ofGuest(),
     flag(
       '--volume <volume>',
-      'further disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, from=VOLUME, keep',
+      'further disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, image=, bus=, from=VOLUME, keep',
     )
       .at('source', 'volumes')
       .written({ repeats: true })
@@ -92,6 +94,45 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .removedBy('default')
       .ofGuest(),
   ],
+  'A guest with its own system:': [
+    flag('--image <image>', 'what its disk begins as: an image, an entry of the catalogue like debian/13, or a file'),
+    flag('--iso <image>', 'CD-ROM: an image or a file; an update changes it while the VM runs')
+      .sets('boot', 'cdroms', each(plain))
+      .removedBy('none'),
+    flag('--boot <devices>', 'boot order of disk, cdrom and net; net alone means disk,net (default: disk,cdrom)')
+      .sets('boot', 'order', one(parseBootOrder))
+      .removedBy('default'),
+    flag('--user-data <file>', 'user-data for cloud-init, which reads it at the first boot')
+      .sets('boot', 'userData', one(readUserData))
+      .removedBy('none'),
+    flag('--cloud-init <state>', 'give it name, keys and addresses through cloud-init (default: on with --image)').sets(
+      'boot',
+      'cloudInit',
+      { ...one((_, text) => text === 'on'), choices: ['on', 'off'] },
+    ),
+    flag(
+      '--os <system>',
+      'windows gets Secure Boot, a TPM, local time, and devices that need no drivers (default: linux)',
+    ).sets('boot', 'os', oneOf(GUEST_SYSTEMS)),
+    flag('--firmware <firmware>', 'secure is UEFI with Secure Boot (default: uefi)').sets(
+      'boot',
+      'firmware',
+      oneOf(FIRMWARES),
+    ),
+    flag('--tpm', 'give it a TPM 2.0').sets(
+      'boot',
+      'tpm',
+      one((_, text) => text === 'true'),
+    ),
+    flag('--no-tpm', 'no TPM'),
+    flag('--machine <type>', 'q35, i440fx, or a version like pc-q35-9.2 (default: q35)').sets(
+      'boot',
+      'machine',
+      one(plain),
+    ),
+    flag('--disk-bus <bus>', 'bus of its disks (default: virtio)').sets('boot', 'diskBus', oneOf(DISK_BUSES)),
+    flag('--nic <model>', 'model of its network cards (default: virtio)').sets('boot', 'nic', oneOf(NIC_MODELS)),
+  ].map((row) => row.ofGuest()),
   'Network:': [
     flag(
       '--net <interface>',

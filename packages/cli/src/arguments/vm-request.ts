@@ -2,6 +2,7 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../client/connection-error.ts';
+import { withBoot } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import { type PathBase, parseFlake } from './flake-reference.ts';
 import { parseNetworkChoice } from './network.ts';
@@ -16,6 +17,8 @@ export interface VmFlags {
   readonly flake?: string;
   readonly memory?: string;
   readonly disk?: string;
+  readonly image?: string;
+  readonly iso?: readonly string[];
   readonly volume?: readonly string[];
   readonly net?: readonly string[];
   readonly forward?: readonly string[];
@@ -71,7 +74,7 @@ async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): 
 
 /** The fields that the flags set, without a flake's fields. Throws `UsageError` that names the flag. */
 export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
-  const fields: Fields = { spec: {}, source: {}, placement: {}, health: {}, restart: {} };
+  const fields: Fields = { spec: {}, source: {}, boot: {}, placement: {}, health: {}, restart: {} };
   const { spec, source } = fields;
   const given = {
     ...flags,
@@ -134,10 +137,12 @@ export function flakeSource(
 
 /** Which flag a refused field of the request came from. */
 export function flagOf(path: readonly PropertyKey[]): string {
-  const [first, second, third] = path.map(String);
+  const [first, second, third, fourth] = path.map(String);
   if (first === 'name') return 'name';
   if (first !== 'spec' || second === undefined) return path.join('.');
-  const isOf = (row: readonly string[]) => row.join() === second || row.join() === `${second},${third}`;
+  if (path.at(-1) === 'image') return '--image';
+  const isOf = (row: readonly string[]) =>
+    [second, `${second},${third}`, `${second},${third},${fourth}`].includes(row.join());
   const flag = VM_FLAGS.find((row) => isOf(row.path))?.long;
   if (flag !== undefined) return flag === '--memory' ? '--memory, in MiB' : flag;
   if (second === 'source') return third === undefined || third === 'attribute' ? '--flake' : `--${third}`;
@@ -171,7 +176,10 @@ export async function vmRequest(
   if (flags.flake === undefined && flags.network !== undefined) {
     throw new UsageError('--network goes with --flake; without a flake use --net network=NAME');
   }
-  const { spec, source, placement, health, restart } = fieldsOf(flags, base, await findVolumes(flags, findVolume));
+  const { spec, source, placement, health, restart } = withBoot(
+    fieldsOf(flags, base, await findVolumes(flags, findVolume)),
+    flags,
+  );
   const asked: SpecInput = {
     source:
       flags.flake === undefined ? { kind: 'inline', ...source } : flakeSource(name, flags.flake, flags.network, base),
@@ -180,7 +188,8 @@ export async function vmRequest(
     ...(isSet(health) && { health }),
     ...(isSet(restart) && { restart }),
   };
-  const needsKeys = flags.flake === undefined && flags.sshKey === undefined && flags.ssh !== false;
+  const needsKeys =
+    flags.flake === undefined && flags.sshKey === undefined && flags.ssh !== false && source.boot?.cloudInit !== false;
   return {
     name,
     spec: withDefaults(asked, flags, needsKeys ? await findKeys() : []),

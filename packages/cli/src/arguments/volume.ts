@@ -1,3 +1,4 @@
+import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
 import { parseSizeMib } from '@n3x/core/model/quantity';
 import type { VmSpecInput } from '@n3x/core/model/vm';
 import { FILE_SYSTEMS, parseChoice } from './choices.ts';
@@ -27,7 +28,7 @@ const DISK_MIB_MIN = 256;
 /** Reads `--disk SIZE`: the volume that holds all files of a guest. Throws `UsageError`. */
 export function parseDisk(text: string): VolumeInput {
   const sizeMib = parseSize('--disk', text);
-  if (sizeMib >= DISK_MIB_MIN) return { name: 'root', sizeMib, mountPoint: DISK_MOUNT };
+  if (sizeMib >= DISK_MIB_MIN) return { name: ROOT_VOLUME, sizeMib, mountPoint: DISK_MOUNT };
   const hint = /^\d+$/.test(text) ? `; a number without a unit counts MiB, so did you mean ${text}G?` : '';
   throw new UsageError(`--disk: "${text}" is too small for a guest: the least is ${DISK_MIB_MIN}M${hint}`);
 }
@@ -62,7 +63,7 @@ function parseShort(flag: string, text: string): AskedVolume {
   };
 }
 
-const KEYS = ['name', 'size', 'mount', 'fs', 'pool', 'keep', 'from'] as const;
+const KEYS = ['name', 'size', 'mount', 'fs', 'pool', 'keep', 'from', 'image', 'bus'] as const;
 
 /** Reads `name=NAME,size=SIZE[,...]` into its values; a key without one has an empty text. */
 function parsePairs(flag: string, text: string): Map<string, string> {
@@ -87,12 +88,14 @@ export function parseVolume(text: string, flag = '--volume'): AskedVolume {
   if (!/^[a-z]+=/.test(text)) return parseShort(flag, text);
   const values = parsePairs(flag, text);
   const [name, size, mount, fsType] = ['name', 'size', 'mount', 'fs'].map((key) => values.get(key));
-  const [pool, from] = [values.get('pool'), values.get('from')];
+  const [pool, from, image, bus] = ['pool', 'from', 'image', 'bus'].map((key) => values.get(key));
   if (!name || (size === undefined && from === undefined)) {
     throw new UsageError(`${flag}: "${text}" needs a name, and either a size or from=VOLUME, ${EXAMPLES}`);
   }
   return {
     name,
+    ...(image === undefined ? {} : { image, fsType: 'none' }),
+    ...(bus === undefined ? {} : { bus: parseChoice(flag, bus, DISK_BUSES) }),
     ...(size === undefined ? {} : { sizeMib: parseSize(flag, size) }),
     ...(mount === undefined ? {} : { mountPoint: parseMountPoint(flag, mount) }),
     ...(fsType === undefined ? {} : { fsType: parseChoice(flag, fsType, FILE_SYSTEMS) }),

@@ -1,5 +1,6 @@
 /** What a guest that is described by flags has, and the way into it. */
 import type { VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { formatMemory } from './memory.ts';
 import { printable } from './table.ts';
 
@@ -19,11 +20,15 @@ function networkText({ interfaces }: InlineSource): string {
 
 /** The disks, with their sizes: whoever wrote `data:20` for 20G sees it here. */
 function volumesText({ volumes }: InlineSource): string {
-  return volumes.map(({ name, sizeMib }) => `, volume ${name} of ${formatMemory(sizeMib)}`).join('');
+  return volumes
+    .filter((one) => !isMachineVolume(one))
+    .map(({ name, sizeMib }) => `, volume ${name} of ${formatMemory(sizeMib)}`)
+    .join('');
 }
 
 /** The root file system of a guest is in memory, unless a volume is mounted there. */
-export function keepsAllFiles({ volumes }: InlineSource): boolean {
+export function keepsAllFiles({ volumes, boot }: InlineSource): boolean {
+  if (boot !== undefined) return !volumes.every(isMachineVolume);
   return volumes.some(({ mountPoint }) => mountPoint === '/');
 }
 
@@ -42,7 +47,47 @@ export function guestText({ name, spec }: Pick<VmView, 'name' | 'spec'>): string
   const { source, vcpu, memoryMib } = spec;
   if (source.kind === 'flake') return '';
   const has = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source)}`;
+  if (source.sshKeys === undefined && source.boot !== undefined) return `${has}; its screen: n3xctl vm screen ${name}`;
   if (source.sshKeys === undefined)
     return `${has}, no ssh login (to add one: n3xctl vm update ${name} --ssh-key FILE); its console: n3xctl vm console ${name}`;
   return `${has}, ssh login for ${keysText(source.sshKeys)}: n3xctl vm ssh ${name}`;
+}
+
+/** Where a guest comes from, in a few words. */
+export function sourceText(source: VmView['spec']['source']): string {
+  if (source.kind === 'flake') return `${source.ref}#${source.attribute}`;
+  if (source.boot === undefined) return `inline (${source.hypervisor})`;
+  const image = source.volumes[0]?.image;
+  return image === undefined ? 'own system' : `image ${image}`;
+}
+
+/** The fields of `vm show` for a VM that boots its own system. */
+export function machineFields({ identity }: VmView, boot: NonNullable<InlineSource['boot']>): [string, string][] {
+  const firmware = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' }[boot.firmware];
+  const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;
+  return [
+    ['Machine', `${identity?.machineType ?? boot.machine} for ${boot.os}, ${firmware}, ${devices}`],
+    ['Boot order', boot.order.join(', ')],
+    ['CD-ROMs', boot.cdroms.map((image) => image ?? 'empty').join(', ') || 'none'],
+    ['cloud-init', boot.cloudInit ? `on${boot.userData === undefined ? '' : ', with user-data'}` : 'off'],
+  ];
+}
+
+/** Changes of a VM that its guest will not notice. */
+export function unnoticedChanges(
+  name: string,
+  { source: before }: VmView['spec'],
+  { source: after }: VmView['spec'],
+): string[] {
+  if (before.kind !== 'inline' || after.kind !== 'inline' || !before.boot || !after.boot) return [];
+  const notes: string[] = [];
+  if (before.boot.userData !== after.boot.userData || before.sshKeys?.join() !== after.sshKeys?.join())
+    notes.push(
+      'cloud-init reads keys and user-data only at the first boot: change a guest that has booted from within',
+    );
+  if (before.boot.firmware !== 'secure' && after.boot.firmware === 'secure')
+    notes.push(
+      `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${name} --volume n3x-efi\``,
+    );
+  return notes;
 }

@@ -2,12 +2,9 @@
 import type { RevisionView } from '@n3x/core/api/revision-routes';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { formatAge } from './age.ts';
+import { sourceText } from './guest-text.ts';
 import { formatMemory } from './memory.ts';
 import { type Column, printable, renderTable } from './table.ts';
-
-function sourceText({ source }: RevisionView['spec']): string {
-  return source.kind === 'flake' ? `${source.ref}#${source.attribute}` : `inline (${source.hypervisor})`;
-}
 
 /** The builds of a VM as a table, oldest first. */
 export function historyTable(items: readonly RevisionView[], nowMs: number, wide: boolean): string {
@@ -16,7 +13,7 @@ export function historyTable(items: readonly RevisionView[], nowMs: number, wide
     { head: 'AGE', cell: (one) => formatAge(one.atMs, nowMs) },
     { head: 'OUTCOME', cell: (one) => one.outcome },
     { head: 'BRINGS BACK', cell: (one) => (one.restores === undefined ? '-' : String(one.restores)) },
-    { head: 'SOURCE', cell: (one) => sourceText(one.spec) },
+    { head: 'SOURCE', cell: (one) => sourceText(one.spec.source) },
     { head: 'RUNNER', cell: (one) => one.runner ?? '-' },
     { head: 'VCPU', wide: true, cell: (one) => String(one.spec.vcpu) },
     { head: 'MEMORY', wide: true, cell: (one) => formatMemory(one.spec.memoryMib) },
@@ -32,7 +29,7 @@ export function setHistoryTable(set: SetView, nowMs: number, wide: boolean): str
     { head: 'REVISION', cell: (one) => `${one.number}${one.number === set.current ? ' (current)' : ''}` },
     { head: 'AGE', cell: (one) => formatAge(one.atMs, nowMs) },
     { head: 'OUTCOME', cell: (one) => one.outcome },
-    { head: 'SOURCE', cell: (one) => sourceText(one.template) },
+    { head: 'SOURCE', cell: (one) => sourceText(one.template.source) },
     { head: 'VCPU', wide: true, cell: (one) => String(one.template.vcpu) },
     { head: 'MEMORY', wide: true, cell: (one) => formatMemory(one.template.memoryMib) },
     { head: 'WHY', cell: (one) => printable(one.message ?? '') || '-' },

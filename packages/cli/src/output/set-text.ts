@@ -1,6 +1,7 @@
 /** Sets of VMs as text for people. */
 import type { SetView } from '@n3x/core/api/set-routes';
 import { formatAge, formatTime } from './age.ts';
+import { sourceText } from './guest-text.ts';
 import { formatMemory } from './memory.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint, Tone } from './terminal.ts';
@@ -13,10 +14,6 @@ const TONES: Readonly<Record<SetView['state'], Tone>> = {
   failed: 'bad',
   deleting: 'faint',
 };
-
-function sourceText({ template: { source } }: SetView): string {
-  return source.kind === 'flake' ? `${source.ref}#${source.attribute}` : `inline (${source.hypervisor})`;
-}
 
 /** One line after a change: the change and the present state. */
 export function setLine(set: SetView, done: string): string {
@@ -34,7 +31,7 @@ function columns(paint: Paint, nowMs: number): Column<SetView>[] {
     { head: 'AGE', cell: (set) => formatAge(set.createdAtMs, nowMs) },
     { head: 'MAX DOWN', wide: true, cell: (set) => String(set.maxUnavailable) },
     { head: 'ON FAILURE', wide: true, cell: (set) => set.onFailure },
-    { head: 'SOURCE', wide: true, cell: sourceText },
+    { head: 'SOURCE', wide: true, cell: (one) => sourceText(one.template.source) },
     { head: 'WAITS FOR', cell: (set) => printable(set.waitsFor) || '-' },
   ];
 }
@@ -65,7 +62,7 @@ export function setDetails(set: SetView, paint: Paint, nowMs: number): string {
     ['VMs', `${set.replicas} asked for, ${set.ready} ready, ${set.updated} updated, ${set.unavailable} unavailable`],
     ['Revision', `${set.current}${set.good === set.current ? '' : `, new VMs get ${set.good}`}`],
     ['Update', `at most ${set.maxUnavailable} unavailable at once, on failure ${set.onFailure}`],
-    ['Source', sourceText(set)],
+    ['Source', sourceText(set.template.source)],
     ['Vcpu', String(set.template.vcpu)],
     ['Memory', formatMemory(set.template.memoryMib)],
     ['Generation', String(set.generation)],

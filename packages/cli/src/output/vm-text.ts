@@ -8,7 +8,7 @@ import { DEFAULT_PROJECT } from '../arguments/project-name.ts';
 import { formatAge, formatSpan, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { backupFields } from './backup-text.ts';
-import { filesText, keysText } from './guest-text.ts';
+import { filesText, keysText, machineFields, sourceText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { formatMemory } from './memory.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
@@ -43,12 +43,6 @@ function shorten(text: string, length: number): string {
 /** What it takes: as evaluated, else as asked for. */
 function resources(vm: VmView): { vcpu: number; memoryMib: number } {
   return vm.status.evaluated ?? { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib };
-}
-
-/** Where the guest comes from. */
-export function sourceText(vm: VmView): string {
-  const { source } = vm.spec;
-  return source.kind === 'flake' ? `${source.ref}#${source.attribute}` : `inline (${source.hypervisor})`;
 }
 
 function portsText(vm: VmView): string {
@@ -108,7 +102,7 @@ function columns(vms: readonly VmView[], paint: Paint, nowMs: number, reasonWidt
     { head: 'POWER', wide: true, cell: (vm) => vm.power },
     { head: 'RESTARTED', wide: true, cell: (vm) => String(vm.status.startedAgain ?? 0) },
     { head: 'EPOCH', wide: true, cell: (vm) => (vm.assignment === null ? '-' : String(vm.assignment.epoch)) },
-    { head: 'SOURCE', wide: true, cell: sourceText },
+    { head: 'SOURCE', wide: true, cell: (one) => sourceText(one.spec.source) },
     { head: 'LABELS', wide: true, cell: (vm) => labelsText(vm.spec.labels) || '-' },
     { head: 'SET', wide: true, cell: (vm) => vm.memberOf?.set ?? '-' },
     ...COPY_KINDS.map((kind) => ({
@@ -148,9 +142,11 @@ function inlineFields(vm: VmView): (readonly [string, string])[] {
   return [
     ...source.volumes.map((volume): readonly [string, string] => [
       `Volume ${volume.name}`,
-      `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)} ${volume.fsType}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
+      `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
     ]),
-    ['Files', filesText(source, `\`n3xctl volume create ${vm.name} root:SIZE:/\``)],
+    ...(source.boot === undefined
+      ? [['Files', filesText(source, `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
+      : machineFields(vm, source.boot)),
     ...builtFrom(vm),
     ...(vm.stateVersion === undefined ? [] : [['State version', vm.stateVersion] as const]),
     ...source.modules.map((module): readonly [string, string] => [
@@ -241,7 +237,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
     ['Last move', vm.moveFailure === undefined ? undefined : `failed: ${printable(vm.moveFailure.message)}`],
     ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],
-    ['Source', sourceText(vm)],
+    ['Source', sourceText(vm.spec.source)],
     ['Vcpu', String(needs.vcpu)],
     ['Memory', formatMemory(needs.memoryMib)],
     ...inlineFields(vm),

@@ -11,6 +11,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   failover strategy policy hypervisor mode protocol fsType mountPoint shape bridge link system features kernel firewall shaping
   version n3xVersion supervisor reads peerId fromClusterId addresses address ipv4 ipv6 subnet gateway vxlan exclude dns macs mac family
   interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner stateVersion built.template maxUnavailable offline
+  firmware firmwares os machine machineType diskBus bus nic order oldest newest deprecated
   purpose consistency snapshot line backend mirror engine snapshots by keep hosts
   labels.* ownLabels.* requireLabels.* pools.path
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names
@@ -24,6 +25,7 @@ const PRIVATE: ReadonlySet<string> = new Set([
   'annotations',
   'argv',
   'text',
+  'userData',
   'extra_config',
   'probe.path',
   'readiness.path',

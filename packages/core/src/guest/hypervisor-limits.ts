@@ -59,7 +59,7 @@ function otherThan(system: NixSystem): NixSystem {
 export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' | 'facts'>>): string[] {
   const { source, placement } = spec;
   if (source.kind !== 'inline') return [];
-  const { hypervisor, interfaces } = source;
+  const { hypervisor, interfaces, boot } = source;
   const { shutdown, scriptedInitrd } = HYPERVISOR_SUPPORT[hypervisor];
   const candidates = [...hosts].filter(
     ({ name, facts }) =>
@@ -81,12 +81,12 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
     );
   }
   const bare = source.volumes.filter(({ mountPoint }) => mountPoint === undefined).map(({ name }) => name);
-  if (bare.length > 0) {
+  if (bare.length > 0 && boot === undefined) {
     notes.push(
       `the guest gets ${bare.join(', ')} as a disk that is not mounted: a mount point changes that (NAME:SIZE:/PATH)`,
     );
   }
-  if (hypervisor === 'qemu' && spec.memoryMib === QEMU_HANGS_MIB) {
+  if (hypervisor === 'qemu' && spec.memoryMib === QEMU_HANGS_MIB && boot === undefined) {
     notes.push('on some hosts QEMU hangs with exactly 2G of memory: if the guest does not boot, give it 2049M');
   }
   const without = (...features: string[]) =>
@@ -96,6 +96,8 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   if (interfaces.some(({ type }) => type === 'bridge') && bridgeless.length > 0) {
     notes.push(`interfaces of type bridge need qemu-bridge-helper, which is missing on ${named(bridgeless)}`);
   }
+  const slow = boot === undefined ? [] : without('kvm');
+  if (slow.length > 0) notes.push(`there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`);
   const unitless = without('microvm');
   if (spec.readiness.type === 'notify' && unitless.length > 0) {
     notes.push(`readiness by notify needs microvm.nix's host module, which is missing on ${named(unitless)}`);

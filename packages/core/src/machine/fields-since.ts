@@ -48,6 +48,16 @@ function ofFormat3(
   return fields.map((field) => ({ command, path: [owner, field], since: 3, before }));
 }
 
+/** What the volume at `path` may have in a VM that boots its own system. */
+function ofOwnDisk(command: Command['type'], path: readonly string[]): FieldSince[] {
+  const of = (field: string): FieldSince => ({ command, path: [...path, field], since: 6, before: 'refuse' });
+  return [
+    of('image'),
+    of('bus'),
+    { ...of('fsType'), isNew: (volume) => hasParts(volume) && volume['fsType'] === 'none' },
+  ];
+}
+
 /** All optional fields that were added later. */
 export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'built'], since: 3, before: 'omit' },
@@ -75,6 +85,20 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'vmReport', path: ['reports', '*', 'status', 'evaluated', 'taps'], since: 3, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'stateVersion'], since: 6, before: 'omit' },
   { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'template'], since: 6, before: 'omit' },
+  { command: 'vmReport', path: ['reports', '*', 'status', 'built', 'machineType'], since: 6, before: 'omit' },
+  { command: 'hostReport', path: ['facts', 'qemu'], since: 6, before: 'omit' },
+  { command: 'hostJoin', path: ['facts', 'qemu'], since: 6, before: 'omit' },
+  { command: 'backupRestore', path: ['identity'], since: 6, before: 'refuse' },
+  ...ofOwnDisk('volumeCreate', ['volume']),
+  ...(['vmCreate', 'vmUpdate', 'vmAdopt', 'vmSetCreate', 'vmSetUpdate', 'backupRestore'] as const).flatMap(
+    (command): FieldSince[] => {
+      const source = [command.startsWith('vmSet') ? 'template' : 'spec', 'source'];
+      return [
+        { command, path: [...source, 'boot'], since: 6, before: 'refuse' },
+        ...ofOwnDisk(command, [...source, 'volumes', '*']),
+      ];
+    },
+  ),
   { command: 'backupStart', path: ['starts'], since: 6, before: 'omit' },
   { command: 'backupEnd', path: ['isPoolFull'], since: 6, before: 'omit' },
   { command: 'backupEnd', path: ['isUnreadable'], since: 6, before: 'omit' },

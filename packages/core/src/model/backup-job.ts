@@ -1,5 +1,6 @@
 /** Backup jobs: work that one host does with a repository or with an exported file. */
 import { z } from 'zod';
+import { bootIdentitySchema } from './boot.ts';
 import { pinSchema, stateVersionSchema } from './built.ts';
 import { nameSchema } from './names.ts';
 import { protectionSchema } from './protection.ts';
@@ -17,6 +18,8 @@ const savedFields = {
   pins: z.array(pinSchema).max(32),
   /** Its data has the formats of this release of NixOS. */
   stateVersion: stateVersionSchema.optional(),
+  /** Of a VM that boots its own system. */
+  identity: bootIdentitySchema.optional(),
   /** The volumes that had settings of their own. A restore names them, and does not apply them. */
   protections: z
     .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))

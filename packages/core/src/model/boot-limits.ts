@@ -26,3 +26,8 @@ export const TPM_VOLUME = { name: 'n3x-tpm', sizeMib: 4, fsType: 'none' } as con
 export function isMachineVolume({ name }: { readonly name: string }): boolean {
   return name === EFI_VOLUME.name || name === TPM_VOLUME.name;
 }
+
+/** The volumes that a machine needs for itself. */
+export function machineVolumes({ firmware, tpm }: { readonly firmware: string; readonly tpm: boolean }) {
+  return [...(firmware === 'bios' ? [] : [EFI_VOLUME]), ...(tpm ? [TPM_VOLUME] : [])];
+}

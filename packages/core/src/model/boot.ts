@@ -52,3 +52,16 @@ export const bootSchema = z.strictObject({
 });
 /** The machine of a VM that boots its own system. */
 export type Boot = z.infer<typeof bootSchema>;
+
+/** What makes a machine the same one for its guest. It stays through moves, and backups carry it. */
+export const bootIdentitySchema = z.strictObject({
+  /** Guests may lose their settings or their licence on another type. */
+  machineType: machineTypeSchema.optional(),
+  /** With another id, cloud-init makes new host keys and repeats the user-data. Default: the VM's uid. */
+  instanceId: z
+    .string()
+    .regex(/^[\w-]{1,64}$/)
+    .optional(),
+});
+/** What makes a machine the same one for its guest. */
+export type BootIdentity = z.infer<typeof bootIdentitySchema>;

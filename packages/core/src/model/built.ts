@@ -3,6 +3,7 @@
  * on.
  */
 import { z } from 'zod';
+import { machineTypeSchema } from './boot.ts';
 import { flakeRefSchema } from './names.ts';
 
 /** Most flake references of one VM: its modules, nixpkgs and microvm.nix. */
@@ -39,6 +40,8 @@ const fields = {
   pins: z.array(pinSchema).max(PINS_MAX),
   /** Of a guest that n3x describes. Its later builds keep it. */
   stateVersion: stateVersionSchema.optional(),
+  /** Of a VM that boots its own system. Its later builds keep it. */
+  machineType: machineTypeSchema.optional(),
   /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
   template: z
     .string()

@@ -6,6 +6,7 @@ import { endpointSchema } from './endpoint.ts';
 import { hostTroubleSchema } from './host-trouble.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
+import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { sealKeysSchema } from './secret.ts';
 import { sourceRefsSchema } from './sources.ts';
@@ -52,6 +53,8 @@ export const hostFactsSchema = z.strictObject({
   policyLanguage: z.int().optional(),
   /** Its `nix.nixpkgs` and `nix.microvm`. */
   sources: sourceRefsSchema.optional(),
+  /** Absent if it cannot run VMs that boot their own system. */
+  qemu: qemuFactsSchema.optional(),
 });
 /** The capability of a host whose system n3x can change. */
 export const NIXOS = 'nixos';

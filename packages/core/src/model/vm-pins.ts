@@ -5,9 +5,9 @@ import { buildGeneration, type Vm, type VmSpec } from './vm.ts';
 /** A source that a spec needs: a default one by its role, or one that the spec names. */
 export type Need = Pick<Pin, 'role'> & { readonly ref?: string };
 
-/** The sources of an inline spec, in the order of its pins. A flake source has none. */
+/** The sources of an inline spec, in the order of its pins. A flake source has none, and neither has one with `boot`. */
 export function needsOfSpec({ source }: VmSpec): Need[] {
-  if (source.kind !== 'inline') return [];
+  if (source.kind !== 'inline' || source.boot !== undefined) return [];
   const refs = [source.nixpkgs, source.microvm, ...source.modules.map((one) => ('ref' in one ? one.ref : undefined))];
   return [
     ...SOURCE_ROLES.filter((role) => source[role] === undefined).map((role) => ({ role })),

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { bootSchema, diskBusSchema, imageRefSchema } from './boot.ts';
-import { EFI_VOLUME, TPM_VOLUME } from './boot-limits.ts';
+import { machineVolumes } from './boot-limits.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
@@ -134,12 +134,13 @@ export const inlineSourceSchema = z
   .overwrite((source) => {
     const { boot, volumes } = source;
     if (boot === undefined) return source;
-    const needed = [...(boot.firmware === 'bios' ? [] : [EFI_VOLUME]), ...(boot.tpm ? [TPM_VOLUME] : [])];
-    const missing = needed.filter(({ name }) => !volumes.some((one) => one.name === name));
-    // They belong to the first disk, and share its fate.
+    const missing = machineVolumes(boot)
+      .filter(({ name }) => !volumes.some((one) => one.name === name))
+      .slice(0, Math.max(0, VOLUMES_MAX - volumes.length));
+    // They belong to the first disk, and share its fate. Disks that are added later come after them.
     const { pool, keep } = volumes[0] ?? {};
     const added = missing.map((one) => ({ ...one, ...(pool && { pool }), ...(keep && { keep }) }));
-    return { ...source, volumes: [...volumes, ...added] };
+    return { ...source, volumes: volumes.toSpliced(1, 0, ...added) };
   })
   .superRefine((source, context) => {
     for (const [position, entry] of source.interfaces.entries()) {

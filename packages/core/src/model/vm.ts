@@ -1,6 +1,7 @@
 /** A virtual machine: what the user requested (`spec`), what the cluster decided and what its host observed. */
 
 import { z } from 'zod';
+import { bootIdentitySchema } from './boot.ts';
 import { knownBuildSchema, stateVersionSchema } from './built.ts';
 import { collectionMarkSchema } from './collection.ts';
 import { decisionSchema } from './decision.ts';
@@ -257,6 +258,8 @@ export const vmSchema = z.strictObject({
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
   /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */
   stateVersion: stateVersionSchema.optional(),
+  /** Of a VM that boots its own system. */
+  identity: bootIdentitySchema.optional(),
   /** Generation at which the cluster last changed its host ports. Older builds forward the old ports. */
   portsGeneration: z.int().min(1).optional(),
   /** The profile of its links, in both directions. Absent: the profile of each network. */

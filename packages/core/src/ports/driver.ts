@@ -4,6 +4,7 @@
  * input that shows the effect of an action comes before its `driverDone`.
  */
 
+import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
 import type { Killed } from '../model/killed.ts';
 import type { Evaluated } from '../model/revision.ts';
@@ -47,6 +48,8 @@ export interface DriverVm {
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
+  /** For the runner and the seed that n3x writes. */
+  readonly identity?: BootIdentity;
   /** Whether its guest must stop executing when the host's dead-man's switch fires. */
   readonly fenced: boolean;
   /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */

@@ -51,12 +51,14 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   }
   let networks = '';
   for (const { network, mtu } of vm.allocation.addresses ?? []) if (mtu !== undefined) networks += `on ${network} `;
+  const boot = source.kind === 'inline' ? source.boot : undefined;
+  const machine = boot === undefined ? '' : `${boot.firmware} ${boot.tpm} ${boot.machine} ${vm.identity?.machineType} `;
   const project = projectOf(vm.name);
   const whose = project === DEFAULT_PROJECT ? '' : `${project} `;
   const fenced = isFenced(vm.spec) ? '' : 'unfenced ';
   // The score of a VM with standby hosts has one more part.
   const standby = prefersReady(vm) ? 'standby ' : '';
-  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${dataOf(vm)}${JSON.stringify(placement)}`;
+  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${dataOf(vm)}${JSON.stringify(placement)}`;
 }
 
 /**

@@ -17,6 +17,7 @@ import {
 } from '@n3x/core/machine/backup/draft';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
+import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
@@ -98,17 +99,20 @@ async function create(
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
   const { volumes, stateVersion } = manifest;
+  const machine = restoredMachine(manifest, host);
   const command: BackupCommand<'backupRestore'> = {
     ...{ type: 'backupRestore', name, uid: randomUUID(), spec, on: host.id, after: mayStart ? after : 'stay' },
     labels: volumes.map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(manifest.spec).map(({ sizeMib }) => sizeMib),
     ...(of && { of }),
     ...(stateVersion === undefined ? {} : { stateVersion }),
+    ...(machine && { identity: machine.identity }),
     ...(dataOnly && { dataOnly }),
     ...(leftOut.length > 0 && { leftOut }),
   };
   const notes = [
     ...leftOut.map(({ message }) => message),
+    ...(machine?.notes ?? []),
     ...setNotes(wanted),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
     ...(notesOn(state, spec).notes ?? []),

@@ -1,13 +1,13 @@
 /** Collects what a host reports to the cluster about itself. */
 
 import { availableParallelism, release, totalmem } from 'node:os';
-import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
+import { onPath } from './qemu.ts';
 
 const SYSTEMS: Readonly<Record<string, NixSystem>> = { x64: 'x86_64-linux', arm64: 'aarch64-linux' };
 const MIB = 1_048_576;
@@ -30,11 +30,7 @@ export function nixSystem(): NixSystem {
 
 /** Whether all of these are on the daemon's PATH. */
 async function hasPrograms(names: readonly string[]): Promise<boolean> {
-  const directories = (process.env['PATH'] ?? '').split(':').filter((one) => one !== '');
-  for (const name of names) {
-    const found = await Promise.all(directories.map((directory) => exists(join(directory, name))));
-    if (!found.includes(true)) return false;
-  }
+  for (const name of names) if ((await onPath(name)) === undefined) return false;
   return true;
 }
 
@@ -49,6 +45,8 @@ export interface FactInput {
   readonly nixos: boolean;
   /** From `measurePools`. */
   readonly pools?: readonly PoolFacts[];
+  /** From `findQemu`. */
+  readonly qemu?: HostFacts['qemu'];
   readonly exec?: Exec;
 }
 
@@ -74,6 +72,7 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
     kernel: release(),
     n3xVersion: input.n3xVersion,
     commandFormats: [...input.commandFormats],
+    ...(input.qemu && { qemu: input.qemu }),
     ...(input.pools === undefined ? {} : { pools: [...input.pools] }),
   };
 }

@@ -6,6 +6,7 @@ import type { MemberView } from '../../base/mark.ts';
 import type { NixOptions } from '../../nix/nix-calls.ts';
 import type { StorePeer } from '../../nix/store-exchange.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
+import type { HostQemu } from '../host/qemu.ts';
 import type { SecretDisks } from '../microvm/secrets-link.ts';
 import type { PoolMarks } from '../storage/pools/pool-marks.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
@@ -39,6 +40,8 @@ export interface MicrovmDriverOptions extends BuildSettings {
   readonly system: NixSystem;
   /** Whether KVM works. Runners find the answer in `N3X_KVM`. */
   readonly kvm: boolean;
+  /** For VMs that boot their own system. */
+  readonly qemu?: HostQemu | undefined;
   readonly journal: JournalPort;
   /** Hosts that may have a store path of a VM, the likeliest first. */
   readonly storePeers: (vm: string) => readonly StorePeer[];

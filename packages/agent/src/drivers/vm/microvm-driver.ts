@@ -141,7 +141,10 @@ export class MicrovmDriver implements DriverPort {
   #makeActions(settings: BuildSettings): VmActions {
     const slots = new Slots(settings.maxBuilds);
     const options = this.#options;
+    const nix = new Nix(settings.nix);
+    const allQemus = () => [...(options.member?.()?.state.hosts() ?? [])].flatMap(({ facts }) => facts?.qemu ?? []);
     return new VmActions({
+      ...{ nix, allQemus, qemu: options.qemu, kvm: options.kvm },
       get fence() {
         return options.fence;
       },
@@ -152,7 +155,7 @@ export class MicrovmDriver implements DriverPort {
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
       builder: new VmBuilder({
         layout: this.#layout,
-        nix: new Nix(settings.nix),
+        nix,
         sources: this.sources.store,
         system: this.#options.system,
         nixpkgs: settings.nixpkgs,

@@ -26,6 +26,12 @@ t.test(
       ...{ onExit: () => undefined, log: () => undefined },
     });
     const actions = new VmActions({
+      ...{
+        nix: { add: () => Promise.reject(new Error('nothing is built')) },
+        qemu: undefined,
+        kvm: false,
+        allQemus: () => [],
+      },
       ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },
       ...{ system: nixSystem(), nixpkgs: '', microvm: '' },
       frozen: new FrozenVms(() => fence),

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
+import { bootOf } from '@n3x/core/model/vm';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
 import { rm } from '../../base/disk.ts';
 import { DriverFailure, noLeaseText } from '../../base/failure.ts';
@@ -11,13 +12,13 @@ import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { ROOTS } from '../../nix/nix-build.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import { writeBuilt } from '../microvm/built-file.ts';
-import type { Layout } from '../microvm/layout.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
-import { asBuilt, type VmBuilder } from './build/vm-builder.ts';
+import type { MachineHost } from './boot/machines.ts';
+import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
@@ -27,8 +28,7 @@ import type { Supervisor } from './supervise/supervisor.ts';
 export const ADDRESSES = 'addresses.json';
 
 /** Everything that actions need. */
-export interface ActionContext {
-  readonly layout: Layout;
+export interface ActionContext extends MachineHost {
   readonly volumes: Pick<VolumeDriver, 'attach'>;
   readonly secrets?: SecretDisks | undefined;
   /** The switch of the present membership. */
@@ -89,7 +89,7 @@ export class VmActions {
     }
     if (await this.#bringBack(vm, inputHash)) return;
     await this.#context.buildersGone;
-    const { built, resources } = await this.#context.builder.make(vm, signal);
+    const { built, resources } = await this.#make(vm, signal);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
     await layout.install(vm.name, built.runner);
@@ -101,6 +101,14 @@ export class VmActions {
       inputHash,
       ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
     }));
+  }
+
+  async #make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
+    const { source, vcpu, memoryMib } = vm.spec;
+    const boot = bootOf(source);
+    if (boot === undefined) return await this.#context.builder.make(vm, signal);
+    const { makeRunner } = await import('./boot/machines.ts');
+    return { built: await makeRunner(this.#context, vm, boot, signal), resources: { vcpu, memoryMib } };
   }
 
   /** Makes an earlier build `current` again if it still exists. The flake's link names what it was built from. */
@@ -174,6 +182,8 @@ export class VmActions {
     await refusePortsInUse(vm, await readForwards(runner));
     await this.#context.volumes.attach(vm, (image) => layout.path(vm.name, image));
     await attachSecrets(this.#context, vm);
+    const boot = bootOf(vm.spec.source);
+    if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);
     // Check and claim in one step, so that two simultaneous starts see each other.
     await this.#claims.run('host', async () => {
       await refuseCollisions(layout, vm.name, runner);

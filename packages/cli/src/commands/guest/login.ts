@@ -105,9 +105,9 @@ async function tellKeys(context: Context, { name, spec }: VmView, { identity }: 
   if (keys === undefined || identity !== undefined || context.quiet) return;
   const own = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
   if (keys.some((key) => own.includes(sshKeyIdentity(key)))) return;
-  context.note(
-    `hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE), or name all keys that it should accept: n3xctl vm update ${name} --ssh-key FILE`,
-  );
+  const update =
+    'boot' in spec.source ? '' : `, or name all keys that it should accept: n3xctl vm update ${name} --ssh-key FILE`;
+  context.note(`hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE)${update}`);
 }
 
 /** The VM. Waits for it if it will start without help. */
@@ -201,12 +201,13 @@ async function noLogin(
   why: string,
   lacksVsock: boolean,
 ): Promise<CommandFailure> {
-  const meanwhile = `meanwhile: n3xctl vm console ${name}`;
+  const hasOwnSystem = source.kind === 'inline' && source.boot !== undefined;
+  const meanwhile = `meanwhile: n3xctl vm ${hasOwnSystem ? 'screen' : 'console'} ${name}`;
   const message = `cannot reach an ssh server in the guest of vm ${name}`;
   const details = { why };
   if (source.kind === 'inline') {
     const hint =
-      source.sshKeys === undefined
+      source.sshKeys === undefined && !hasOwnSystem
         ? `n3xctl vm update ${name} --ssh-key FILE --wait restarts it with a login; ${meanwhile}`
         : `${why}; ${meanwhile}`;
     return new CommandFailure(ERROR_CODES.unreachable, message, { hint, details });

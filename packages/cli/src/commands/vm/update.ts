@@ -8,6 +8,7 @@ import { UsageError } from '../../arguments/usage-error.ts';
 import { changedSpec } from '../../arguments/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../arguments/vm-request.ts';
 import type { Context } from '../../context.ts';
+import { unnoticedChanges } from '../../output/guest-text.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { findEither, showSet, showVm } from './vm-or-set.ts';
 
@@ -66,7 +67,8 @@ async function change(
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };
     const tell = (notes: readonly string[] = []) => {
-      for (const note of privateKeyNotes(spec)) context.note(`note: ${note}`);
+      for (const note of [...privateKeyNotes(spec), ...unnoticedChanges(name, present, spec)])
+        context.note(`note: ${note}`);
       if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)
         context.note(`note: ${LEASE_NOTE}`);
       context.warn(notes.filter((note) => note !== LEASE_NOTE && !privateKeyNotes(spec).includes(note)));

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { leftOutSchema } from '../../model/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
 import { targetSettingsSchema } from '../../model/backup-target.ts';
+import { bootIdentitySchema } from '../../model/boot.ts';
 import { stateVersionSchema } from '../../model/built.ts';
 import { nameSchema } from '../../model/names.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
@@ -46,6 +47,8 @@ export const BACKUP_COMMANDS = [
     labels: z.array(nameSchema).max(VOLUMES_MAX),
     after: z.enum(['start', 'stay', 'test']),
     stateVersion: stateVersionSchema.optional(),
+    /** Of a VM that boots its own system. */
+    identity: bootIdentitySchema.optional(),
     /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
     specSizes: z.array(volumeSizeSchema).max(VOLUMES_MAX).optional(),
     /** The host gets only the volumes, because it cannot run the VM. */

@@ -1,6 +1,10 @@
 /** How a restored VM differs from a new one: it may have its data on a host that cannot run it, and grown volumes. */
+
+import type { Manifest } from '../../model/backup-job.ts';
+import type { BootIdentity } from '../../model/boot.ts';
 import type { Host } from '../../model/host.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { hasMachine } from '../../model/qemu.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { unfit } from '../placement/assign.ts';
@@ -37,9 +41,24 @@ export function placeVolumes(tx: Transaction, vm: Vm, host: Host): Verdict {
   return done();
 }
 
+/** The identity for a VM that boots its own system. It gives up a machine type that its host lacks. */
+export function restoredMachine(
+  { spec, uid, identity }: Manifest,
+  { name, facts }: Host,
+): { identity: BootIdentity; notes: string[] } | undefined {
+  if (bootOf(spec.source) === undefined) return undefined;
+  const { instanceId = uid, machineType } = identity ?? {};
+  if (machineType === undefined || facts?.qemu === undefined || hasMachine(facts.qemu, machineType))
+    return { identity: { ...identity, instanceId }, notes: [] };
+  return {
+    identity: { instanceId },
+    notes: [`${name} lacks the machine type ${machineType}, so the guest gets another one`],
+  };
+}
+
 /** Stores a new VM with what its backup says about it, and reports what it has lost. */
 export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'backupRestore'>): void {
-  const { stateVersion, specSizes, of, leftOut = [] } = command;
+  const { stateVersion, identity, specSizes, of, leftOut = [] } = command;
   let { source } = vm.spec;
   if (specSizes !== undefined && source.kind === 'inline') {
     // The quota and the room were checked with the real sizes, so the spec may only say less.
@@ -52,6 +71,7 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
   tx.put({
     ...{ ...vm, spec: { ...vm.spec, source } },
     ...(stateVersion === undefined ? {} : { stateVersion }),
+    ...(identity && { identity }),
     ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
   });
   for (const { message } of leftOut) tx.event(aboutVm(vm.name), 'RestoredWithout', message, 'warning');

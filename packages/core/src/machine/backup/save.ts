@@ -33,7 +33,7 @@ function save(
   asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
   quiesce: true | undefined,
 ): Verdict {
-  const { name, uid, spec, stateVersion } = vm;
+  const { name, uid, spec, stateVersion, identity } = vm;
   const reason = emptyReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
@@ -49,6 +49,7 @@ function save(
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
   const saved = {
     ...{ name, uid, spec, pins, ...(stateVersion === undefined ? {} : { stateVersion }) },
+    ...(identity && { identity }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
   };
   if (vmVolumes(vm).length === 0) return done({ job: addJob(tx, host, { ...asked, vm: name, saved }).name });

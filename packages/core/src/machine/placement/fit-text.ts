@@ -39,6 +39,8 @@ export function describeMisfit(misfit: Misfit): string {
       return `is ${misfit.has}, not ${misfit.needed}`;
     case 'features':
       return `lacks the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
+    case 'qemu':
+      return `lacks ${misfit.lacks}`;
     case 'network':
       return `cannot connect VMs to network ${misfit.network}: ${misfit.why}`;
     case 'vcpu':
@@ -100,6 +102,7 @@ export function remedy(misfit: Misfit, host: string): string {
       return `add a host of ${misfit.needed}`;
     case 'features':
       return `give ${host} the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
+    case 'qemu':
     case 'network':
       return `${misfit.wayOut} on ${host}`;
     case 'vcpu':

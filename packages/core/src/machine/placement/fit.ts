@@ -8,8 +8,9 @@ import { canTakeOver } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
 import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
+import { type QemuProblem, qemuProblem } from '../../model/qemu.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
-import { isFenced, mayLoseData, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
+import { bootOf, isFenced, mayLoseData, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere } from '../../model/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
@@ -33,6 +34,8 @@ export type Misfit =
   | { readonly rule: 'features'; readonly missing: readonly string[] }
   /** It lacks the programs or the trunk for a network of the VM. */
   | ({ readonly rule: 'network'; readonly network: string } & LinkProblem)
+  /** It lacks a program or the firmware for a VM that boots its own system. */
+  | ({ readonly rule: 'qemu' } & QemuProblem)
   | { readonly rule: 'vcpu'; readonly needed: number; readonly free: number; readonly capacity: number }
   | { readonly rule: 'memory'; readonly needed: number; readonly free: number; readonly capacity: number }
   /** `volume` is empty for data that n3x does not manage. */
@@ -163,6 +166,9 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   }
   const network = networkMisfit(vm, facts);
   if (network !== undefined) found = and(found, network);
+  const boot = bootOf(vm.spec.source);
+  const qemu = boot && qemuProblem(facts.qemu, boot, vm.identity);
+  if (qemu !== undefined) found = and(found, { rule: 'qemu', ...qemu });
   const { system, features } = vm.spec.placement;
   if (system !== undefined && facts.system !== system) {
     found = and(found, { rule: 'system', needed: system, has: facts.system });
@@ -304,6 +310,7 @@ const LASTING: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'labels',
   'system',
   'features',
+  'qemu',
   'near',
   'data',
   'pool',

@@ -88,11 +88,15 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   let changed = false;
   let next = vm;
   if (!same(vm.status, status)) {
-    const stateVersion = status.built?.stateVersion;
+    const { stateVersion, machineType } = status.built ?? {};
+    const kept = {
+      ...(stateVersion && { stateVersion }),
+      ...(machineType && { identity: { ...vm.identity, machineType } }),
+    };
     const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
     const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
     const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
-    const grown = heldToQuota(tx, vm, { ...base, status, ...(stateVersion === undefined ? {} : { stateVersion }) });
+    const grown = heldToQuota(tx, vm, { ...base, status, ...kept });
     const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
     const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
     // The previous build still fits and keeps running.

@@ -11,8 +11,14 @@ import { formerGrace } from './grace.ts';
  * needs.
  */
 export function needsBuild(before: VmSpec, after: VmSpec): boolean {
-  if (!same(before.source, after.source) || !sameSecrets(before, after)) return true;
+  if (!same(builtPart(before), builtPart(after)) || !sameSecrets(before, after)) return true;
   return after.source.kind === 'inline' && (before.vcpu !== after.vcpu || before.memoryMib !== after.memoryMib);
+}
+
+/** CD-ROMs and the seed are no part of a runner. */
+function builtPart({ source }: VmSpec): object {
+  if (source.kind !== 'inline' || source.boot === undefined) return source;
+  return { ...source, sshKeys: [], boot: { ...source.boot, cdroms: [], userData: '' } };
 }
 
 function sameSecrets(before: VmSpec, after: VmSpec): boolean {

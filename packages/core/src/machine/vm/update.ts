@@ -1,5 +1,6 @@
 /** Updates and rollbacks of existing VMs. */
 import { ERROR_CODES } from '../../base/errors.ts';
+import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { hostZone } from '../../model/host.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -20,7 +21,7 @@ import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
-import { lastReady, type NextBuild, withSpec } from './revisions.ts';
+import { lastReady, type NextBuild, needsBuild, withSpec } from './revisions.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 
 function refused(vm: Vm, message: string): Verdict {
@@ -35,6 +36,10 @@ export function inPlaceRefusal(
   goesBack = false,
 ): Verdict | undefined {
   const refuse = (message: string): Verdict => no(ERROR_CODES.refused, message, { name });
+  if (before.source.kind === 'inline' && spec.source.kind === 'inline') {
+    const problem = bootChangeProblem(name, before.source, spec.source);
+    if (problem !== undefined) return refuse(problem);
+  }
   const disks = (of: VmSpec) =>
     volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
   if (!same(disks(before), disks(spec))) {
@@ -98,6 +103,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
     if (ABOUT_COMING.has(rule)) return false;
     if (rule === 'vcpu') return needs.vcpu > had.vcpu;
     if (rule === 'memory') return needs.memoryMib > had.memoryMib;
+    if (rule === 'qemu') return needsBuild(before.spec, after.spec);
     return rule === 'hostPort' || newRules;
   });
   if (against.length === 0) return undefined;

@@ -1,6 +1,7 @@
 /** Requests of users about VMs: create, start, stop, restart and delete. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { bootProblem } from '../../model/boot-rules.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
@@ -66,6 +67,13 @@ export function unknownVm(name: string): Verdict {
   return notFound('VM', name, '`n3xctl vm list` shows those that do');
 }
 
+/** Why the machine or the disks of a spec cannot work. */
+export function bootRefusal(name: string, { source }: VmSpec): Verdict | undefined {
+  const message = source.kind === 'inline' ? bootProblem(source) : undefined;
+  if (message === undefined) return undefined;
+  return no(ERROR_CODES.invalid, `VM ${name}: ${message}`, { issues: [{ path: 'source', message }] });
+}
+
 /** Why the current state does not allow this spec; undefined when it does. */
 export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
   const { host } = spec.placement;
@@ -98,7 +106,7 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Ve
     }
     seen.add(key);
   }
-  return undefined;
+  return bootRefusal(name, spec);
 }
 
 /** The result of drafting a new VM. */

@@ -17,7 +17,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { withSpec } from '../vm/revisions.ts';
-import { unknownVm } from '../vm/vm.ts';
+import { bootRefusal, unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
@@ -185,6 +185,7 @@ function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume,
       }
     : listed;
   const refusal =
+    bootRefusal(vm.name, next.spec) ??
     quotaRefusal(tx.state, vm, next, `be given volume ${volume.name}`, taken) ??
     placeRefusal(tx.state, vm, next, volume.name, anew);
   return refusal === undefined ? { vm: next } : { refusal };
@@ -306,8 +307,8 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (volume === undefined) return unchanged();
   const without = <T>(list: readonly T[]): T[] => list.filter((_, at) => at !== position);
   const next = withList(tx, vm, without(volumeSpecs(vm.spec)), without(vmVolumes(vm)));
-  const fence = fenceRefusal(tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
-  if (fence !== undefined) return fence;
+  const against = bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
+  if (against !== undefined) return against;
   put(tx, next);
   letGo(tx, next, volume, true);
   const fate = volume.created ? `stays ${placeText(volume)} as ${uid}, of no VM` : 'was never made, and is forgotten';

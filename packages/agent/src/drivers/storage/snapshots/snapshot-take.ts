@@ -1,5 +1,6 @@
 /** Takes one snapshot of some volumes, at one moment of their guest. */
 
+import { isMachineVolume, TPM_VOLUME } from '@n3x/core/model/boot-limits';
 import type { Moment } from '@n3x/core/model/snapshot';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
@@ -87,9 +88,10 @@ function byLiveCopy(
   parts: readonly Part[],
   copyPools: ReadonlySet<string>,
 ): Promise<Moment> {
-  const instant = parts.filter(({ from }) => !copyPools.has(from.pool));
+  // The small volumes of a machine are no drives of QEMU.
+  const instant = parts.filter(({ from }) => !copyPools.has(from.pool) || isOfMachine(from));
   return copies.make({
-    ...{ guest, signal, images: parts.filter(({ from }) => copyPools.has(from.pool)) },
+    ...{ guest, signal, images: parts.filter((part) => !instant.includes(part)) },
     checkRoom: (pool, bytes) => checkCopyRoom(volumes, pool, bytes),
     async finish(detach) {
       const estimateMs = await prepare(instant.map(({ from }) => from));
@@ -99,6 +101,10 @@ function byLiveCopy(
       });
     },
   });
+}
+
+function isOfMachine({ stamp }: FoundVolume): boolean {
+  return stamp.fsType === 'none' && isMachineVolume(stamp);
 }
 
 async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<FoundVolume[]> {
@@ -149,6 +155,8 @@ async function prepare(found: readonly FoundVolume[]): Promise<number> {
 async function cloneAll(parts: readonly Part[]): Promise<void> {
   const byDriver = new Map<PoolDriver, ImagePair[]>();
   for (const { from, to } of parts) {
+    // swtpm cuts its file down to what it uses, and a snapshot must have the size of its volume.
+    if (from.stamp.name === TPM_VOLUME.name) await from.driver.grow(from.directory, from.stamp.sizeMib * 1_048_576);
     byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), { from: from.directory, to: to.directory }]);
   }
   // Every pool must have finished before the directories may be deleted.

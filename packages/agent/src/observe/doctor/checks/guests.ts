@@ -1,6 +1,8 @@
 /** Checks of the built microVMs and their helpers. */
 
 import { dirname, join, resolve } from 'node:path';
+import { chipsetOf, pinnedMachine, qemuProblem, versionRank } from '@n3x/core/model/qemu';
+import { bootOf } from '@n3x/core/model/vm';
 import { realpath } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';
@@ -142,6 +144,26 @@ const gcRoots: Check = async (survey) => {
   return found;
 };
 
+const qemu: Check = ({ host, vms, edit }) => {
+  if (host?.facts === undefined) return [];
+  const has = host.facts.qemu;
+  const parts = has && [`QEMU ${has.newest}`, `firmware ${has.firmwares.join(', ')}`, has.tpm ? 'swtpm' : 'no swtpm'];
+  const found = [
+    ok(parts ? `for VMs with their own system: ${parts.join('; ')}` : 'this host runs only guests that Nix builds'),
+  ];
+  for (const { name, spec, identity } of vms) {
+    const boot = bootOf(spec.source);
+    if (boot === undefined) continue;
+    const [problem, type] = [qemuProblem(has, boot, identity), pinnedMachine(boot, identity)];
+    if (problem !== undefined) found.push(bad(`${name} needs ${problem.lacks}: ${problem.wayOut}`, edit, name));
+    else if (type && has?.deprecated && versionRank(type) <= versionRank(has.deprecated)) {
+      const remedy = `n3xctl vm update ${name} --machine pc-${chipsetOf(type)}-${has.newest}`;
+      found.push(warn(`a later QEMU will remove ${type}, the machine type of ${name}`, remedy, name));
+    }
+  }
+  return found;
+};
+
 /** The checks by id. */
 export const GUEST_CHECKS = {
   'vsock-ids': vsockIds,
@@ -149,4 +171,5 @@ export const GUEST_CHECKS = {
   virtiofsd,
   'tap-units': tapUnits,
   'gc-roots': gcRoots,
+  qemu,
 };

@@ -1,0 +1,68 @@
+/** Makes the runners of VMs that boot their own system, and what those find in their state directory at a start. */
+import { inlineOf } from '@n3x/core/guest/flake-writer';
+import type { Boot } from '@n3x/core/model/boot';
+import type { Built } from '@n3x/core/model/built';
+import { commonMachine, pinnedMachine, type QemuFacts, qemuProblem } from '@n3x/core/model/qemu';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { SEED_DIRECTORY } from '@n3x/core/runner/qemu-arguments';
+import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runner-writer';
+import { seedFiles } from '@n3x/core/runner/seed';
+import { constants, mkdir, open, rm, writeFile } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import type { Nix } from '../../../nix/nix-build.ts';
+import type { HostQemu } from '../../host/qemu.ts';
+import type { Layout } from '../../microvm/layout.ts';
+
+/** What such VMs need of their host. */
+export interface MachineHost {
+  readonly layout: Layout;
+  readonly nix: Pick<Nix, 'add'>;
+  readonly qemu: HostQemu | undefined;
+  readonly kvm: boolean;
+  /** Those of all hosts of the cluster. */
+  readonly allQemus: () => readonly QemuFacts[];
+}
+
+/** Placement has checked this, but a host may have lost a program since. */
+function qemuFor({ qemu }: MachineHost, vm: DriverVm, boot: Boot): HostQemu {
+  const problem = qemuProblem(qemu?.facts, boot, vm.identity);
+  if (qemu !== undefined && problem === undefined) return qemu;
+  throw new DriverFailure('QemuMissing', `the host of ${vm.name} lacks ${problem?.lacks}: ${problem?.wayOut}`, true);
+}
+
+function machineOf(vm: DriverVm, boot: Boot) {
+  return { ...vm, boot, source: inlineOf(vm), instanceId: vm.identity?.instanceId ?? vm.uid };
+}
+
+/** Puts the runner into the Nix store. Rejects with a `DriverFailure` or a system error. */
+export async function makeRunner(host: MachineHost, vm: DriverVm, boot: Boot, signal: AbortSignal): Promise<Built> {
+  const { facts } = qemuFor(host, vm, boot);
+  const machineType = pinnedMachine(boot, vm.identity) ?? commonMachine(boot, facts, host.allQemus());
+  const files = writeRunner({ ...machineOf(vm, boot), machineType });
+  const runner = await host.nix.add(`microvm-qemu-${vm.name}`, files, host.layout.directory(vm.name), signal);
+  return { runner, pins: [], machineType };
+}
+
+/** Writes the host's programs and the seed. No process of the VM may be running. */
+export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot): Promise<void> {
+  const { layout, kvm } = host;
+  const { qemu, swtpm = '', firmwares } = qemuFor(host, vm, boot);
+  const firmware = firmwares.get(boot.firmware) ?? { firmware: '', variables: '' };
+  await layout.writeFile(
+    vm.name,
+    PROGRAMS_FILE,
+    programsText({ qemu, swtpm, ...firmware, accelerator: kvm ? 'kvm' : 'tcg' }),
+  );
+  const seed = layout.path(vm.name, SEED_DIRECTORY);
+  await rm(seed, { recursive: true, force: true });
+  if (!boot.cloudInit) return;
+  await mkdir(seed, { mode: 0o700 });
+  // The runners' user could replace the directory by a link meanwhile.
+  await using directory = await open(seed, constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  for (const [file, text] of Object.entries(seedFiles(machineOf(vm, boot)))) {
+    const path = `/proc/self/fd/${directory.fd}/${file}`;
+    await writeFile(path, text, { flag: 'wx', mode: 0o600 });
+    await layout.own(path);
+  }
+  await layout.own(seed);
+}

@@ -1,0 +1,104 @@
+/** The flags of a VM that boots its own system, and the defaults that follow from them. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { decodeText } from '@n3x/core/base/text-file';
+import { BOOT_DEVICES, isMachineVolume, ROOT_VOLUME, USER_DATA_MAX } from '@n3x/core/model/boot-limits';
+import { parseChoice } from './choices.ts';
+import { reasonOf } from './file-error.ts';
+import type { Fields } from './flag-kinds.ts';
+import type { PathBase } from './flake-reference.ts';
+import { UsageError } from './usage-error.ts';
+import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
+
+/** Size in MiB of the disk for an image, unless the image is larger. */
+export const DEFAULT_DISK_MIB = 10_240;
+/** Windows 11 refuses to install with less, and its installer has no drivers for virtio. */
+const WINDOWS = {
+  spec: { vcpu: 2, memoryMib: 4096, stopTimeoutSeconds: 300 },
+  boot: { firmware: 'secure', tpm: true, diskBus: 'sata', nic: 'e1000e' },
+} as const;
+
+interface DiskFlags {
+  readonly image?: string;
+  readonly disk?: string;
+}
+
+/** Reads `--boot`. A system that was installed from the network should boot from its disk. */
+export function parseBootOrder(flag: string, text: string): (typeof BOOT_DEVICES)[number][] {
+  return text === 'net' ? ['disk', 'net'] : text.split(',').map((word) => parseChoice(flag, word, BOOT_DEVICES));
+}
+
+/** Reads the file of `--user-data`, which may be a pipe. Throws `UsageError`. */
+export function readUserData(flag: string, file: string, { cwd }: PathBase): string {
+  const bytes = Buffer.alloc(USER_DATA_MAX + 1);
+  let length = 0;
+  try {
+    const fd = file === '-' ? 0 : openSync(resolve(cwd, file), 'r');
+    for (let got = 1; got > 0 && length < bytes.length; length += got) got = readSync(fd, bytes, { offset: length });
+    if (fd !== 0) closeSync(fd);
+  } catch (error) {
+    throw new UsageError(`${flag}: cannot read ${file}: ${reasonOf(error)}`);
+  }
+  if (length > USER_DATA_MAX) throw new UsageError(`${flag}: ${file} is larger than 64 KiB: let it #include the rest`);
+  const text = decodeText(bytes.subarray(0, length));
+  if (text.trim() === '') throw new UsageError(`${flag}: ${file} is empty`);
+  return text;
+}
+
+/** A disk that n3x does not mount gets no file system. */
+function asDisk(volume: VolumeInput): VolumeInput {
+  return volume.mountPoint === undefined ? { fsType: 'none', ...volume } : volume;
+}
+
+/** The disks of a new VM. That of `--disk`, or a volume with its name, gets the image. */
+function disksOf(volumes: readonly VolumeInput[], { image, disk }: DiskFlags): VolumeInput[] {
+  const root = volumes.find(({ name }) => name === ROOT_VOLUME);
+  const others = volumes.filter((one) => one !== root).map(asDisk);
+  if (root === undefined && image === undefined) return others;
+  const { mountPoint, ...first }: VolumeInput = root ?? { name: ROOT_VOLUME, sizeMib: DEFAULT_DISK_MIB };
+  const mount = mountPoint === undefined || (mountPoint === DISK_MOUNT && disk !== undefined) ? {} : { mountPoint };
+  return [asDisk({ ...first, ...mount, ...(image !== undefined && { image }) }), ...others];
+}
+
+/** The fields of a new VM, with its machine if the flags ask for one. Throws `UsageError`. */
+export function withBoot(fields: Fields, flags: DiskFlags): Fields {
+  const { boot, source, spec, restart } = fields;
+  const volumes = disksOf(source.volumes ?? [], flags);
+  const image = volumes[0]?.image;
+  if (image === undefined && boot.cdroms === undefined && boot.order === undefined) {
+    if (Object.keys(boot).length === 0) return fields;
+    throw new UsageError('these flags are for a guest with its own system: add --image, --iso or --boot');
+  }
+  const windows = boot.os === 'windows' ? WINDOWS : undefined;
+  const cloudInit = (image !== undefined && windows === undefined) || (boot.userData ?? source.sshKeys) !== undefined;
+  // Only the images of the catalogue are known to show a login on their serial port.
+  const ready = image?.includes('/') ? { readyTimeoutSeconds: 300 } : ({ readiness: { type: 'process' } } as const);
+  return {
+    ...fields,
+    spec: { ...windows?.spec, ...ready, ...spec },
+    source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
+    // It reboots within its process. So the process ends only when the guest is switched off.
+    restart: { policy: 'on-failure', ...restart },
+  };
+}
+
+/** The volumes after an update: `--volume` replaces the further disks, and `--disk` changes the size of the first. */
+export function changedDisks(
+  name: string,
+  before: readonly VolumeInput[],
+  { image, disk }: DiskFlags,
+  given: readonly VolumeInput[] | undefined,
+): VolumeInput[] {
+  const first = before.find((one) => !isMachineVolume(one));
+  if (image !== undefined && image !== first?.image)
+    throw new UsageError(`--image: the disk of ${name} has its content already: create another VM`);
+  if (disk !== undefined && first === undefined)
+    throw new UsageError(`--disk: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
+  const kept = before.flatMap((one) => {
+    const asked = given?.find((other) => other.name === one.name);
+    if (asked !== undefined) return { fsType: one.fsType, ...(one.image && { image: one.image }), ...asked };
+    if (one === first) return disk === undefined ? one : { ...one, sizeMib: parseDisk(disk).sizeMib };
+    return given === undefined || isMachineVolume(one) ? one : [];
+  });
+  return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name))];
+}

@@ -1,0 +1,191 @@
+/**
+ * QEMU's arguments for a VM that boots its own system (qemu(1)). Paths are relative to the VM's state directory. Guests
+ * name their devices by PCI address, so **these addresses must never change**.
+ */
+import { backend, type Port } from '../guest/interfaces.ts';
+import { SECRETS_DISK } from '../guest/secrets.ts';
+import type { Boot } from '../model/boot.ts';
+import { CDROMS, EFI_VOLUME, isMachineVolume } from '../model/boot-limits.ts';
+import { machineIdOf } from '../model/machine-id.ts';
+import { chipsetOf } from '../model/qemu.ts';
+import type { Allocation, InlineSource, VmSpec, Volume } from '../model/vm.ts';
+
+/** A VM with all that the cluster has decided about its machine. */
+export interface Machine {
+  readonly name: string;
+  readonly spec: VmSpec;
+  readonly source: InlineSource;
+  readonly boot: Boot;
+  readonly allocation: Allocation;
+  readonly machineType: string;
+  readonly instanceId: string;
+}
+
+/** An option and its value. The value may have variables of the runner's script, and no other special character. */
+export type QemuOption = readonly [flag: string, value?: string];
+
+/** Files in the VM's state directory. */
+export const [SEED_DIRECTORY, CONTROL_SOCKET, TPM_SOCKET] = ['seed', 'qmp.sock', 'tpm.sock'];
+/** Size of the variables in OVMF's flash of 4 MiB. QEMU maps exactly what it is given. */
+const VARIABLES_BYTES = 540_672;
+/** Most characters in the serial number of a disk. */
+const SERIAL_MAX = 20;
+/** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them, so they keep their names. */
+const SLOTS = {
+  vga: 2,
+  usb: 3,
+  agent: 4,
+  rng: 5,
+  scsi: 6,
+  sata: 7,
+  disks: 8,
+  seed: 10,
+  secrets: 11,
+  vsock: 12,
+  nics: 18,
+};
+
+function address(slot: number): string {
+  return `addr=0x${slot.toString(16)}`;
+}
+
+/** The id of a CD-ROM drive, and the link to its image. */
+export function cdromNames(drive: number): { readonly id: string; readonly link: string } {
+  return { id: `cdrom${drive}`, link: `cdrom${drive}.iso` };
+}
+
+/** The guest's disks, each with the serial number by which it finds them. */
+export function disksOf({ volumes }: InlineSource): (Volume & { readonly serial: string })[] {
+  return volumes
+    .filter((one) => !isMachineVolume(one))
+    .map((one, at) => ({
+      ...one,
+      serial: one.name.length <= SERIAL_MAX ? one.name : `${one.name.slice(0, 17)}_${at}`,
+    }));
+}
+
+function bootIndex({ order }: Boot, device: Boot['order'][number], at: number): string {
+  return order.includes(device) ? `,bootindex=${order.indexOf(device) * 100 + at + 1}` : '';
+}
+
+/** One of the four places on the chipset's own controller. Disks get the first two, and CD-ROMs the others. */
+function idePlace({ machineType }: Machine, place: number): string {
+  return chipsetOf(machineType) === 'q35' ? `bus=ide.${place}` : `bus=ide.${Math.floor(place / 2)},unit=${place % 2}`;
+}
+
+function diskDevice(machine: Machine, bus: Boot['diskBus'], place: number): string {
+  switch (bus) {
+    case 'virtio':
+      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on`;
+    case 'scsi':
+      return `scsi-hd,bus=scsi.0,scsi-id=${place}`;
+    case 'sata':
+      return `ide-hd,bus=sata.${place}`;
+    case 'ide':
+      return `ide-hd,${idePlace(machine, place)}`;
+  }
+}
+
+function* drives(machine: Machine): Generator<QemuOption> {
+  const { boot, source, spec } = machine;
+  const used = { virtio: 0, scsi: 0, sata: 0, ide: 0 };
+  for (const [at, { name, serial, bus = boot.diskBus }] of disksOf(source).entries()) {
+    const place = used[bus]++;
+    if (place === 0 && bus === 'scsi') yield ['-device', `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}`];
+    if (place === 0 && bus === 'sata') yield ['-device', `ahci,id=sata,${address(SLOTS.sata)}`];
+    // Without the format, a guest could write a header that names a file of the host.
+    yield ['-drive', `id=disk${at},if=none,format=raw,discard=unmap,file=${name}.img`];
+    yield [
+      '-device',
+      `${diskDevice(machine, bus, place)},drive=disk${at},serial=${serial}${bootIndex(boot, 'disk', at)}`,
+    ];
+  }
+  for (let at = 0; at < CDROMS; at += 1) {
+    const { id } = cdromNames(at);
+    yield ['-drive', `id=medium${at},if=none,media=cdrom,readonly=on$${id}`];
+    yield ['-device', `ide-cd,id=${id},${idePlace(machine, 2 + at)},drive=medium${at}${bootIndex(boot, 'cdrom', at)}`];
+  }
+  // The kernels of cloud images may have no driver but virtio. As a floppy, the file system has no partition table.
+  if (boot.cloudInit) {
+    yield ['-drive', `id=seed,if=none,readonly=on,driver=vvfat,dir=${SEED_DIRECTORY},floppy=on,label=CIDATA`];
+    yield ['-device', `virtio-blk-pci,${address(SLOTS.seed)},drive=seed,serial=n3x_seed`];
+  }
+  if (spec.secrets !== undefined) {
+    yield ['-drive', `id=secrets,if=none,readonly=on,format=raw,file=${SECRETS_DISK}`];
+    yield ['-device', `virtio-blk-pci,${address(SLOTS.secrets)},drive=secrets,serial=${SECRETS_SERIAL}`];
+  }
+}
+
+/** The serial number of the disk with secrets. No volume can have it. */
+export const SECRETS_SERIAL = 'n3x_secrets';
+
+function* firmware({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
+  if (kind !== 'bios') {
+    yield ['-drive', 'if=pflash,unit=0,format=raw,readonly=on,file=$firmware'];
+    yield ['-drive', `if=pflash,unit=1,format=raw,size=${VARIABLES_BYTES},file=${EFI_VOLUME.name}.img`];
+  }
+  // Only the firmware may write its keys.
+  if (kind === 'secure') yield ['-global', 'driver=cfi.pflash01,property=secure,value=on'];
+  if (tpm) {
+    yield ['-chardev', `socket,id=swtpm,path=${TPM_SOCKET}`];
+    yield ['-tpmdev', 'emulator,id=tpm,chardev=swtpm'];
+    yield ['-device', 'tpm-tis,tpmdev=tpm'];
+  }
+}
+
+function* network({ boot, spec, allocation }: Machine, ports: readonly Port[]): Generator<QemuOption> {
+  const model = boot.nic === 'virtio' ? 'virtio-net-pci' : boot.nic;
+  for (const [at, port] of ports.entries()) {
+    // The card's ROM is iPXE. A guest must not boot what somebody on its network offers, unless its user wants that.
+    const rom = bootIndex(boot, 'net', at) || ',romfile=';
+    yield ['-netdev', backend(port, { spec, allocation }, 1)];
+    yield ['-device', `${model},${address(SLOTS.nics + at)},netdev=${port.id},mac=${port.mac}${rom}`];
+  }
+  if (boot.firmware !== 'bios' && !boot.order.includes('net')) {
+    for (const family of ['IPv4', 'IPv6']) yield ['-fw_cfg', `name=opt/org.tianocore/${family}PXESupport,string=no`];
+  }
+  // The sandbox forbids the start of the helper that connects a bridge.
+  if (!ports.some(({ type }) => type === 'bridge'))
+    yield ['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny'];
+}
+
+/** The device through which a host reaches ssh in a guest on a network that the host is not on. */
+export function vsockDevice({ allocation }: Machine): string {
+  return `vhost-vsock-pci,${address(SLOTS.vsock)},guest-cid=${allocation.cid}`;
+}
+
+/** All arguments but those of the processor. */
+export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOption[] {
+  const { name, spec, boot, machineType, instanceId } = machine;
+  const power = chipsetOf(machineType) === 'q35' ? 'ICH9-LPC' : 'PIIX4_PM';
+  return [
+    ['-name', name],
+    ['-machine', `${machineType}${boot.firmware === 'secure' ? ',smm=on' : ''}`],
+    ['-uuid', boot.uuid ?? machineIdOf(instanceId)],
+    // Windows uses at most two sockets.
+    ['-smp', `sockets=1,cores=${spec.vcpu},threads=1`],
+    ['-m', String(spec.memoryMib)],
+    ['-rtc', `base=${boot.os === 'windows' ? 'localtime' : 'utc'},driftfix=slew`],
+    ['-nodefaults'],
+    ['-no-user-config'],
+    ['-boot', 'strict=on,reboot-timeout=5000'],
+    // A guest that sleeps would not answer a shutdown.
+    ['-global', `${power}.disable_s3=1`],
+    ['-global', `${power}.disable_s4=1`],
+    ['-qmp', `unix:${CONTROL_SOCKET},server=on,wait=off`],
+    ['-chardev', 'stdio,id=console,signal=off'],
+    ['-serial', 'chardev:console'],
+    ['-display', 'none'],
+    ['-vnc', 'unix:vnc.sock'],
+    ['-device', `VGA,${address(SLOTS.vga)}`],
+    ['-device', `qemu-xhci,${address(SLOTS.usb)}`],
+    ['-device', 'usb-tablet'],
+    ['-device', `virtio-serial-pci,${address(SLOTS.agent)}`],
+    ['-chardev', 'socket,id=agent,path=agent.sock,server=on,wait=off'],
+    ['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
+    ['-device', `virtio-rng-pci,${address(SLOTS.rng)}`],
+    ...firmware(boot),
+    ...drives(machine),
+    ...network(machine, ports),
+  ];
+}

@@ -1,0 +1,98 @@
+/**
+ * The runner of a VM that boots its own system, in microvm.nix's layout (its doc/src/conventions.md). It is the same on
+ * every host, and has no secret. The host's own programs come from a file that n3xd writes before each start.
+ */
+import { assert } from '../base/assert.ts';
+import { interfaceFiles, openMacvtaps, portsOf } from '../guest/interfaces.ts';
+import { CDROMS, EFI_VOLUME, TPM_VOLUME } from '../model/boot-limits.ts';
+import { CONTROL_SOCKET, cdromNames, type Machine, qemuOptions, TPM_SOCKET, vsockDevice } from './qemu-arguments.ts';
+
+/** The file with {@link HostPrograms}, in the VM's state directory. Scripts that run as root never read it. */
+export const PROGRAMS_FILE = 'programs.env';
+
+/** What a runner gets from its host. A path that the VM does not need is empty. */
+export interface HostPrograms {
+  readonly qemu: string;
+  readonly swtpm: string;
+  readonly firmware: string;
+  /** The UEFI variables of a new machine. */
+  readonly variables: string;
+  readonly accelerator: 'kvm' | 'tcg';
+}
+
+const PATH = '/run/current-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+/** Interfaces of Hyper-V that need nothing of the host's processor (QEMU's "Hyper-V Enlightenments"). */
+const HYPER_V = ',hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
+
+/** The text of {@link PROGRAMS_FILE}. */
+export function programsText(programs: HostPrograms): string {
+  return Object.entries(programs)
+    .map(([name, value]) => `${name}='${value.replaceAll("'", "'\\''")}'\n`)
+    .join('');
+}
+
+/** The first block comes last, so that a start after a power cut finds all of the variables or none. */
+const FIRST_VARIABLES = `first=$(od -An -v -tx1 -N64 ${EFI_VOLUME.name}.img)
+case $first in *[1-9a-f]*) ;; *)
+  dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 skip=1 seek=1 conv=notrunc,fsync status=none
+  dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 count=1 conv=notrunc,fsync status=none ;;
+esac
+`;
+
+/**
+ * swtpm stays in the VM's process group, so the dead-man's switch covers it. It ends with QEMU, even if that never
+ * connects. Newer versions follow no link.
+ */
+const START_TPM = `rm -f ${TPM_SOCKET}
+state=$(readlink -e ${TPM_VOLUME.name}.img)
+setpriv --pdeathsig KILL "$swtpm" socket --tpm2 --tpmstate "backend-uri=file://$state" \\
+  --ctrl type=unixio,path=${TPM_SOCKET},mode=0600 </dev/null &
+tries=0
+until socat -u /dev/null UNIX-CONNECT:${TPM_SOCKET} 2>/dev/null; do
+  tries=$((tries + 1))
+  [ $tries -le 600 ] && kill -0 $! 2>/dev/null || { echo 'n3x: swtpm has not started' >&2; exit 1; }
+  sleep 0.05
+done
+`;
+
+/** Presses the power button. A guest that reboots does so inside QEMU, and uses up no restart. */
+const SHUTDOWN = `#!/bin/sh
+PATH=$PATH:${PATH}
+{ echo '{"execute":"qmp_capabilities"}{"execute":"system_powerdown"}'; sleep 1; } | socat - UNIX-CONNECT:${CONTROL_SOCKET} >/dev/null
+`;
+
+function quoted(value: string): string {
+  assert(!/["`\\\n(]/.test(value), `a plain argument, not ${value}`);
+  return `"${value}"`;
+}
+
+/** The files of a runner, by their paths. Those in `bin` are programs. */
+export function writeRunner(machine: Machine): Record<string, string> {
+  const { boot, source, allocation } = machine;
+  const ports = portsOf(machine, 1);
+  const hasVsock = boot.os === 'linux' && !source.interfaces.some(({ type }) => type === 'user');
+  const media = Array.from({ length: CDROMS }, (_, at) => cdromNames(at)).map(
+    ({ id, link }) => `if [ -L ${link} ]; then ${id}=,format=raw,file=${link}; else ${id}=; fi\n`,
+  );
+  const options = qemuOptions(machine, ports).map(
+    ([flag, value]) => ` \\\n  ${flag}${value ? ` ${quoted(value)}` : ''}`,
+  );
+  const run = [
+    `#!/bin/sh\nset -eu\nPATH=\${PATH:+$PATH:}${PATH}\n. ./${PROGRAMS_FILE}\n`,
+    `if [ "$accelerator" = kvm ]; then cpu=host${boot.os === 'windows' ? HYPER_V : ''}; else cpu=max; fi\n`,
+    'set -- -accel "$accelerator" -cpu "$cpu"\n',
+    hasVsock ? `[ ! -w /dev/vhost-vsock ] || set -- "$@" -device ${vsockDevice(machine)}\n` : '',
+    ...media,
+    boot.firmware === 'bios' ? '' : FIRST_VARIABLES,
+    boot.tpm ? START_TPM : '',
+    openMacvtaps(ports),
+    `exec "$qemu" "$@"${options.join('')}\n`,
+  ];
+  return {
+    'bin/microvm-run': run.join(''),
+    'bin/microvm-shutdown': SHUTDOWN,
+    'share/microvm/hypervisor': 'qemu\n',
+    ...(hasVsock && { 'share/microvm/vsock-cid': `${allocation.cid}\n` }),
+    ...interfaceFiles(ports, machine, 1, { shell: '/bin/sh', path: PATH }),
+  };
+}

@@ -1,0 +1,82 @@
+/**
+ * The files for cloud-init's data source NoCloud. n3x's settings are vendor-data, so the user-data stays the user's and
+ * overrides them. They are written as JSON, which is YAML too and keeps every value a text.
+ */
+import { guestNetworks } from '../guest/network.ts';
+import { SECRETS_MARK } from '../guest/secrets.ts';
+import { localName } from '../model/vm-name.ts';
+import { disksOf, type Machine, SECRETS_SERIAL } from './qemu-arguments.ts';
+
+type Seeded = Omit<Machine, 'machineType'>;
+
+const SETTINGS = {
+  // `vm ssh` logs in as root.
+  disable_root: false,
+  manage_etc_hosts: 'localhost',
+  // A restored VM is the same instance with other MACs and addresses.
+  updates: { network: { when: ['boot'] } },
+};
+
+const FIND_DISK = `disk() { lsblk -dnpo NAME,SERIAL | while read -r path serial; do [ "$serial" != "$1" ] || echo "$path"; done; }`;
+
+/** A script that runs early in every boot, so that it also finds a volume that was added later. */
+function bootHook({ source, spec }: Seeded): string[] {
+  const mounted = disksOf(source).flatMap(({ mountPoint, ...disk }) => (mountPoint ? { ...disk, mountPoint } : []));
+  // A mount point has no quotes.
+  const lines = mounted
+    .sort((a, b) => a.mountPoint.length - b.mountPoint.length)
+    .map(({ serial, mountPoint, fsType }) => {
+      const [disk, path] = [`"$(disk ${serial})"`, `'${mountPoint}'`];
+      const grow = { xfs: `xfs_growfs ${path}`, btrfs: `btrfs filesystem resize max ${path}`, vfat: 'true' };
+      const growth = fsType === 'xfs' || fsType === 'btrfs' || fsType === 'vfat' ? grow[fsType] : `resize2fs ${disk}`;
+      const mount = `mount ${fsType === 'xfs' ? '-o nouuid ' : ''}${disk} ${path}`;
+      return `mountpoint -q ${path} || { mkdir -p ${path} && ${mount} && ${growth}; }`;
+    });
+  if (spec.secrets !== undefined) {
+    const path = '/run/n3x/secrets';
+    const unpack = `tar -xf "$(disk ${SECRETS_SERIAL})" -C ${path} && rm ${path}/${SECRETS_MARK}`;
+    lines.push(
+      `mountpoint -q ${path} || { mkdir -p ${path} && mount -t ramfs -o mode=0700 ramfs ${path} && ${unpack}; }`,
+    );
+  }
+  return lines.length === 0 ? [] : [['#!/bin/sh', FIND_DISK, ...lines, ''].join('\n')];
+}
+
+/** In version 2 of cloud-init's format. An interface without an address from n3x uses DHCP. */
+function networkConfig({ source, allocation }: Seeded): object {
+  const networks = guestNetworks(source, allocation);
+  const ethernets = allocation.macs.map((macaddress, position) => {
+    const given = networks.find((one) => one.position === position);
+    const settings = given && {
+      addresses: given.addresses,
+      routes: given.routes.flatMap(({ to, via, isOnLink }) =>
+        via ? { to, via, ...(isOnLink && { 'on-link': true }) } : [],
+      ),
+      nameservers: { addresses: given.dns, search: given.domains },
+      mtu: given.mtu,
+    };
+    const name = `eth${position}`;
+    return [name, { match: { macaddress }, 'set-name': name, ...(settings ?? { dhcp4: true }) }];
+  });
+  return ethernets.length === 0 ? { config: 'disabled' } : { version: 2, ethernets: Object.fromEntries(ethernets) };
+}
+
+/** The text of each file on the seed. */
+export function seedFiles(machine: Seeded): Record<string, string> {
+  const { name, source, boot, instanceId } = machine;
+  const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
+  const parts = [
+    { type: 'text/cloud-config', content: `#cloud-config\n${json(SETTINGS)}` },
+    ...bootHook(machine).map((content) => ({ type: 'text/cloud-boothook', filename: 'n3x', content })),
+  ];
+  return {
+    'meta-data': json({
+      'instance-id': instanceId,
+      'local-hostname': localName(name),
+      'public-keys': source.sshKeys ?? [],
+    }),
+    'user-data': boot.userData ?? '#cloud-config\n{}\n',
+    'vendor-data': `#cloud-config-archive\n${json(parts)}`,
+    'network-config': json(networkConfig(machine)),
+  };
+}
