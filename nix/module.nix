@@ -134,6 +134,7 @@ in
     ./block-pools.nix
     ./host-network.nix
     ./mirrors.nix
+    ./qemu.nix
   ];
 
   options.services.n3x = {

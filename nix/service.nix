@@ -101,7 +101,7 @@ let
       # n3xd uses systemd-notify. It can speak for n3xd only with CAP_SYS_ADMIN. Otherwise systemd must listen to all
       # processes of the unit, which is safe without VMs.
       NotifyAccess = if separateUnits then "all" else "main";
-      # Restarts n3xd when it hangs. Its VMs keep running, unless their dead-man's switch has ended them before.
+      # Restarts n3xd when it hangs. Its VMs keep running, unless their dead-man's switch has frozen them before.
       WatchdogSec = 180;
       WatchdogSignal = "SIGKILL";
       ExecStart = "${n3x}/bin/n3xd --config ${configFile}";
@@ -111,7 +111,7 @@ let
         "${coreutils}/bin/kill -HUP $MAINPID"
       ];
       Restart = "always";
-      # Restart soon, because its VMs only have until the end of its lease.
+      # Restart soon, because its VMs are frozen at the end of its lease.
       RestartSec = "500ms";
       # The configuration is invalid, so a restart would not help.
       RestartPreventExitStatus = 2;

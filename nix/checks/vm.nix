@@ -14,7 +14,7 @@
     form_cluster()
 
     with subtest("the VM runs once, and every host shows its console"):
-        # Without failover it needs no lease, so a slow restart of n3xd cannot end it.
+        # Without failover it needs no lease, so a slow restart of n3xd cannot freeze it.
         create_vm("--failover stay")
         home = wait_for_vm(hosts)
         boot = guest_boot(home)

@@ -12,6 +12,7 @@ const FULL = `microvm.nixosModules.host {
   boot.supportedFilesystems.zfs = true;
   services.n3x = {
     drbd.version = 9;
+    qemu.enable = true;
     joinTokenFile = "/run/secrets/n3x-token";
     restartAfterFailedBoot = true;
     settings.network.storage = "eno2";

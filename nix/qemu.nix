@@ -1,0 +1,51 @@
+# What a host needs for VMs that boot their own system: a part of the NixOS module.
+{
+  config,
+  lib,
+  pkgs,
+  ...
+}:
+let
+  cfg = config.services.n3x;
+  qemu = cfg.qemu.package;
+
+  # n3xd looks for these names beside the directories of its PATH. `pkgs.OVMF` knows no TPM, and `pkgs.OVMFFull` runs only on
+  # q35 with SMM. So the firmware without Secure Boot is QEMU's own.
+  firmware = pkgs.runCommand "n3x-firmware" { preferLocalBuild = true; } ''
+    mkdir -p $out/bin $out/share/OVMF
+    cd $out/share/OVMF
+    ln -s ${qemu}/share/qemu/edk2-x86_64-code.fd OVMF_CODE_4M.fd
+    ln -s ${qemu}/share/qemu/edk2-i386-vars.fd OVMF_VARS_4M.fd
+    ln -s ${pkgs.OVMFFull.firmware} OVMF_CODE_4M.secboot.fd
+    ln -s ${pkgs.OVMFFull.variablesMs} OVMF_VARS_4M.ms.fd
+    # The variables of existing VMs fit only this size.
+    [ "$(stat -L -c %s OVMF_VARS* | sort -u)" = 540672 ]
+  '';
+in
+{
+  options.services.n3x.qemu = {
+    enable = lib.mkEnableOption "VMs from images, ISOs and the network. See `docs/operations/own-systems.md` of n3x";
+    package = lib.mkOption {
+      type = lib.types.package;
+      default = pkgs.qemu_kvm;
+      defaultText = lib.literalExpression "pkgs.qemu_kvm";
+      description = "The QEMU of VMs that boot their own system. A VM gets a new one at its next start.";
+    };
+  };
+
+  config = lib.mkIf (cfg.enable && cfg.qemu.enable) {
+    services.n3x.extraPackages = [
+      qemu
+      pkgs.swtpm
+      # Unpack images, and confine their conversion.
+      pkgs.bubblewrap
+      pkgs.bzip2
+      pkgs.gzip
+      pkgs.xz
+      pkgs.zstd
+    ]
+    ++ lib.optional pkgs.stdenv.hostPlatform.isx86_64 firmware;
+    # A VM's unit shuts its guest down with it, also without n3xd.
+    environment.systemPackages = [ pkgs.socat ];
+  };
+}
