@@ -9,15 +9,14 @@ import {
   NIC_MODELS,
   USER_DATA_MAX,
 } from './boot-limits.ts';
-import { nameSchema } from './names.ts';
 
 /** An image of the VM's project by its name there, or an entry of the catalogue such as `debian/13`. */
-export const imageRefSchema = z.union(
-  [nameSchema, z.string().regex(/^[a-z][a-z0-9-]{0,15}\/[a-z0-9][a-z0-9.]{0,11}$/)],
-  {
-    error: 'an image is a name like haos, or an entry of the catalogue like debian/13',
-  },
-);
+export const imageRefSchema = z
+  .string()
+  .regex(
+    /^(?:[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?|[a-z][a-z0-9-]{0,15}\/[a-z0-9][a-z0-9.]{0,11})$/,
+    'an image is a name like haos, or an entry of the catalogue like debian/13',
+  );
 
 /** How a guest reaches a disk. */
 export const diskBusSchema = z.enum(DISK_BUSES);
@@ -34,7 +33,8 @@ export const bootSchema = z.strictObject({
   os: z.enum(GUEST_SYSTEMS).default('linux'),
   /** Without a version, the VM keeps the one of its first host. */
   machine: z
-    .union([z.enum(['q35', 'i440fx']), machineTypeSchema], { error: 'a machine is q35, i440fx, or like pc-q35-9.2' })
+    .string()
+    .regex(/^(?:q35|i440fx|pc-(?:q35|i440fx)-\d{1,2}\.\d{1,2})$/, 'a machine is q35, i440fx, or like pc-q35-9.2')
     .default('q35'),
   /** For the volumes that name no bus. */
   diskBus: diskBusSchema.default('virtio'),

@@ -1,0 +1,97 @@
+/** VMs that boot their own system: their rules, hosts, runner and seed. */
+import t from 'tap';
+import { needsBuild } from '../machine/vm/revisions.ts';
+import { bootChangeProblem, bootProblem } from '../model/boot-rules.ts';
+import { commonMachine, type QemuFacts, qemuProblem } from '../model/qemu.ts';
+import { vmSpecSchema } from '../model/vm.ts';
+import type { Machine } from './qemu-arguments.ts';
+import { programsText, writeRunner } from './runner-writer.ts';
+import { seedFiles } from './seed.ts';
+
+const disk = (name: string, more = {}) => ({ name, sizeMib: 64, fsType: 'none', ...more });
+const QEMU: QemuFacts = { oldest: '5.0', newest: '10.1', firmwares: ['bios', 'uefi'], tpm: false };
+
+function machine(boot: object = {}, more: object = {}): Machine {
+  const spec = vmSpecSchema.parse({
+    source: { kind: 'inline', boot, volumes: [disk('root')], interfaces: [{ type: 'user' }], ...more },
+  });
+  const { source } = spec;
+  if (source.kind !== 'inline' || source.boot === undefined) throw new Error('no machine');
+  const allocation = { cid: 7, macs: ['02:6e:00:00:01:00'], interfaceNames: ['n3x1x0'], hostPorts: [] };
+  return { name: 'shop.no', spec, source, boot: source.boot, allocation, machineType: 'pc-q35-9.2', instanceId: 'i' };
+}
+
+t.test('a machine gets its own volumes once, in the pool of its first disk', async (t) => {
+  const { spec, source } = machine({ tpm: true }, { volumes: [disk('root', { pool: 'fast' }), disk('data')] });
+  t.same(
+    source.volumes.map(({ name, pool }) => `${name} ${pool}`),
+    ['root fast', 'n3x-efi fast', 'n3x-tpm fast', 'data undefined'],
+  );
+  t.same(vmSpecSchema.parse(spec), spec);
+  t.equal(bootProblem(source), undefined);
+  t.match(bootChangeProblem('a', machine().source, source), /volume create a name=n3x-tpm/);
+});
+
+t.test('settings that cannot work are named', async (t) => {
+  const many = (count: number) => ({ volumes: Array.from({ length: count }, (_, at) => disk(`d${at}`)) });
+  const cases: [object, object, RegExp][] = [
+    [{ userData: 'packages: [git]' }, {}, /first line must be #cloud-config/],
+    [{ userData: '#!/bin/sh', cloudInit: false }, {}, /--cloud-init on/],
+    [{ firmware: 'secure', machine: 'i440fx' }, {}, /needs --machine q35/],
+    [{ diskBus: 'ide' }, many(3), /ide takes 2 disks/],
+    [{}, many(16), /needs one more/],
+    [{ order: ['net'] }, { interfaces: [] }, /add --net/],
+    [{}, { volumes: [disk('a', { image: 'x', fsType: 'ext4' })] }, /must be none/],
+    [{}, { volumes: [disk('n3x-efi', { fsType: 'ext4' })] }, /belongs to the machine/],
+    [{}, { nixpkgs: 'github:a/b' }, /Nix builds nothing/],
+  ];
+  for (const [boot, more, words] of cases) t.match(bootProblem(machine(boot, more).source), words);
+});
+
+t.test('a machine type is one that all hosts have, and binds later hosts', async (t) => {
+  const { boot } = machine();
+  t.equal(commonMachine(boot, QEMU, [QEMU, { ...QEMU, newest: '9.2' }, { ...QEMU, newest: '4.2' }]), 'pc-q35-9.2');
+  t.equal(qemuProblem(QEMU, boot, { machineType: 'pc-q35-9.2' }), undefined);
+  t.equal(qemuProblem(QEMU, boot, { machineType: 'pc-q35-10.2' })?.lacks, 'the machine type pc-q35-10.2');
+  t.equal(qemuProblem(QEMU, machine({ tpm: true }).boot, undefined)?.lacks, 'swtpm');
+  t.match(qemuProblem(undefined, boot, undefined)?.wayOut, /qemu.enable/);
+});
+
+t.test('CD-ROMs and user-data are no part of a runner', async (t) => {
+  const [plain, loaded] = [machine(), machine({ cdroms: ['tools'], userData: '#!/bin/sh' })];
+  t.same(writeRunner(loaded), writeRunner(plain));
+  t.notOk(needsBuild(plain.spec, loaded.spec));
+  t.ok(needsBuild(plain.spec, machine({ nic: 'e1000' }).spec));
+});
+
+t.test('another disk moves no device, and QEMU guesses no format', async (t) => {
+  const lines = (one: Machine) => writeRunner(one)['bin/microvm-run']?.split('\n') ?? [];
+  const more = lines(machine({}, { volumes: [disk('root'), disk('data'), disk('old', { bus: 'sata' })] }));
+  t.same(
+    lines(machine()).filter((line) => !more.includes(line)),
+    [],
+  );
+  t.same(
+    more.filter((line) => line.includes(',file=') && !line.includes('format=raw')),
+    [],
+  );
+  t.match(
+    programsText({ qemu: "/a'b", swtpm: '', firmware: '', variables: '', accelerator: 'kvm' }),
+    "qemu='/a'\\''b'\n",
+  );
+});
+
+t.test('the seed has the name, the address and the user-data as they are', async (t) => {
+  const one = machine({ userData: '#!/bin/sh\n$(x)' }, { interfaces: [{ type: 'tap', network: 'lan' }] });
+  const addresses = [
+    { position: 0, network: 'lan', mtu: 1450, ipv4: { address: '10.0.0.2', prefix: 24, gateway: '10.0.0.1' } },
+  ];
+  const files = seedFiles({ ...one, allocation: { ...one.allocation, addresses } });
+  t.equal(files['user-data'], '#!/bin/sh\n$(x)');
+  t.match(JSON.parse(files['meta-data'] ?? ''), { 'instance-id': 'i', 'local-hostname': 'no' });
+  t.match(JSON.parse(files['network-config'] ?? '').ethernets.eth0, {
+    addresses: ['10.0.0.2/24'],
+    mtu: 1450,
+    routes: [{ via: '10.0.0.1' }],
+  });
+});
