@@ -70,6 +70,12 @@ have restic || need 'restic' restic
 have ssh-keygen || need 'OpenSSH' openssh-client
 # The guest's ssh server. Its directory is not on every PATH.
 have "${N3X_GUEST_DROPBEAR:-dropbear}" || [ -x /usr/sbin/dropbear ] || need 'dropbear' dropbear-bin
+# Images are unpacked and converted in a sandbox.
+have qemu-img || need 'qemu-img' qemu-utils
+have bwrap || need 'bubblewrap' bubblewrap
+have xz || need 'xz' xz-utils
+have zstd || need 'zstd' zstd
+have bzip2 || need 'bzip2' bzip2
 # Only tests and benchmarks need hosts of their own, which only root can run.
 if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container

@@ -37,6 +37,10 @@ export type FailureReason =
   | 'MirrorFailed'
   | 'FileSystemFailed'
   | typeof DISK_FULL
+  | 'DownloadFailed'
+  | 'ChecksumMismatch'
+  | 'ImageRefused'
+  | 'ConversionFailed'
   | 'SourceUnreachable'
   | 'OverLimit'
   | 'NotCopied'

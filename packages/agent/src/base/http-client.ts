@@ -20,9 +20,12 @@ const CAUSES: Readonly<Record<string, string>> = {
   ERR_PROXY_TUNNEL: 'the proxy does not connect to the server: allow that, or add the server to no_proxy',
 };
 
+/** A server whose certificate no known authority has signed. */
+export class UntrustedServer extends Error {}
+
 /** One request. */
 export interface Outgoing {
-  readonly method: 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'DELETE';
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
   /** The only authorities to trust, in PEM. */
@@ -61,6 +64,7 @@ export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: O
     options.signal.throwIfAborted();
     // The messages of Node may repeat a URL with its password.
     const code = errorCode(error) ?? 'an unknown error';
+    if (CAUSES[code] === UNTRUSTED) throw new UntrustedServer(UNTRUSTED);
     throw new Error(CAUSES[code] ?? `the request failed with ${code}`);
   }
 }

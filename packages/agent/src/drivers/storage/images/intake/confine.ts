@@ -1,0 +1,143 @@
+/**
+ * Runs a program on a stranger's file. An image can name any file of the host, and qemu-img would copy it into the disk.
+ * So bubblewrap gives the program a root with only itself, its libraries, its input and its output, and no network.
+ *
+ * n3xd's unit may not create namespaces, so under systemd a transient service starts the same sandbox. The settings of
+ * systemd would not do in its place: where one of them cannot be applied, a service may run without it.
+ */
+import { randomUUID } from 'node:crypto';
+import { isAbsolute, join, resolve } from 'node:path';
+import { chmod, realpath } from '../../../../base/disk.ts';
+import { commandPath, exec, type RunOptions, type RunResult } from '../../../../base/exec.ts';
+import { DriverFailure } from '../../../../base/failure.ts';
+import { exists, unlessMissing } from '../../../../base/files.ts';
+import { printable } from './refusals.ts';
+
+/** Where the program finds its files. */
+export const [INPUT, OUTPUT] = ['/input', '/output'];
+
+const MEMORY_BYTES = 2 ** 30;
+const TASKS_MAX = 256;
+/** An id that neither distributions nor systemd give out. Other processes of `nobody` could look into the sandbox. */
+const USER = 65_533;
+const START_MS = 60_000;
+const PACKAGES: Readonly<Record<string, string>> = {
+  bwrap: 'bubblewrap',
+  prlimit: 'util-linux',
+  setpriv: 'util-linux',
+  'qemu-img': 'qemu-utils',
+};
+/** Ends a service when its standard input closes, as it does with the end of n3xd or of systemd-run. */
+const LIFELINE = 'exec 3<&0; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&- </dev/null';
+
+type Command = readonly [string, ...string[]];
+
+/** What a program may use. Its files are opened to all users, so their directory must be private. */
+export interface Confinement extends Pick<RunOptions, 'timeoutMs' | 'output' | 'onOutput'> {
+  /** The file at {@link INPUT}. */
+  readonly reads: string;
+  /** The existing file at {@link OUTPUT}, and its largest size. */
+  readonly writes?: { readonly path: string; readonly bytes: number };
+  readonly signal: AbortSignal;
+}
+
+async function locate(program: string): Promise<string> {
+  for (const directory of commandPath().split(':').filter(isAbsolute)) {
+    const path = await unlessMissing(realpath(join(directory, program)), 'EACCES');
+    if (path !== undefined) return path;
+  }
+  const text = `the host lacks ${program}, which this image needs: install ${PACKAGES[program] ?? program}`;
+  throw new DriverFailure('Unsupported', text, false);
+}
+
+/** A program with its loader and libraries. With this variable, the loader lists them and runs nothing (ld.so(8)). */
+async function filesOf(program: string): Promise<string[]> {
+  const { stdout } = await exec([program, '--version'], { env: { LD_TRACE_LOADED_OBJECTS: '1' }, timeoutMs: START_MS });
+  return [program, ...stdout.split(/\s+/).filter(isAbsolute)];
+}
+
+/** The command that starts a program in the sandbox, without the program's arguments. */
+async function sandbox(name: string, { reads, writes }: Confinement, isRoot: boolean): Promise<Command> {
+  const [program, setpriv] = [await locate(name), await locate('setpriv')];
+  const files = new Set([...(await filesOf(program)), ...(isRoot ? await filesOf(setpriv) : [])]);
+  // The folders that bubblewrap makes by itself may be closed to other users.
+  const folders = new Set([...files].map((file) => resolve(file, '..')));
+  const limits = [`--as=${MEMORY_BYTES}`, `--fsize=${writes?.bytes ?? 0}`, '--core=0'];
+  const withoutRoot = [
+    ...['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID', '--'],
+    ...[setpriv, `--reuid=${USER}`, `--regid=${USER}`, '--clear-groups', '--inh-caps=-setuid,-setgid'],
+  ];
+  return [
+    await locate('prlimit'),
+    ...limits,
+    ...(isRoot ? [`--nproc=${TASKS_MAX}`] : []),
+    await locate('bwrap'),
+    ...['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--die-with-parent'],
+    // Otherwise glibc reserves 64 MiB of the address space for each thread.
+    ...['--clearenv', '--setenv', 'MALLOC_ARENA_MAX', '1'],
+    ...['/etc', ...folders].flatMap((folder) => ['--dir', folder]),
+    ...['/etc/ld.so.cache', ...files].flatMap((file) => ['--ro-bind-try', file, file]),
+    ...['--ro-bind', resolve(reads), INPUT],
+    ...(writes === undefined ? [] : ['--bind', resolve(writes.path), OUTPUT]),
+    ...['--remount-ro', '/', '--chdir', '/'],
+    ...(isRoot ? withoutRoot : ['--unshare-user']),
+    '--',
+    program,
+  ];
+}
+
+function asService(command: Command): Command {
+  const settings = [`MemoryMax=${MEMORY_BYTES}`, 'Nice=19', 'OOMScoreAdjust=1000', 'KillSignal=SIGKILL'];
+  return [
+    'systemd-run',
+    ...['--quiet', '--collect', '--no-ask-password', '--wait', '--pipe'],
+    ...[`--unit=n3x-convert-${randomUUID()}`, '--description=n3x: conversion of an image'],
+    // For other types, an end by SIGTERM counts as success.
+    '--service-type=oneshot',
+    ...settings.map((setting) => `--property=${setting}`),
+    // systemd would replace variables.
+    ...['/bin/sh', '-c', LIFELINE, 'sh', ...command].map((word) => word.split('$').join('$$')),
+  ];
+}
+
+/** What a program has said first about its failure. */
+export function complaint({ stderr, spawnError, signal, code }: RunResult): string {
+  return printable(stderr.trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`));
+}
+
+/**
+ * Runs a program from `PATH` that knows `--help`. Resolves when it has ended by itself, with any exit code. Rejects when
+ * it is missing, is killed, or cannot be confined.
+ */
+export async function runConfined([name, ...args]: Command, confinement: Confinement): Promise<RunResult> {
+  const { reads, writes, signal, ...options } = confinement;
+  const isRoot = process.getuid?.() === 0;
+  const isService = isRoot && (await exists('/run/systemd/system'));
+  const start = await sandbox(name, confinement, isRoot);
+  const run = async (words: readonly string[], how: RunOptions) => {
+    const command: Command = [...start, ...words];
+    const rank = { isBackground: true, isExpendable: true };
+    const result = await exec(isService ? asService(command) : command, { ...how, ...rank, signal, stdin: 'open' });
+    signal.throwIfAborted();
+    return result;
+  };
+  await chmod(reads, 0o644);
+  if (writes !== undefined) await chmod(writes.path, 0o666);
+  const result = await run(args, options);
+  if (result.code === 0) return result;
+  if (result.timedOut) {
+    const text = `${name} has not finished the image in ${options.timeoutMs / 60_000} minutes: check the host's disk`;
+    throw new DriverFailure('ConversionFailed', text, false);
+  }
+  // The sandbox fails with the same exit code as its program.
+  const trial = await run(['--help'], { timeoutMs: START_MS });
+  if (trial.code !== 0) {
+    const text = `the host cannot run ${name} in a sandbox (${complaint(trial)}): allow namespaces, or add a raw image`;
+    throw new DriverFailure('Unsupported', text, trial.timedOut);
+  }
+  if (result.code === null || result.code > 128) {
+    const text = `${name} was killed (${complaint(result)}): check the host's memory, or add a raw image`;
+    throw new DriverFailure('ConversionFailed', text, true);
+  }
+  return result;
+}

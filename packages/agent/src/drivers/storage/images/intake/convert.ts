@@ -1,0 +1,119 @@
+/** Turns a downloaded or uploaded file into a sparse raw image. */
+import { join } from 'node:path';
+import type { NixSystem } from '@n3x/core/model/names';
+import { chmod, mkdir, rename, rm, stat, truncate } from '../../../../base/disk.ts';
+import { exec, toolEnvironment } from '../../../../base/exec.ts';
+import { hasCode } from '../../../../base/files.ts';
+import { type Content, SECTOR, withContent } from './file-bytes.ts';
+import { checkHeader, type DiskFormat, type FileFormat, formatOf, PACKINGS, type Packing } from './formats.ts';
+import { claimedBytes, systemOf } from './layout.ts';
+import { diskOfOva } from './ova.ts';
+import { convertToRaw } from './qemu-img.ts';
+import { asFailure, damaged, refused, sizeText, tooLarge } from './refusals.ts';
+import { type Bounds, copySparse, PASS_MS, unpack } from './unpack.ts';
+
+/** A packed OVA with a packed disk has the most. */
+const LAYERS_MAX = 3;
+
+/** What to convert. */
+export interface Conversion extends Bounds {
+  /** A regular file, which may be in `directory`. It is gone afterwards, also after a failure. */
+  readonly input: string;
+  /** For one conversion at a time. The remains of an interrupted one are removed. */
+  readonly directory: string;
+  /** Takes the bytes as a disk, whatever they look like: a guest can write any header to its disk. Nothing is unpacked. */
+  readonly format?: 'raw' | undefined;
+}
+
+/** A raw image. Its content is synced, and its directory is not. */
+export interface Converted {
+  readonly path: string;
+  readonly type: 'disk' | 'iso';
+  /** What the input was, without its compression. */
+  readonly format: DiskFormat | 'ova' | 'iso' | 'raw';
+  /** Size with the holes. */
+  readonly bytes: number;
+  readonly system?: NixSystem;
+}
+
+/** Leaves one file in the directory. Rejects with a `DriverFailure`, and then leaves none. */
+export async function convertImage(job: Conversion): Promise<Converted> {
+  const [work, path] = [join(job.directory, 'converting'), join(job.directory, 'image.raw')];
+  const remove = (one: string) => rm(one, { recursive: true, force: true });
+  try {
+    await remove(work);
+    await mkdir(job.directory, { recursive: true });
+    await mkdir(work, { mode: 0o700 });
+    const file = join(work, 'image');
+    await rename(job.input, file).catch(async (error: unknown) => {
+      if (!hasCode(error, 'EXDEV')) throw error;
+      await copySparse(job.input, file, job);
+      await rm(job.input);
+    });
+    const found = await makeRaw(file, job);
+    const facts = await withContent(file, async (content) => {
+      if (content.size === 0) throw refused('the image is empty: check its URL or path');
+      await content.file.sync();
+      const system = await systemOf(content, found.type);
+      if (system !== 'riscv64-linux') return { bytes: content.size, ...(system === undefined ? {} : { system }) };
+      if (job.format === 'raw') return { bytes: content.size };
+      throw refused('the image is for riscv64, on which n3x does not run: use the image for x86_64');
+    });
+    job.signal.throwIfAborted();
+    await chmod(file, 0o600);
+    await rename(file, path);
+    await remove(work);
+    return { path, ...found, ...facts };
+  } catch (error) {
+    // On a broken disk these fail too, and the first error says more.
+    await Promise.allSettled([remove(work), remove(path), rm(job.input, { force: true })]);
+    throw asFailure(error, job.signal);
+  }
+}
+
+function isPacking(format: FileFormat): format is Packing {
+  return PACKINGS.some((one) => one === format);
+}
+
+/** Replaces the file step by step, so that at most two forms of it take room. */
+async function makeRaw(file: string, job: Conversion): Promise<Pick<Converted, 'type' | 'format'>> {
+  const next = `${file}.next`;
+  const layers: FileFormat[] = [];
+  let format: FileFormat = job.format ?? (await withContent(file, formatOf));
+  while (format === 'ova' || isPacking(format)) {
+    if (layers.push(format) > LAYERS_MAX) throw refused('the image is packed too many times: unpack it first');
+    if (format === 'ova') await copySparse(file, next, job, await withContent(file, diskOfOva));
+    else await unpack(format, file, next, job);
+    await rename(next, file);
+    format = await withContent(file, formatOf);
+  }
+  const inner = format;
+  const type = inner === 'iso' ? 'iso' : 'disk';
+  if (inner === 'raw' || inner === 'iso' || inner === 'fixed-vhd') {
+    const bytes = (await stat(file)).size - (inner === 'fixed-vhd' ? SECTOR : 0);
+    if (bytes > job.limitBytes) throw tooLarge(job.limitBytes, bytes);
+    await truncate(file, bytes);
+    if (job.format === undefined) await withContent(file, (content) => checkWhole(content, type));
+    if (layers.length === 0) await digHoles(file, job.signal);
+  } else {
+    await withContent(file, (content) => checkHeader(content, inner, job.limitBytes));
+    await convertToRaw(inner, file, next, job);
+    await rename(next, file);
+  }
+  if (layers.includes('ova')) return { type, format: 'ova' };
+  return { type, format: inner === 'fixed-vhd' ? 'vhd' : inner };
+}
+
+async function checkWhole(content: Content, type: Converted['type']): Promise<void> {
+  const lacking = (await claimedBytes(content, type)) - content.size;
+  if (lacking > 0) throw damaged(`it lacks ${sizeText(lacking)} of its ${type === 'iso' ? 'files' : 'partitions'}`);
+  if (type === 'disk' && content.size % SECTOR !== 0) {
+    throw refused('the file has no known format, and ends within a sector: check that it is a whole disk image');
+  }
+}
+
+/** Needs no room for a copy. Where the file system cannot make holes, the image is just as right without them. */
+async function digHoles(file: string, signal: AbortSignal): Promise<void> {
+  const command = ['setpriv', '--pdeathsig', 'KILL', 'fallocate', '--dig-holes', '--', file] as const;
+  await exec(command, { env: toolEnvironment(), timeoutMs: PASS_MS, signal, isBackground: true });
+}

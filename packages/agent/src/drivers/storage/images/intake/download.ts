@@ -1,0 +1,184 @@
+/** Downloads a file, and continues where an earlier attempt has ended (RFC 9110, sections 13.1.5 and 14). */
+import { createHash, type Hash } from 'node:crypto';
+import type { IncomingHttpHeaders } from 'node:http';
+import { type FileHandle, open, rm, writeFile } from '../../../../base/disk.ts';
+import { DriverFailure } from '../../../../base/failure.ts';
+import { readIfThere } from '../../../../base/files.ts';
+import { chunksOf } from './file-bytes.ts';
+import { type Answer, bodyOf, downloadFailed, get, type Patience, webUrl, wrongStatus } from './http-get.ts';
+import { asFailure, sizeText, tooLarge } from './refusals.ts';
+import { fetchSum, type Sum } from './sums.ts';
+
+/** What to download. */
+export interface Download extends Patience {
+  readonly url: string;
+  /** The file, in an existing directory. While it is partial, `<to>.resume` says which version it is a part of. */
+  readonly to: string;
+  readonly checksum?: { readonly sha256: string } | { readonly sumsUrl: string } | undefined;
+  readonly limitBytes: number;
+  /** Is called for every chunk. `bytes` includes earlier attempts, and falls when the download must begin again. */
+  readonly onProgress: (bytes: number, total?: number) => void;
+}
+
+/** A whole file on the disk. */
+export interface Downloaded {
+  /** In hexadecimal. */
+  readonly sha256: string;
+  readonly bytes: number;
+}
+
+/**
+ * Makes one attempt. Rejects with a `DriverFailure`. A retriable one keeps the partial file for the next call, unless the
+ * disk is full. Any other leaves no file.
+ */
+export async function download(job: Download): Promise<Downloaded> {
+  try {
+    const url = webUrl(job.url);
+    const sum = await expectedSum(job, url);
+    const file = await open(job.to, 'a+', 0o600);
+    const done = await new Transfer(job, url, file, sum).run().finally(() => file.close());
+    await rm(notePath(job), { force: true });
+    return done;
+  } catch (error) {
+    const failure = asFailure(error, job.signal);
+    if (failure.retriable && failure.reason !== 'DiskFull') throw failure;
+    for (const path of [job.to, notePath(job)]) await rm(path, { force: true });
+    throw failure;
+  }
+}
+
+function notePath({ to }: Download): string {
+  return `${to}.resume`;
+}
+
+async function expectedSum(job: Download, url: URL): Promise<Sum | undefined> {
+  if (job.checksum === undefined) return undefined;
+  if ('sha256' in job.checksum) return { algorithm: 'sha256', hex: job.checksum.sha256.toLowerCase() };
+  return await fetchSum(webUrl(job.checksum.sumsUrl), url, job);
+}
+
+/** What tells this version of a file from others. Weak tags do not. */
+function versionOf({ etag, 'last-modified': modified }: IncomingHttpHeaders): string | undefined {
+  return etag === undefined || etag.startsWith('W/') ? modified : etag;
+}
+
+/** Length and checksums of the bytes so far. */
+class Tally {
+  bytes = 0;
+  readonly #sha256 = createHash('sha256');
+  readonly #sha512: Hash | undefined;
+
+  constructor(sum: Sum | undefined) {
+    this.#sha512 = sum?.algorithm === 'sha512' ? createHash('sha512') : undefined;
+  }
+
+  add(chunk: Buffer): void {
+    this.bytes += chunk.length;
+    this.#sha256.update(chunk);
+    this.#sha512?.update(chunk);
+  }
+
+  get sha256(): string {
+    return this.#sha256.copy().digest('hex');
+  }
+
+  /** By the algorithm of the expected checksum. */
+  get hex(): string {
+    return this.#sha512?.copy().digest('hex') ?? this.sha256;
+  }
+}
+
+class Transfer {
+  readonly #job: Download;
+  readonly #url: URL;
+  /** Open for appending. */
+  readonly #file: FileHandle;
+  readonly #sum: Sum | undefined;
+  /** Stands for the URL in the note. */
+  readonly #source: string;
+  #tally: Tally;
+
+  constructor(job: Download, url: URL, file: FileHandle, sum: Sum | undefined) {
+    this.#job = job;
+    this.#url = url;
+    this.#file = file;
+    this.#sum = sum;
+    this.#source = createHash('sha256').update(url.href).digest('hex');
+    this.#tally = new Tally(sum);
+  }
+
+  async run(): Promise<Downloaded> {
+    if (!(await this.#resume())) {
+      const answer = await get(this.#url, {}, this.#job);
+      await this.#takeWhole(answer).finally(() => answer.response.destroy());
+    }
+    await this.#file.sync();
+    return { sha256: this.#tally.sha256, bytes: this.#tally.bytes };
+  }
+
+  /** Completes a partial file. False when that part is of no use. */
+  async #resume(): Promise<boolean> {
+    const { size } = await this.#file.stat();
+    const [, source, noted] = /^(\w+) ([ -~]+)\n$/.exec((await readIfThere(notePath(this.#job))) ?? '') ?? [];
+    const version = source === this.#source ? noted : undefined;
+    // Without either, nothing would show that the parts belong to different files.
+    if (version === undefined && this.#sum === undefined) return false;
+    if (size === 0 || size > this.#job.limitBytes) return false;
+    for await (const chunk of chunksOf(this.#file, { offset: 0, length: size }, this.#job.signal))
+      this.#tally.add(chunk);
+    if (this.#tally.hex === this.#sum?.hex) return true;
+
+    const condition = version === undefined ? {} : { 'if-range': version };
+    const answer = await get(this.#url, { range: `bytes=${size}-`, ...condition }, this.#job);
+    try {
+      const { statusCode, headers } = answer.response;
+      if (statusCode === 416) return false;
+      if (statusCode !== 206) return await this.#takeWhole(answer).then(() => true);
+      const [, first, total] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers['content-range'] ?? '') ?? [];
+      // Some servers ignore If-Range.
+      const isOther = version !== undefined && (versionOf(headers) ?? version) !== version;
+      if (isOther || Number(first) !== size) return false;
+      await this.#append(answer, Number(total));
+      return this.#sum === undefined || this.#tally.hex === this.#sum.hex;
+    } finally {
+      answer.response.destroy();
+    }
+  }
+
+  async #takeWhole(answer: Answer): Promise<void> {
+    const { statusCode, headers } = answer.response;
+    if (statusCode !== 200) throw wrongStatus(answer, 'the image');
+    this.#tally = new Tally(this.#sum);
+    await this.#file.truncate(0);
+    // A crash must not leave the new note with the old bytes.
+    await this.#file.sync();
+    await writeFile(notePath(this.#job), `${this.#source} ${versionOf(headers) ?? ''}\n`);
+    await this.#append(answer, headers['content-length'] === undefined ? undefined : Number(headers['content-length']));
+
+    const sum = this.#sum;
+    if (sum === undefined || this.#tally.hex === sum.hex) return;
+    await this.#file.truncate(0);
+    if ((await expectedSum(this.#job, this.#url))?.hex !== sum.hex) {
+      throw downloadFailed(`${this.#url.host} has replaced the image during its download: try again`, true);
+    }
+    const text = headers['content-type']?.startsWith('text/html')
+      ? `${answer.server} sent a web page, and its checksum is not the image's: use the URL of the file itself`
+      : `the download has the ${sum.algorithm} ${this.#tally.hex}, not ${sum.hex}: check the URL and the checksum`;
+    throw new DriverFailure('ChecksumMismatch', text, false);
+  }
+
+  async #append(answer: Answer, total: number | undefined): Promise<void> {
+    const { limitBytes, onProgress } = this.#job;
+    const tally = this.#tally;
+    if (total !== undefined && total > limitBytes) throw tooLarge(limitBytes, total);
+    onProgress(tally.bytes, total);
+    for await (const chunk of bodyOf(answer, this.#job)) {
+      if (tally.bytes + chunk.length > limitBytes) throw tooLarge(limitBytes);
+      await this.#file.writeFile(chunk);
+      tally.add(chunk);
+      onProgress(tally.bytes, total);
+    }
+    if (total === undefined || tally.bytes === total) return;
+    throw downloadFailed(`${answer.server} sent ${sizeText(tally.bytes)} of ${sizeText(total)}: try again`, true);
+  }
+}

@@ -1,0 +1,101 @@
+/** Tells the format of a file by its content, and refuses what its header gives away. qemu-img never guesses a format. */
+import { type Content, hasMagic, SECTOR } from './file-bytes.ts';
+import { damaged, namesOtherFile, refused, tooLarge } from './refusals.ts';
+
+/** Compressions of a whole file. */
+export const PACKINGS = ['xz', 'gz', 'zst', 'bz2'] as const;
+/** One of {@link PACKINGS}. */
+export type Packing = (typeof PACKINGS)[number];
+/** Formats that qemu-img reads. */
+export type DiskFormat = 'qcow2' | 'vmdk' | 'vhd' | 'vhdx' | 'vdi';
+/** A `fixed-vhd` is a raw disk with one more sector. */
+export type FileFormat = Packing | DiskFormat | 'ova' | 'fixed-vhd' | 'iso' | 'raw';
+
+/** Offset of the first volume descriptor of an ISO (ECMA-119). */
+export const ISO_START = 32_768;
+const HEAD_BYTES = 4096;
+const VHD = 'conectix';
+const [VHD_FIXED, VHD_DIFFERENCING] = [2, 4];
+const MAGICS: readonly (readonly [FileFormat, string, number?])[] = [
+  ['xz', '\xfd7zXZ\0'],
+  ['gz', '\x1f\x8b\x08'],
+  ['zst', '\x28\xb5\x2f\xfd'],
+  // pzstd begins with a skippable frame.
+  ['zst', '\x50\x2a\x4d\x18'],
+  ['bz2', 'BZh'],
+  ['qcow2', 'QFI\xfb'],
+  ['vmdk', 'KDMV'],
+  ['vhdx', 'vhdxfile'],
+  ['vhd', VHD],
+  ['vdi', '\x7f\x10\xda\xbe', 64],
+  ['ova', 'ustar', 257],
+];
+/** Formats that would otherwise pass for raw disks. */
+const FOREIGN: Readonly<Record<string, string>> = {
+  'PK\x03\x04': 'zip',
+  '7z\xbc\xaf': '7z',
+  'Rar!': 'RAR',
+  '\x04\x22\x4d\x18': 'lz4',
+  '\x89LZO': 'lzo',
+  'QED\0': 'QED',
+  'QFI\xfb\0\0\0\x01': 'qcow 1',
+  'VMA\0': 'VMA',
+  COWD: 'VMFS sparse',
+  '\xbe\xba\xfe\xca\0\0\0\0': 'SEsparse',
+  WithoutFreeSpace: 'Parallels',
+  WithouFreSpacExt: 'Parallels',
+};
+
+function encrypted(): Error {
+  return refused('the image is encrypted: decrypt it with qemu-img convert, and add the result');
+}
+
+/** Throws for a file that is certainly no image. */
+export async function formatOf({ read, size }: Content): Promise<FileFormat> {
+  const head = await read(0, Math.min(size, HEAD_BYTES));
+  const [, foreign] = Object.entries(FOREIGN).find(([magic]) => hasMagic(head, magic)) ?? [];
+  if (foreign !== undefined) {
+    throw refused(`the file has the format ${foreign}, which n3x does not read: add its disk as raw, qcow2 or VMDK`);
+  }
+  if (hasMagic(head, 'LUKS\xba\xbe')) throw encrypted();
+  const [format] = MAGICS.find(([, magic, offset]) => hasMagic(head, magic, offset)) ?? [];
+  if (format !== undefined) return format;
+  const footer = await read(size - SECTOR, SECTOR);
+  if (hasMagic(footer, VHD) && footer.readUInt32BE(60) === VHD_FIXED) return 'fixed-vhd';
+  const volume = await read(ISO_START, 6);
+  if (hasMagic(volume, 'CD001', 1) || hasMagic(volume, 'BEA01', 1)) return 'iso';
+
+  const text = head.toString('latin1');
+  if (/^createType\s*=/m.test(text)) throw namesOtherFile('it is only the descriptor of a VMDK');
+  if (size === 0 || head.some((byte) => byte < 9)) return 'raw';
+  const what = /<(?:!doctype\shtml|html|body)/i.test(text) ? 'a web page' : 'text';
+  throw refused(`the file is ${what}, not an image: use the URL or path of the image itself`);
+}
+
+/** Throws for an image that names other files, is encrypted, or is too large. The sandbox does not rely on this. */
+export async function checkHeader({ read, size }: Content, format: DiskFormat, limitBytes: number): Promise<void> {
+  const head = await read(0, SECTOR);
+  let bytes = 0;
+  if (size < SECTOR) throw damaged('it ends in its header');
+  if (format === 'qcow2') {
+    // QEMU's docs/interop/qcow2. Version 2 has no feature bits.
+    if (head.readBigUInt64BE(8) !== 0n) throw namesOtherFile('a backing file');
+    if (head.readUInt32BE(4) > 2 && (head.readUInt8(79) & 4) !== 0) throw namesOtherFile('a data file');
+    if (head.readUInt32BE(32) !== 0) throw encrypted();
+    bytes = Number(head.readBigUInt64BE(24));
+  } else if (format === 'vmdk') {
+    bytes = Number(head.readBigUInt64LE(12)) * SECTOR;
+    const descriptor = await read(Number(head.readBigUInt64LE(28)) * SECTOR, 20 * SECTOR);
+    const [text = ''] = descriptor.toString('latin1').split('\0', 1);
+    if (/parentFileNameHint/.test(text)) throw namesOtherFile('the parent of a VMDK');
+    if (/^encryption\./m.test(text)) throw encrypted();
+    // Without a capacity, QEMU opens the files that the descriptor names.
+    const isWhole = bytes > 0 && /createType\s*=\s*"(?:monolithicSparse|streamOptimized)"/i.test(text);
+    if (!isWhole) throw namesOtherFile('it is one part of a VMDK');
+  } else if (format === 'vhd') {
+    // QEMU would read zeros in place of the parent.
+    if (head.readUInt32BE(60) === VHD_DIFFERENCING) throw namesOtherFile('the parent of a VHD');
+    if (!(await read(size - SECTOR, SECTOR)).includes(VHD)) throw damaged('the VHD lacks its footer');
+  }
+  if (bytes > limitBytes) throw tooLarge(limitBytes, bytes);
+}

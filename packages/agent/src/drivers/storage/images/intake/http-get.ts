@@ -1,0 +1,111 @@
+/** A GET that follows redirects and ends when its server is silent. Messages name only the server: URLs may hold secrets. */
+import { type IncomingMessage, STATUS_CODES } from 'node:http';
+import { DriverFailure } from '../../../../base/failure.ts';
+import { sendRequest, UntrustedServer } from '../../../../base/http-client.ts';
+import { sizeText } from './refusals.ts';
+
+const REDIRECTS = [301, 302, 303, 307, 308];
+const REDIRECTS_MAX = 10;
+const STALL_MS = 60_000;
+
+/** What ends a request. */
+export interface Patience {
+  readonly signal: AbortSignal;
+  /** Longest silence of a server, in ms. Default: a minute. */
+  readonly stallMs?: number;
+}
+
+/** The last answer of a chain of redirects. The caller must destroy `response`. */
+export interface Answer {
+  readonly server: string;
+  readonly response: IncomingMessage;
+}
+
+/** A fault of the server, the network or the URL. */
+export function downloadFailed(text: string, retriable: boolean): DriverFailure {
+  return new DriverFailure('DownloadFailed', text, retriable);
+}
+
+/** Parses a user's URL, or the target of a redirect `from` another one. Throws unless it may be fetched. */
+export function webUrl(text: string, from?: URL): URL {
+  const url = URL.canParse(text, from?.href) ? new URL(text, from) : undefined;
+  if (url === undefined || !['http:', 'https:'].includes(url.protocol)) {
+    const what = from === undefined ? 'the address' : `the redirect of ${from.host}`;
+    throw downloadFailed(`${what} is no http or https URL: check the URL, or upload the file`, false);
+  }
+  if (from?.protocol === 'https:' && url.protocol === 'http:') {
+    throw downloadFailed(`${from.host} redirects from https to plain http: use another URL, or upload the file`, false);
+  }
+  return url;
+}
+
+function stalled(server: string, ms: number): DriverFailure {
+  return downloadFailed(`${server} has sent nothing for ${ms / 1000} s: check the network, and try again`, true);
+}
+
+async function ask(url: URL, headers: Record<string, string>, { signal, stallMs = STALL_MS }: Patience) {
+  const silence = new AbortController();
+  const timer = setTimeout(() => silence.abort(), stallMs);
+  try {
+    return await sendRequest(url, {
+      method: 'GET',
+      headers: { 'user-agent': 'n3x', accept: '*/*', 'accept-encoding': 'identity', ...headers },
+      ca: undefined,
+      signal: AbortSignal.any([signal, silence.signal]),
+      proxyMs: 2 * stallMs,
+    });
+  } catch (error) {
+    if (silence.signal.aborted) throw stalled(url.host, stallMs);
+    if (error instanceof UntrustedServer) {
+      const way = "add its authority to the host's certificates, or upload the file";
+      throw downloadFailed(`the certificate of ${url.host} is not trusted: ${way}`, false);
+    }
+    throw downloadFailed(`cannot download from ${url.host}: ${error instanceof Error ? error.message : error}`, true);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Resolves with any status but a redirect. A login in the URL goes only to its own server. */
+export async function get(first: URL, headers: Record<string, string>, patience: Patience): Promise<Answer> {
+  let url = first;
+  for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
+    const response = await ask(url, headers, patience);
+    const { location } = response.headers;
+    if (location === undefined || !REDIRECTS.includes(response.statusCode ?? 0)) return { server: url.host, response };
+    response.destroy();
+    url = webUrl(location, url);
+    if (url.origin === first.origin) [url.username, url.password] = [first.username, first.password];
+  }
+  throw downloadFailed(`${first.host} redirects more than ${REDIRECTS_MAX} times: check the URL`, false);
+}
+
+/** The failure for an unwanted status. `what` was asked for. */
+export function wrongStatus({ server, response: { statusCode = 0 } }: Answer, what: string): DriverFailure {
+  const mayPass = statusCode >= 500 || statusCode === 408 || statusCode === 429;
+  const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ''}`.trim();
+  return downloadFailed(`${server} answers ${status} for ${what}: ${mayPass ? 'try later' : 'check the URL'}`, mayPass);
+}
+
+/** The content of an answer. The time that the caller takes for a chunk does not count as silence. */
+export async function* bodyOf({ server, response }: Answer, { signal, stallMs = STALL_MS }: Patience) {
+  const watch = () => setTimeout(() => response.destroy(stalled(server, stallMs)), stallMs);
+  const chunks: AsyncIterable<Buffer> = response;
+  let timer = watch();
+  let bytes = 0;
+  try {
+    for await (const chunk of chunks) {
+      clearTimeout(timer);
+      bytes += chunk.length;
+      yield chunk;
+      timer = watch();
+    }
+    // An answer without a length ends regularly when its connection is closed.
+    signal.throwIfAborted();
+  } catch (error) {
+    if (error instanceof DriverFailure) throw error;
+    throw downloadFailed(`the download from ${server} broke off after ${sizeText(bytes)}: try again`, true);
+  } finally {
+    clearTimeout(timer);
+  }
+}

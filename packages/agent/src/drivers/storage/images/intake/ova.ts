@@ -1,0 +1,61 @@
+/** Finds the disk in an OVA, which is a tar archive (POSIX pax, and GNU tar). No name in it ever becomes a path. */
+import { basename } from 'node:path';
+import type { ByteRange } from '../../pools/pool-driver.ts';
+import { type Content, hasMagic, SECTOR } from './file-bytes.ts';
+import { damaged, printable, refused } from './refusals.ts';
+
+const ENTRIES_MAX = 256;
+const EXTENSION_BYTES_MAX = 16_384;
+/** macOS adds a file that begins with `._` for each other one. */
+const DISK = /^(?!\._).*\.(?:vmdk|qcow2|vhdx?|vdi|img|raw)(?:\.(?:gz|xz|zst|bz2))?$/i;
+
+function textOf(bytes: Buffer): string {
+  return bytes.toString('latin1').split('\0', 1)[0] ?? '';
+}
+
+function lengthOf(header: Buffer): number {
+  // From 8 GiB on, GNU tar writes a binary number.
+  if (header[124] === 0x80) return Number(header.readBigUInt64BE(128));
+  return Number.parseInt(textOf(header.subarray(124, 136)), 8);
+}
+
+function unusable(what: string): Error {
+  return refused(`the archive has ${what}: unpack it with tar, and add each disk as an image`);
+}
+
+/** Where the only disk is. Throws for an archive with links, or with another number of disks. */
+export async function diskOfOva({ read, size }: Content): Promise<ByteRange> {
+  const disks: ByteRange[] = [];
+  /** What an extended header has said about the next entry. */
+  let next: { name?: string | undefined; length?: string | undefined } = {};
+  for (let at = 0, entries = 0; at < size; entries++) {
+    const header = await read(at, SECTOR);
+    if (header.every((byte) => byte === 0)) break;
+    if (entries === ENTRIES_MAX) throw unusable(`more than ${ENTRIES_MAX} entries`);
+    const name = next.name ?? textOf(header.subarray(0, 100));
+    const [offset, length] = [at + SECTOR, Number(next.length ?? lengthOf(header))];
+    if (!hasMagic(header, 'ustar', 257) || !(length >= 0)) throw damaged('the archive has an invalid entry');
+    if (offset + length > size) throw damaged(`the archive ends in ${printable(name)}`);
+    const type = textOf(header.subarray(156, 157)) || '0';
+    next = {};
+    if (type === 'x' || type === 'L') {
+      if (length > EXTENSION_BYTES_MAX) throw unusable('too long a header');
+      const bytes = await read(offset, length);
+      const text = bytes.toString('latin1');
+      if (/^\d+ GNU\.sparse\./m.test(text)) throw unusable('a sparse file');
+      if (type === 'L') next = { name: textOf(bytes) };
+      else next = { name: /^\d+ path=(.*)$/m.exec(text)?.[1], length: /^\d+ size=(\d+)$/m.exec(text)?.[1] };
+    } else if (type === '0') {
+      if (DISK.test(basename(name))) disks.push({ offset, length });
+    } else if (type === 'S') {
+      throw unusable('a sparse file');
+    } else if (type !== '5' && type !== 'g') {
+      throw refused(`${printable(name)} in the archive is a link or a special file: add the disk itself`);
+    }
+    at = offset + Math.ceil(length / SECTOR) * SECTOR;
+  }
+  const [disk] = disks;
+  if (disk === undefined) throw unusable('no file with the name of a disk');
+  if (disks.length > 1) throw unusable(`${disks.length} disks`);
+  return disk;
+}

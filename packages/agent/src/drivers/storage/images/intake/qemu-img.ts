@@ -1,0 +1,72 @@
+/** Checks a disk image and converts it to raw, with qemu-img in the sandbox. */
+import { z } from 'zod';
+import { stat, truncate, writeFile } from '../../../../base/disk.ts';
+import type { RunResult } from '../../../../base/exec.ts';
+import { type Confinement, complaint, INPUT, OUTPUT, runConfined } from './confine.ts';
+import type { DiskFormat } from './formats.ts';
+import { damaged, diskFull, namesOtherFile, refused, tooLarge } from './refusals.ts';
+import { type Bounds, PASS_MS } from './unpack.ts';
+
+/** Longest time to read the tables of an image, in ms. */
+const TABLES_MS = 30 * 60_000;
+/** Exit codes of `qemu-img check`: no fault, only unused clusters, a format without checks. */
+const SOUND = [0, 3, 63];
+const FULL = /: (?:No space left on device|Disk quota exceeded)$/m;
+const LINE_MAX = 1024;
+const infoSchema = z.object({ 'virtual-size': z.number().nonnegative(), 'backing-filename': z.string().optional() });
+
+function outputOf(result: RunResult): string {
+  if (result.code === 0) return result.stdout;
+  if (FULL.test(result.stderr)) throw diskFull();
+  throw refused(`the image cannot be converted (${complaint(result)}): download or export it again, as one whole disk`);
+}
+
+/** Sums up the output of `qemu-img map`, which has a line for each of perhaps millions of extents. */
+class Extents {
+  dataBytes = 0;
+  /** The offset in the file behind the last data. */
+  end = 0;
+  #rest = '';
+
+  add(chunk: Uint8Array): void {
+    const lines = (this.#rest + Buffer.from(chunk).toString('latin1')).split('\n');
+    this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
+    for (const line of lines.filter((one) => /"data": true/.test(one))) {
+      const length = Number(/"length": (\d+)/.exec(line)?.[1] ?? 0);
+      const offset = /"offset": (\d+)/.exec(line)?.[1];
+      if (/"zero": false/.test(line)) this.dataBytes += length;
+      if (offset !== undefined) this.end = Math.max(this.end, Number(offset) + length);
+    }
+  }
+}
+
+/** Converts a file in a private directory to a new one. */
+export async function convertToRaw(format: DiskFormat, from: string, to: string, bounds: Bounds): Promise<void> {
+  const run = (verb: string, args: readonly string[], more: Partial<Confinement> = {}) =>
+    runConfined(['qemu-img', verb, '-f', format === 'vhd' ? 'vpc' : format, ...args], {
+      reads: from,
+      signal: bounds.signal,
+      timeoutMs: TABLES_MS,
+      ...more,
+    });
+  const info = infoSchema.parse(JSON.parse(outputOf(await run('info', ['--output=json', INPUT]))));
+  const bytes = info['virtual-size'];
+  if (info['backing-filename'] !== undefined) throw namesOtherFile('a backing file');
+  if (bytes > bounds.limitBytes) throw tooLarge(bounds.limitBytes, bytes);
+
+  // `convert` reads zeros behind the end of a file, and succeeds. `check` finds lost tables, and `map` finds lost data.
+  const checked = await run('check', [INPUT]);
+  if (!SOUND.includes(checked.code ?? -1)) throw damaged('qemu-img check finds errors');
+  const extents = new Extents();
+  const onOutput = (chunk: Uint8Array, stream: string) => stream === 'stdout' && extents.add(chunk);
+  outputOf(await run('map', ['--output=json', INPUT], { onOutput }));
+  const { size } = await stat(from);
+  if (extents.end > size) throw damaged('it ends before its data');
+
+  // QEMU maps all of a VHDX as data.
+  await bounds.checkRoom(format === 'vhdx' ? Math.min(size, bytes) : extents.dataBytes);
+  await writeFile(to, '', { flag: 'wx' });
+  await truncate(to, bytes);
+  const args = ['-O', 'raw', '-n', '--target-is-zero', INPUT, OUTPUT];
+  outputOf(await run('convert', args, { writes: { path: to, bytes }, timeoutMs: PASS_MS }));
+}

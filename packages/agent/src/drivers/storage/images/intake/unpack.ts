@@ -1,0 +1,117 @@
+/** Unpacks into sparse files, within a limit of size and the room on the disk. */
+import { Writable } from 'node:stream';
+import { finished, pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { open } from '../../../../base/disk.ts';
+import { hasCode } from '../../../../base/files.ts';
+import { isZero } from '../../copy/copy-frames.ts';
+import type { ByteRange } from '../../pools/pool-driver.ts';
+import { complaint, INPUT, runConfined } from './confine.ts';
+import { chunksOf, withContent } from './file-bytes.ts';
+import type { Packing } from './formats.ts';
+import { damaged, tooLarge } from './refusals.ts';
+
+/** Longest time for one pass over an image, in ms. */
+export const PASS_MS = 12 * 3_600_000;
+const BLOCK_BYTES = 4096;
+/** The unpacked size is unknown, so room is asked for in steps. */
+const ROOM_STEP_BYTES = 16 * 2 ** 20;
+const PROGRAMS = { xz: ['xz'], zst: ['zstd', '--memory=512MB'], bz2: ['bzip2'] } as const;
+
+/** What bounds the work on an image. */
+export interface Bounds {
+  /** Rejects unless this many more bytes fit on the disk. It is called before they are written. Holes do not count. */
+  readonly checkRoom: (bytes: number) => Promise<void>;
+  /** Largest size of the result and of every unpacked file, with their holes. */
+  readonly limitBytes: number;
+  readonly signal: AbortSignal;
+}
+
+type Append = (chunk: Buffer) => Promise<void>;
+
+/** Start and end of each run of blocks with data, in a chunk at this position of a file. */
+function dataRuns(chunk: Buffer, position: number): [number, number][] {
+  const runs: [number, number][] = [];
+  for (let start = 0, end = 0; start < chunk.length; start = end) {
+    end = Math.min(chunk.length, start + BLOCK_BYTES - ((position + start) % BLOCK_BYTES));
+    if (isZero(chunk.subarray(start, end))) continue;
+    const last = runs.at(-1);
+    if (last?.[1] === start) last[1] = end;
+    else runs.push([start, end]);
+  }
+  return runs;
+}
+
+async function writeSparse(path: string, bounds: Bounds, fill: (append: Append) => Promise<void>): Promise<void> {
+  const file = await open(path, 'wx', 0o600);
+  let [size, room] = [0, 0];
+  try {
+    await fill(async (chunk) => {
+      bounds.signal.throwIfAborted();
+      if (size + chunk.length > bounds.limitBytes) throw tooLarge(bounds.limitBytes);
+      for (const [start, end] of dataRuns(chunk, size)) {
+        if (room < end - start) {
+          await bounds.checkRoom(ROOM_STEP_BYTES);
+          room = ROOM_STEP_BYTES;
+        }
+        room -= end - start;
+        for (let at = start; at < end; ) at += (await file.write(chunk, at, end - at, size + at)).bytesWritten;
+      }
+      size += chunk.length;
+    });
+    await file.truncate(size);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Copies a file, or a range of it, to a new one. */
+export function copySparse(from: string, to: string, bounds: Bounds, range?: ByteRange): Promise<void> {
+  return withContent(from, ({ file, size }) =>
+    writeSparse(to, bounds, async (append) => {
+      for await (const chunk of chunksOf(file, range ?? { offset: 0, length: size }, bounds.signal))
+        await append(chunk);
+    }),
+  );
+}
+
+/** On NixOS, gzip is a shell script, which the sandbox cannot run. Node's zlib works in other threads. */
+function gunzip(from: string, append: Append, signal: AbortSignal): Promise<void> {
+  return withContent(from, async ({ file, size }) => {
+    const unpacked = createGunzip({ chunkSize: 256 * 1024 });
+    // Its errors also end the loop below. And zlib stops before a signature at the end of a file, which is no error.
+    const fed = pipeline(chunksOf(file, { offset: 0, length: size }, signal), unpacked).catch(() => undefined);
+    try {
+      for await (const chunk of unpacked) await append(chunk);
+    } catch (error) {
+      throw hasCode(error, 'Z_BUF_ERROR', 'Z_DATA_ERROR') ? damaged('gzip cannot unpack it') : error;
+    } finally {
+      await fed;
+    }
+  });
+}
+
+async function runUnpacker(packing: keyof typeof PROGRAMS, reads: string, append: Append, outer: AbortSignal) {
+  const failed = new AbortController();
+  const signal = AbortSignal.any([outer, failed.signal]);
+  // After a failure it drops the rest, because a program counts as running until its output is read.
+  const output = new Writable({
+    write(chunk: Buffer, _encoding, done) {
+      if (signal.aborted) return done();
+      void append(chunk)
+        .catch((error: unknown) => failed.abort(error))
+        .then(() => done());
+    },
+  });
+  const running = runConfined([...PROGRAMS[packing], '-dc', INPUT], { reads, output, signal, timeoutMs: PASS_MS });
+  const result = await running.finally(() => finished(output.end()));
+  signal.throwIfAborted();
+  if (result.code !== 0) throw damaged(complaint(result));
+}
+
+/** Unpacks a file in a private directory to a new one. */
+export function unpack(packing: Packing, from: string, to: string, bounds: Bounds): Promise<void> {
+  return writeSparse(to, bounds, (append) =>
+    packing === 'gz' ? gunzip(from, append, bounds.signal) : runUnpacker(packing, from, append, bounds.signal),
+  );
+}
