@@ -7,6 +7,7 @@ import { CONSOLE_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
 import { IMPORT_UPGRADE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
+import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { callerOf } from '../access/gate.ts';
@@ -27,6 +28,7 @@ import { FORECAST_HANDLERS } from './handlers/forecasts.ts';
 import { HOST_NETWORK_HANDLERS } from './handlers/host-networks.ts';
 import { HOST_SYSTEM_HANDLERS } from './handlers/host-systems.ts';
 import { HOST_HANDLERS } from './handlers/hosts.ts';
+import { IMAGE_HANDLERS } from './handlers/images.ts';
 import { KEY_HANDLERS } from './handlers/keys.ts';
 import { LOCK_HANDLERS } from './handlers/locks.ts';
 import { MEMBERSHIP_HANDLERS } from './handlers/membership.ts';
@@ -72,6 +74,7 @@ type StreamId =
   | 'getRolloutLog'
   | 'getVmExport'
   | 'getVmLogs'
+  | 'openImageUpload'
   | 'openVmImport'
   | 'openVmConsole'
   | 'openVmTunnel'
@@ -93,6 +96,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   getHostProgress,
   ...DOCTOR_HANDLERS,
   ...HOST_SYSTEM_HANDLERS,
+  ...IMAGE_HANDLERS,
   ...LOCK_HANDLERS,
   ...MEMBERSHIP_HANDLERS,
   ...MOVE_HANDLERS,
@@ -134,6 +138,7 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
   registerStream(app, context, 'getRolloutLog', (call) => ending(call, context, getRolloutLog));
   registerStream(app, context, 'getVmLogs', (call) => ending(call, context, getVmLogs));
   registerStream(app, context, 'getVmExport', (call) => ending(call, context, getVmExport));
+  registerStream(app, context, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create'));
   registerStream(app, context, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import'));
   registerStream(app, context, 'watch', (call) => watch(call, context));
   registerStream(app, context, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console'));

@@ -328,6 +328,7 @@ export class TestHost implements ApiBackend {
   neighbours: Neighbours = { duplicates: [], offers: [] };
 
   readonly backups = testBackups(() => join(this.socket, '..'));
+  readonly uploads = this.backups.clients;
 
   progress: ApiBackend['progress'] = async () => ({ state: 'working', message: `n${this.hostId} works` });
 

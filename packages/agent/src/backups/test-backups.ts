@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Manifest } from '@n3x/core/model/backup-job';
 import { vmSpecSchema } from '@n3x/core/model/vm';
-import { Clients } from './clients.ts';
+import { Clients } from '../base/clients.ts';
 import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
 import { resticHost } from './restic-host.ts';

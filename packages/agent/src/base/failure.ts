@@ -30,6 +30,7 @@ export type FailureReason =
   | 'Collision'
   | 'VolumeMissing'
   | 'VolumeStale'
+  | 'ImageMissing'
   | 'SecretNotReady'
   | 'VolumeUnstamped'
   | 'PoolMissing'

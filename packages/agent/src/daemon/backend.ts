@@ -250,6 +250,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#daemon.requireMember().backups;
   }
 
+  get uploads(): ApiBackend['uploads'] {
+    return this.#daemon.requireMember().uploads;
+  }
+
   get systems(): HostSystems {
     return hostSystems(this.#daemon.system, this.#daemon.config.name);
   }

@@ -52,6 +52,7 @@ export class Daemon {
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
   readonly snapshots: Drivers['snapshots'];
+  readonly #images: Drivers['images'];
   readonly #standby: Drivers['standby'];
   readonly #mirrors: Drivers['mirrors'];
   readonly #system: SystemDriver;
@@ -84,6 +85,7 @@ export class Daemon {
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
     this.snapshots = parts.snapshots;
+    this.#images = parts.images;
     this.#standby = parts.standby;
     this.#mirrors = parts.mirrors;
     this.#system = parts.system;
@@ -341,7 +343,7 @@ export class Daemon {
     await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
-    await Promise.all([this.snapshots.close(), this.#standby.close(), this.#driver.close()]);
+    await Promise.all([this.snapshots.close(), this.#images.close(), this.#standby.close(), this.#driver.close()]);
     await this.#volumes.close();
     this.#mirrors.close();
     await this.#system.close();
@@ -392,6 +394,7 @@ export class Daemon {
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
         snapshots: this.snapshots,
+        images: this.#images,
         standby: this.#standby,
         mirrors: this.#mirrors,
         system: this.#system,
@@ -411,6 +414,7 @@ export class Daemon {
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
     this.snapshots.observeAgain();
+    this.#images.observeAgain();
     this.#standby.watch();
     this.#mirrors.watch();
     this.#system.observeAgain();
@@ -419,7 +423,12 @@ export class Daemon {
 
   async #forgetCluster(member: Member): Promise<void> {
     this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches(), this.#standby.releaseAll()]);
+    await Promise.all([
+      this.#volumes.abortCopies(),
+      this.snapshots.abortFetches(),
+      this.#images.abortWork(),
+      this.#standby.releaseAll(),
+    ]);
     await member.leave();
     await member.stop();
     await this.#data.leaveCluster();
@@ -447,7 +456,7 @@ export class Daemon {
   async #changeCluster(membership: ClusterMembership): Promise<DataDirectory['stored']> {
     const member = this.#member;
     this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches()]);
+    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches(), this.#images.abortWork()]);
     await member?.stop();
     try {
       return await this.#data.changeCluster(membership);

@@ -14,6 +14,7 @@ import { probeKvm } from '../drivers/host/kvm.ts';
 import { findQemu } from '../drivers/host/qemu.ts';
 import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
+import { ImageDriver } from '../drivers/storage/images/image-driver.ts';
 import { MirrorDriver } from '../drivers/storage/mirrors/mirror-driver.ts';
 import { PoolMarks } from '../drivers/storage/pools/pool-marks.ts';
 import { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
@@ -34,6 +35,7 @@ export interface Drivers {
   readonly fencing: Fencing;
   readonly volumes: VolumeDriver;
   readonly snapshots: SnapshotDriver;
+  readonly images: ImageDriver;
   readonly standby: StandbyDriver;
   readonly mirrors: MirrorDriver;
   readonly system: SystemDriver;
@@ -129,6 +131,11 @@ export async function createDrivers(
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),
   });
+  const images = new ImageDriver({
+    ...{ store: volumes.images, pools, member, journal },
+    source: (hostId) => sourceOf(daemon()?.member, hostId),
+    deliver: (input) => daemon()?.member?.shell.handle(input),
+  });
   const standby = new StandbyDriver({
     ...{ gcrootsDir: config.microvm.gcrootsDir, journal },
     settings: () => {
@@ -159,5 +166,5 @@ export async function createDrivers(
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>
     daemon()?.member?.shell.handle({ type: 'fenceArmed', deadlineMs, outcome }),
   );
-  return { driver, mirrors, volumes, snapshots, standby, system, fencing, facts };
+  return { driver, mirrors, volumes, snapshots, images, standby, system, fencing, facts };
 }

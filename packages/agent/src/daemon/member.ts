@@ -7,6 +7,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
+import { imageFor } from '@n3x/core/host/images/reconcile';
 import { namedPins } from '@n3x/core/host/vm/sources';
 import { RESTART_WAIT_MS, staysFor } from '@n3x/core/lease/restart-lease';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
@@ -32,6 +33,7 @@ import type { AgentConfig } from '../config/config.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
 import { NotifyDriver } from '../drivers/notify/notify-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
+import type { ImageDriver } from '../drivers/storage/images/image-driver.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
@@ -71,8 +73,9 @@ export interface MemberComponents {
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
-  readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'snapshots' | 'observe'>;
+  readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'snapshots' | 'images' | 'observe'>;
   readonly snapshots: SnapshotPort;
+  readonly images: Pick<ImageDriver, 'perform' | 'uploads'>;
   readonly standby: StandbyPort;
   readonly mirrors: MirrorPort;
   readonly system: SystemPort;
@@ -113,6 +116,7 @@ export class Member {
   readonly shell: LoopShell;
   readonly #transport: Libp2pTransport;
   readonly #tunnels: MemberStreams;
+  readonly uploads: ImageDriver['uploads'];
   readonly #volumeServer: VolumeServer;
   readonly #volumeStreams: CopyStreams;
   readonly #storeStreams: MemberStreams;
@@ -176,6 +180,7 @@ export class Member {
         transport,
         fence,
         snapshots: components.snapshots,
+        images: components.images,
         backups: this.backups,
         standby: components.standby,
         networks: this.networks,
@@ -196,10 +201,12 @@ export class Member {
       ...{ protocol: TUNNEL_PROTOCOL, maxStreams: 256, node, transport, log },
       onStream: (duplex, from) => components.onTunnel(duplex, from),
     });
+    this.uploads = components.images.uploads;
     this.#volumeServer = new VolumeServer({
       ...{ store: volumes.store, snapshots: volumes.snapshots, pace: components.pace, journal },
       mayServe: (readerId, request) => this.shell.mayServe(readerId, request),
       maySendSnapshot: (readerId, id) => this.shell.maySendSnapshot(readerId, id),
+      imageFor: (readerId, id) => imageFor(this.shell.state, readerId, id) && volumes.images.whole(id),
     });
     this.#volumeStreams = new CopyStreams({
       ...{ node, transport, log },

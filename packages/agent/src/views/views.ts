@@ -23,6 +23,7 @@ import type { Project } from '@n3x/core/model/project';
 import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
+import { imageView } from './image-view.ts';
 import { rolloutView } from './rollout-view.ts';
 import { secretView } from './secret-view.ts';
 import { setView } from './set-view.ts';
@@ -226,6 +227,8 @@ export function objectView(state: ClusterState, object: ClusterObject, leaderId:
       return keyView(state, object, nowMs);
     case 'secret':
       return secretView(state, object);
+    case 'image':
+      return imageView(state, object);
     case 'channel':
       return channelView(object);
     case 'lock':

@@ -44,6 +44,7 @@ export const EVENT_KINDS = [
   'vm',
   'vmset',
   'secret',
+  'image',
   'backup',
   'backupschedule',
   'backuptarget',

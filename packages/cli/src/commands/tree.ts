@@ -11,6 +11,7 @@ import { addContexts, addLogin } from './context/tree.ts';
 import { addDiagnosis } from './diagnosis/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
+import { addImages } from './image/tree.ts';
 import { addKeys } from './key/tree.ts';
 import { addLocks } from './lock/tree.ts';
 import { addManual } from './manual/tree.ts';
@@ -33,6 +34,7 @@ const NOUNS = [
   ...[
     addVms,
     addVolumes,
+    addImages,
     addBackups,
     addNetworks,
     addSecrets,

@@ -40,6 +40,8 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return names(await client.call('listSecrets', read));
     case 'own-secret':
       return [...new Set(names(await client.call('listSecrets', read)).map(nameInProject))];
+    case 'image':
+      return names(await client.call('listImages', read));
     case 'lock':
       return names(await client.call('listLocks', read));
     case 'user':

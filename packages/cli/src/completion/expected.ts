@@ -18,6 +18,7 @@ export type Named =
   | 'rollout-or-host'
   | 'secret'
   | 'own-secret'
+  | 'image'
   | 'lock'
   | 'collection'
   | 'user'
@@ -51,6 +52,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ...{ secret: 'secret', 'secret-name': 'own-secret' },
   ...{ user: 'user', 'key-id': 'key', policy: 'policy', context: 'context' },
   ...{ snapshot: 'snapshot', 'volume-or-snapshot': 'volume-or-snapshot' },
+  ...{ image: 'image', source: 'file' },
   collection: 'collection',
   ref: 'directory',
 };

@@ -1,5 +1,6 @@
 /** What counts as work that is under way, for `n3xctl work` and for the strip of the web page. It loads no other code. */
 import type { VmBrief } from '@n3x/core/api/brief';
+import type { ImageView } from '@n3x/core/api/image-routes';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { HostView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -16,6 +17,7 @@ export interface Workers {
   volume: VolumeView;
   snapshot: SnapshotView;
   backup: JobView;
+  image: ImageView;
 }
 
 /** One piece of work. An object has at most one. */
@@ -126,6 +128,12 @@ function ofJob({ name, type, state, host, vm, creates, target, createdAtMs: sinc
   return { name, work: type, host, detail, sinceMs };
 }
 
+function ofImage({ name, state, message, hosts, createdAtMs: sinceMs }: ImageView): Found {
+  const busy = hosts.find(({ isWhole }) => !isWhole);
+  if (state === 'pending') return { name, work: 'adding', host: busy?.host ?? null, detail: message, sinceMs };
+  return state === 'ready' ? busy && { name, work: 'copying', host: busy.host, detail: busy.problem ?? '' } : undefined;
+}
+
 /** All work of these objects, the largest kinds of work first. A kind that the user may not see is left out. */
 export function workOf(lists: { readonly [Kind in keyof Workers]?: readonly Workers[Kind][] | undefined }): Work[] {
   const each = <Kind extends keyof Workers>(kind: Kind, of: (object: Workers[Kind]) => Found): Work[] =>
@@ -139,6 +147,7 @@ export function workOf(lists: { readonly [Kind in keyof Workers]?: readonly Work
     each('rollout', ofRollout),
     each('host', ofHost),
     each('backup', ofJob),
+    each('image', ofImage),
     each('vmset', ofSet),
     each('vm', ofVm),
     each('volume', ofVolume),

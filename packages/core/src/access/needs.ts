@@ -11,6 +11,8 @@ import { projectOfVolume, reachOf, volumeProjects, volumesIn, volumesNamed } fro
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
 import type { Permit } from '../model/actor.ts';
+import type { ImageSource } from '../model/image.ts';
+import { shownUrl, withoutLogin } from '../model/image-names.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
 import { PRIVILEGED, USER_NETWORKING } from '../model/role.ts';
 import type { VmSpec } from '../model/vm.ts';
@@ -91,6 +93,15 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
   ];
 }
 
+/** A host reaches servers that a user does not, so a URL needs an approval, as a flake does. */
+function downloadNeeds(state: ClusterState, name: string, source: ImageSource): Need[] {
+  const project = projectOf(name);
+  const approved = state.table('project').get(project)?.approved?.sources ?? [];
+  if (source.type !== 'url' || approved.includes(withoutLogin(source.url))) return [];
+  const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --source ${shownUrl(source.url)}\``;
+  return [{ action: PRIVILEGED, project, name, because }];
+}
+
 /** The route through which a user would take the step by hand. */
 function routeOf(step: Step): OperationId {
   if (step.type === 'vmSetPower') return step.power === 'running' ? 'startVm' : 'stopVm';
@@ -133,6 +144,8 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
         ...command.items.flatMap((item) => itemNeeds(state, command.name, item)),
         ...stepsOf(command).flatMap((step) => contentNeeds(state, action, step)),
       ];
+    case 'imageCreate':
+      return downloadNeeds(state, command.name, command.request.source);
     case 'vmMoveTogether':
       return command.moves.map(({ name }) => onVm(action, name));
     case 'volumeCreate':

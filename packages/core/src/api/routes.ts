@@ -13,6 +13,7 @@ import { FORECAST_ROUTES } from './forecast-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
 import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
+import { IMAGE_ROUTES } from './image-routes.ts';
 import { LOCK_ROUTES } from './lock-routes.ts';
 import { MOVE_ROUTES } from './move-routes.ts';
 import { NETWORK_ROUTES } from './network-routes.ts';
@@ -61,6 +62,7 @@ export const ROUTES = {
   ...SET_ROUTES,
   ...VOLUME_ROUTES,
   ...SNAPSHOT_ROUTES,
+  ...IMAGE_ROUTES,
   ...VM_BACKUP_ROUTES,
   ...ROLLOUT_ROUTES,
   ...LOCK_ROUTES,

@@ -7,6 +7,7 @@ import { Arrivals } from '../control/arrivals.ts';
 import { BackupControl } from '../control/backups.ts';
 import { ChannelControl } from '../control/channels.ts';
 import { HoldExpiry } from '../control/hold-expiry.ts';
+import { ImageControl } from '../control/images.ts';
 import { KeepingUp } from '../control/keeping-up.ts';
 import { LockExpiry } from '../control/lock-expiry.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView, plan } from '../control/plan.ts';
@@ -44,6 +45,7 @@ export class LeaderControl {
     new HoldExpiry(),
     new Rollouts(),
     new SnapshotControl(),
+    new ImageControl(),
     new BackupControl(),
     new StandbyControl(),
     new ChannelControl(),

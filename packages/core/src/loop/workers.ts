@@ -2,6 +2,7 @@
 import { assert } from '../base/assert.ts';
 import { BackupWorker } from '../host/backups/worker.ts';
 import { ChannelWorker } from '../host/channels/worker.ts';
+import { ImageWorker } from '../host/images/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SecretWorker } from '../host/secrets/worker.ts';
@@ -19,6 +20,7 @@ export type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'handle' | 'stateC
 const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[] = [
   VolumeWorker,
   SnapshotWorker,
+  ImageWorker,
   BackupWorker,
   StandbyWorker,
   MirrorWorker,

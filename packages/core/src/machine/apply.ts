@@ -15,6 +15,7 @@ import { digestOf, usedTwice } from './command-digest.ts';
 import type { CommandResult } from './command-result.ts';
 import { guarded } from './deletion/guard.ts';
 import { type FormatRange, reads } from './format-range.ts';
+import { addCatalogueImages } from './image/image.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { outdated, stillHolds } from './permit.ts';
@@ -51,7 +52,11 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
   if (cluster === undefined) return no(ERROR_CODES.notInitialised, 'there is no cluster yet');
   const { needs } = RULES[command.type];
   const proposer = needs === 'host' || needs === 'server' ? 'n3x' : 'user';
-  const work = (): Verdict => judge(tx, command.type, command, { cluster, term });
+  const work = (): Verdict => {
+    const verdict = judge(tx, command.type, command, { cluster, term });
+    addCatalogueImages(tx);
+    return verdict;
+  };
   // Only this command may lift a protection.
   return command.type === 'vmProtect' ? work() : guarded(tx, proposer, work);
 }

@@ -51,7 +51,7 @@ function objectOf(command: Command): string | undefined {
 function projectIn(state: ClusterState, command: Command): string | undefined {
   if ('grant' in command) return command.grant?.project;
   const name = objectOf(command);
-  if (name !== undefined && command.type.startsWith('vm')) return projectOf(name);
+  if (name !== undefined && /^(vm|image)/.test(command.type)) return projectOf(name);
   const vm = command.type === 'snapshotDelete' ? state.table('snapshot').get(command.id)?.vm : undefined;
   if (vm !== undefined) return projectOf(vm);
   return command.type.startsWith('project') ? name : volumeProjects(state, command)[0] || undefined;

@@ -5,6 +5,7 @@ import { CHANNEL } from './channel/kind.ts';
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
 import { HOST } from './host/kind.ts';
+import { IMAGE } from './image/kind.ts';
 import { LOCK } from './lock/kind.ts';
 import { MIRROR } from './mirror/kind.ts';
 import { NETWORK } from './network/kind.ts';
@@ -27,6 +28,7 @@ export const KINDS = [
   STANDBY,
   VOLUME,
   SNAPSHOT,
+  IMAGE,
   BACKUP,
   CHANNEL,
   MIRROR,

@@ -10,6 +10,7 @@ import { backupTargetSchema } from './backup-target.ts';
 import { channelSchema } from './channel.ts';
 import { clusterSchema, tokenSchema } from './cluster.ts';
 import { hostSchema } from './host.ts';
+import { imageSchema } from './image.ts';
 import { lockSchema } from './lock.ts';
 import { mirrorSchema } from './mirror.ts';
 import { networkSchema } from './network.ts';
@@ -47,6 +48,7 @@ export const OBJECT_KINDS = {
   vm: ofProjects(vmSchema),
   vmset: ofProjects(vmSetSchema),
   secret: ofProjects(secretSchema),
+  image: ofProjects(imageSchema),
   backup: ofProjects(backupJobSchema),
   backupschedule: ofProjects(backupScheduleSchema),
   backuptarget: named(backupTargetSchema),

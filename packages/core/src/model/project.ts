@@ -11,8 +11,8 @@ import { DEFAULT_PROJECT, projectNameSchema } from './vm-name.ts';
 import type { StoredVolume, VmVolume } from './volume.ts';
 
 /**
- * Resources with quotas. `diskMib` is the total size of all volumes, with or without a VM. `snapshotMib` is the most that
- * their snapshots can take.
+ * Resources with quotas. `diskMib` is the total size of all volumes, with or without a VM, and of the data in images.
+ * `snapshotMib` is the most that snapshots can take.
  */
 export const QUOTA_RESOURCES = ['vcpu', 'memoryMib', 'diskMib', 'vms', 'snapshotMib'] as const;
 /** A resource with a quota. */

@@ -38,9 +38,9 @@ export const volumeOriginSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('outside') }),
 ]);
 
-/** Where a volume got its first data from, for display. `name` is that of the snapshot, or the short id of the backup. */
+/** Where a volume got its first data from, for display. `name` is that of the snapshot or image, or a backup's short id. */
 export const volumeSourceSchema = z.strictObject({
-  type: z.enum(['snapshot', 'replica', 'backup', 'file']),
+  type: z.enum(['snapshot', 'replica', 'backup', 'file', 'image']),
   name: z.string().max(64).optional(),
 });
 /** Where a volume got its first data from. */

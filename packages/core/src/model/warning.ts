@@ -30,6 +30,9 @@ export const WARNING_CODES = {
   ReplicaLate: 'error',
   SnapshotFailed: 'warning',
   SnapshotLate: 'warning',
+  ImageFailed: 'warning',
+  ImageLost: 'error',
+  ImageCopyFailing: 'warning',
   ClockJumped: 'error',
 } as const;
 /** What is wrong. */
@@ -45,7 +48,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget', 'backupschedule']),
+  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget', 'backupschedule', 'image']),
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

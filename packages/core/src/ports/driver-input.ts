@@ -1,6 +1,7 @@
 import type { HostFacts, HostSettings } from '../model/host.ts';
 import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
+import type { ImageInput } from './images.ts';
 import type { FoundMirrors } from './mirrors.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
 import type { SecretInput } from './secrets.ts';
@@ -26,6 +27,7 @@ export type DriverInput =
   /** All runners that the host holds in advance. */
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
   | SecretInput
+  | ImageInput
   | { readonly type: 'notifyDone'; readonly token: number; readonly failure: string | undefined }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** Never comes on a host without mirrored pools. */

@@ -6,6 +6,7 @@ import type { BackupPort } from './backups.ts';
 import type { ClientPort } from './client.ts';
 import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
+import type { ImagePort } from './images.ts';
 import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
 import type { NetworkPort } from './networks.ts';
@@ -28,6 +29,8 @@ export interface Ports {
   readonly volumes: VolumePort;
   /** Without it, the host's pools must not report that they can take snapshots. */
   readonly snapshots?: SnapshotPort;
+  /** Without it, the cluster must have no images. */
+  readonly images?: ImagePort;
   /** Without it, the host must have no mirrored pools. */
   readonly mirrors?: MirrorPort;
   /** Without it, the driver must report no builds: the host would be chosen to hold runners, and never do it. */

@@ -12,8 +12,11 @@ import type { PartRef } from './snapshots.ts';
 
 /** One action on one volume. Each volume has at most one in progress. */
 export type VolumeAction =
-  /** Create an empty image with its file system, stamped as never written. Never overwrites anything. */
-  | { readonly type: 'create'; readonly volume: HostVolume }
+  /**
+   * Create an empty image with its file system, stamped as never written. Never overwrites anything. With `image`, the id
+   * of a whole image on this host, it begins with that data instead.
+   */
+  | { readonly type: 'create'; readonly volume: HostVolume; readonly image?: string }
   /**
    * Create the image from a whole snapshot on this host, stamped as never written. Never overwrites anything. The image
    * may be smaller than `volume.sizeMib`.

@@ -42,6 +42,10 @@ export class PassLoads implements Loads {
     return this.#state.indexes.snapshots;
   }
 
+  get images(): Loads['images'] {
+    return this.#state.indexes.images;
+  }
+
   /** Ids of the hosts that received VMs in this pass, in order. */
   get log(): readonly number[] {
     return this.#placed;

@@ -77,6 +77,10 @@ class Later implements Loads {
     return this.#now.snapshots;
   }
 
+  get images(): Loads['images'] {
+    return this.#now.images;
+  }
+
   #change(host: Host, change: (occupancy: Occupancy) => void): void {
     const there = this.#hosts.get(host.id) ?? new Occupancy('host', this.#now.of(host.id));
     this.#hosts.set(host.id, there);

@@ -37,6 +37,7 @@ export function Strip(): View {
     vm: useCell(vms).data,
     vmset: useRead('listSets', { query: LOCAL }, ['vmset', 'vm']).data?.items,
     volume: useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items,
+    image: useRead('listImages', { query: LOCAL }, ['image']).data?.items,
     snapshot: useRead('listSnapshots', { query: LOCAL }, ['snapshot']).data?.items,
     backup: useRead('listBackupJobs', { query: LOCAL }, ['backup']).data?.items,
   });

@@ -24,6 +24,7 @@ import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { AccessHost } from '../../access/access-host.ts';
 import type { AuditLog } from '../../audit/audit-log.ts';
 import type { BackupDriver } from '../../backups/backup-driver.ts';
+import type { Clients } from '../../base/clients.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
@@ -155,6 +156,8 @@ export interface ApiBackend extends AccessHost {
   /** Looks up the latest sources for guests on this host. */
   readonly findSources: SourceKeeper['latest'];
   readonly backups: Pick<BackupDriver, 'restic' | 'clients'>;
+  /** Takes the files of images, by their id. */
+  readonly uploads: Clients;
   readonly diagnosis: HostDiagnosis;
   readonly audit: AuditLog;
   readonly metrics: HostMetrics;

@@ -90,6 +90,7 @@ export async function upgradeThrough(
   protocol: string,
   timeoutMs: number,
   hostName: string,
+  role = ', which runs the VM',
 ): Promise<Record<string, string>> {
   const switching = new Promise<IncomingMessage>((resolve, reject) => {
     const own = { host: 'n3x', connection: 'Upgrade', upgrade: protocol, [TIMEOUT_HEADER]: String(timeoutMs) };
@@ -113,7 +114,7 @@ export async function upgradeThrough(
   } catch (cause) {
     tunnel.destroy();
     if (cause instanceof N3xError) throw cause;
-    const message = `lost the connection to host ${hostName}, which runs the VM`;
+    const message = `lost the connection to host ${hostName}${role}`;
     throw new N3xError('N3X_UNREACHABLE', message, { details: { host: hostName }, cause });
   }
 }

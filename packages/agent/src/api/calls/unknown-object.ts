@@ -23,6 +23,7 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   vm: { word: 'VM' },
   vmset: { word: 'set', hint: () => '`n3xctl vm sets list` shows those that do' },
   secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
+  image: { hint: (name) => `add it with \`n3xctl image create ${name} SOURCE\`, or see \`n3xctl image list\`` },
   backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },

@@ -8,6 +8,7 @@ import type { Duplex, Readable, Writable } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
@@ -19,7 +20,7 @@ import { upgradeThrough } from '../calls/forward.ts';
 import { errorAnswer, rawErrorAnswer, readInput } from '../calls/problems.ts';
 import { errorFor, knownVm } from '../calls/unknown-object.ts';
 import { whenVmLeaves } from '../calls/vm-leaving.ts';
-import { cutLater, openTunnel, placeOf } from './vm-streams.ts';
+import { cutLater, openTunnel, placeOf, type VmPlace } from './vm-streams.ts';
 
 /** Time in ms for a refused client to read its answer. */
 const LINGER_MS = 1_000;
@@ -49,6 +50,37 @@ export interface GuestUpgrade {
   ): Promise<GuestStreams>;
 }
 
+/** Where a connection leads. */
+interface Target {
+  readonly place: VmPlace;
+  /** What that host is needed for, in errors. */
+  readonly role?: string;
+  /** Calls back when the object leaves that host, until the result is called. */
+  whenLeft?(onLeft: () => void): () => void;
+  /** Opens the connection, if the place is this host. */
+  open(query: URLSearchParams, signal: AbortSignal, principal: string): Promise<GuestStreams>;
+}
+
+/** A kind of connection to the host of another object than a VM. */
+export interface HostUpgrade extends Pick<GuestUpgrade, 'what' | 'halfOpen'> {
+  readonly operation: 'openImageUpload';
+  /** Finds that host in a current state, or throws. */
+  locate(backend: ApiBackend, state: ClusterState, name: string, isForwarded: boolean): Target;
+}
+
+type Upgrade = GuestUpgrade | HostUpgrade;
+
+function targetOf(kind: Upgrade, backend: ApiBackend, state: ClusterState, name: string, isForwarded: boolean): Target {
+  if ('locate' in kind) return kind.locate(backend, state, name, isForwarded);
+  const vm = knownVm(state, name);
+  const place = placeOf(state, vm, backend.local().hostId, isForwarded);
+  return {
+    place,
+    whenLeft: (onLeft) => whenVmLeaves(backend, vm, place.hostId, onLeft),
+    open: (...rest) => kind.open(backend, vm, ...rest),
+  };
+}
+
 /** Everything needed to answer an upgrade. */
 export interface UpgradeContext {
   readonly backend: ApiBackend;
@@ -58,15 +90,15 @@ export interface UpgradeContext {
 }
 
 /** The kind that a request asks for. Undefined when the request must be answered as plain HTTP. */
-export function upgradeOf(request: IncomingMessage, kinds: readonly GuestUpgrade[]): GuestUpgrade | undefined {
+export function upgradeOf(request: IncomingMessage, kinds: readonly Upgrade[]): Upgrade | undefined {
   const asked = request.headers.upgrade?.toLowerCase();
   return kinds.find(
     ({ operation }) => ROUTES[operation].answer.protocol === asked && encodedName(request, operation) !== undefined,
   );
 }
 
-/** The VM's name as it appears in the path. */
-function encodedName(request: IncomingMessage, operation: GuestUpgrade['operation']): string | undefined {
+/** The object's name as it appears in the path. */
+function encodedName(request: IncomingMessage, operation: Upgrade['operation']): string | undefined {
   const [before = '', after = ''] = ROUTES[operation].path.split(':name');
   const path = request.url?.split('?', 1)[0] ?? '';
   if (!path.startsWith(before) || !path.endsWith(after)) return undefined;
@@ -79,7 +111,7 @@ function encodedName(request: IncomingMessage, operation: GuestUpgrade['operatio
  */
 export async function answerUpgrade(
   context: UpgradeContext,
-  kind: GuestUpgrade,
+  kind: Upgrade,
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
@@ -102,7 +134,7 @@ export async function answerUpgrade(
 
 async function connect(
   backend: ApiBackend,
-  kind: GuestUpgrade,
+  kind: Upgrade,
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
@@ -114,30 +146,29 @@ async function connect(
   const caller = callerOf(request);
   caller.admit(access, { params: { name }, query: undefined, body: undefined });
   caller.guard(socket, () => socket.destroy());
+  // Its object may have been created a moment ago, through another host.
+  if ('locate' in kind) await backend.readBarrier({ timeoutMs, signal });
   const state = backend.state();
   if (state?.cluster === undefined) {
     throw new N3xError('N3X_NOT_INITIALISED', 'this host belongs to no cluster yet, so it has no VM');
   }
-  const vm = knownVm(state, name);
-  const place = placeOf(state, vm, backend.local().hostId, request.headers[FORWARDED_HEADER] !== undefined);
+  const target = targetOf(kind, backend, state, name, request.headers[FORWARDED_HEADER] !== undefined);
+  const { place, role } = target;
   await caller.record();
   if (signal.aborted) return;
   const left = new AbortController();
-  signal.addEventListener(
-    'abort',
-    whenVmLeaves(backend, vm, place.hostId, () => left.abort()),
-    { once: true },
-  );
+  const stop = target.whenLeft?.(() => left.abort());
+  signal.addEventListener('abort', () => stop?.(), { once: true });
   let opened: GuestStreams;
   if (place.type === 'there') {
-    const tunnel = await openTunnel(backend, place, timeoutMs);
+    const tunnel = await openTunnel(backend, place, timeoutMs, role);
     cutLater(tunnel, left.signal);
     // The client's bytes go into the tunnel only after the other host has stopped reading it as HTTP.
-    const headers = await upgradeThrough(tunnel, request, answer.protocol, timeoutMs, place.hostName);
+    const headers = await upgradeThrough(tunnel, request, answer.protocol, timeoutMs, place.hostName, role);
     opened = { output: tunnel, input: tunnel, headers };
   } else {
     const query = new URLSearchParams(request.url?.split('?')[1]);
-    const opening = kind.open(backend, vm, query, AbortSignal.any([signal, left.signal]), caller.name);
+    const opening = target.open(query, AbortSignal.any([signal, left.signal]), caller.name);
     opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
       late.output.destroy();
       late.input?.destroy();

@@ -4,12 +4,14 @@ import { parseKey } from '@n3x/core/api/key-text';
 import type { RouteBody } from '@n3x/core/api/routes';
 import { findImpossible, hypervisorNotes } from '@n3x/core/guest/hypervisor-limits';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { newUses, specImages } from '@n3x/core/model/image-uses';
 import type { Issue } from '@n3x/core/model/issues';
 import { poolNames } from '@n3x/core/model/pool';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
 import { isFenced, type VmSpec } from '@n3x/core/model/vm';
 import { invalid } from '../calls/problems.ts';
+import { checkCatalogue } from './images.ts';
 import { maxLossNotes } from './max-loss.ts';
 
 /**
@@ -33,6 +35,7 @@ export function checkVmRequest(request: Pick<RouteBody<'createVm'>, 'spec'>, bef
   }
   issues.push(...keysInModules(request.spec));
   if (issues.length > 0) throw invalid(issues);
+  for (const { ref } of newUses(before ? specImages(before) : [], specImages(request.spec))) checkCatalogue(ref);
 }
 
 /** Inline modules with a key for this API. Only texts with a valid checksum count. */

@@ -24,6 +24,7 @@ import { poolViews } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
+import { checkCatalogue } from './images.ts';
 
 interface Owned {
   readonly volume: VmVolume | StoredVolume;
@@ -230,6 +231,7 @@ async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolum
 /** `POST /v1/vms/:name/volumes` */
 async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'createVolume'>> {
   const { name } = call.params;
+  checkCatalogue(call.body.image);
   const why = tooSmall(call.body);
   if (why !== undefined) throw new N3xError(ERROR_CODES.invalid, why);
   const result = await call.command({

@@ -17,6 +17,7 @@ import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
 import type { VolumeSource } from './copy/copy-link.ts';
 import { logReceived } from './copy/range-receiver.ts';
+import { ImageStore } from './images/image-store.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
 import type { Pool } from './pools/pool.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
@@ -62,6 +63,7 @@ export interface VolumeDriverOptions {
 export class VolumeDriver implements VolumePort {
   readonly store: VolumeStore;
   readonly snapshots: SnapshotStore;
+  readonly images: ImageStore;
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
   /** Names of the pools that had failed at the last look. */
@@ -92,6 +94,7 @@ export class VolumeDriver implements VolumePort {
       ...(reads === undefined ? {} : { reads }),
     });
     this.snapshots = new SnapshotStore(this.store, member);
+    this.images = new ImageStore(this.store, member);
   }
 
   /**
@@ -116,7 +119,7 @@ export class VolumeDriver implements VolumePort {
   perform(token: number, action: VolumeAction): void {
     const work = this.#perform(token, action);
     // These may copy or wait for minutes, which must not delay the end of n3xd. The next daemon repeats them.
-    if (action.type === 'restore' || action.type === 'grow') return;
+    if (action.type === 'restore' || action.type === 'grow' || 'image' in action) return;
     this.#working.add(work);
     void work.finally(() => this.#working.delete(work));
   }
@@ -143,6 +146,11 @@ export class VolumeDriver implements VolumePort {
     }
     for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
     if (volumes.length > 0) void this.observe();
+  }
+
+  /** The raw file or device of an image, which runners can read and not write. Rejects with `ImageMissing`. */
+  imagePath(id: string): Promise<string> {
+    return this.images.pathForRunner(id);
   }
 
   /** Checks the pools, and resolves once their current content is reported. */
@@ -220,6 +228,7 @@ export class VolumeDriver implements VolumePort {
   async #act(action: VolumeAction): Promise<void> {
     switch (action.type) {
       case 'create':
+        if (action.image !== undefined) return await this.images.createVolume(action.volume, action.image);
         return await this.store.create(action.volume);
       case 'restore':
         return await this.#restore(action);

@@ -25,13 +25,13 @@ function leftBy({ mark, isOwn }: LeftVolume): string {
   return isOwn === true ? 'this host, but the cluster no longer knows it' : markText(mark);
 }
 
-/** Volumes and snapshots that other clusters or hosts left, or that the cluster has forgotten. */
+/** Volumes, snapshots and images that other clusters or hosts left, or that the cluster has forgotten. */
 export async function findLeftVolumes(
   layout: Layout,
   store: VolumeStore,
-  snapshots?: SnapshotStore,
+  ...others: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
 ): Promise<LeftBehind[]> {
-  const volumes = [...(await store.left()), ...((await snapshots?.left()) ?? [])];
+  const volumes = (await Promise.all([store, ...others].map((one) => one.left()))).flat();
   if (volumes.length === 0) return [];
   const images = await linkedImages(layout);
   return volumes.map((volume) => {
@@ -61,12 +61,13 @@ export async function cleanLeft(
   layout: Layout,
   store: VolumeStore,
   what: string,
-  snapshots?: SnapshotStore,
+  ...others: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
 ): Promise<Orphan> {
-  const snapshot = (await snapshots?.left())?.find((one) => one.what === what);
-  if (snapshot !== undefined) {
-    await snapshots?.erase(snapshot.pool, snapshot.path);
-    return { kind: 'image', what, why: `was left by ${leftBy(snapshot)}`, ours: true };
+  for (const other of others) {
+    const found = (await other.left()).find((one) => one.what === what);
+    if (found === undefined) continue;
+    await other.erase(found.pool, found.path);
+    return { kind: 'image', what, why: `was left by ${leftBy(found)}`, ours: true };
   }
   if (what.includes('/')) {
     const volume = (await findLeftVolumes(layout, store)).find((one) => one.what === what);

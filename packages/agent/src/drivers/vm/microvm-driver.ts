@@ -237,14 +237,14 @@ export class MicrovmDriver implements DriverPort {
 
   /** Volumes that others left on this host. */
   async findLeft(): Promise<LeftBehind[]> {
-    const { store, snapshots } = this.#options.volumes;
-    return await findLeftVolumes(this.#layout, store, snapshots);
+    const { store, snapshots, images } = this.#options.volumes;
+    return await findLeftVolumes(this.#layout, store, snapshots, images);
   }
 
   /** Deletes something that others left, by name, with its data. */
   async cleanLeft(what: string): Promise<Orphan> {
-    const { store, snapshots } = this.#options.volumes;
-    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, store, what, snapshots));
+    const { store, snapshots, images } = this.#options.volumes;
+    const cleaned = await this.#queue.run(what, () => cleanLeft(this.#layout, store, what, snapshots, images));
     this.#options.journal.log('info', 'microvm.leftCleaned', { ...cleaned });
     await this.#observer.observe();
     return cleaned;

@@ -54,17 +54,18 @@ export async function list(
     };
     // This comes first and alone: a cluster that cannot answer is then asked only once.
     const vms = await items('vm', () => client.call('listVms', request));
-    const [rollout, host, vmset, volume, snapshot, backup] = await Promise.all([
+    const [rollout, host, vmset, volume, snapshot, backup, image] = await Promise.all([
       items('rollout', () => client.call('listRollouts', request)),
       items('host', () => client.call('listHosts', request)),
       items('vmset', () => client.call('listSets', request)),
       items('volume', () => client.call('listVolumes', request)),
       items('snapshot', () => client.call('listSnapshots', request)),
       items('backup', () => client.call('listBackupJobs', request)),
+      items('image', () => client.call('listImages', request)),
     ]);
     const vm = vms.map((one) => ({ ...one.status, ...one }));
     return {
-      items: workOf({ rollout, host, vmset, vm, volume, snapshot, backup }),
+      items: workOf({ rollout, host, vmset, vm, volume, snapshot, backup, image }),
       index: Math.min(...marks.map(({ index }) => index)),
       stale: marks.some(({ stale }) => stale),
     };

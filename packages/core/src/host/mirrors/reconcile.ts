@@ -11,6 +11,7 @@ import { type Mirror, mirrorName, poolEngine } from '../../model/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
+import { volumeImageOn } from '../images/gate.ts';
 import { isFromLostFuture } from '../lost-future.ts';
 import { answerStep, drbdStep } from './drbd-step.ts';
 import { rbdStep } from './rbd-step.ts';
@@ -39,6 +40,8 @@ export interface MirrorSteps {
 
 function pairingOf({ state, host }: MirrorInput, volume: VmVolume | StoredVolume, vm: Vm | undefined): MirrorStep {
   if (!needsPairing(state, volume, host)) return {};
+  // A mirror begins empty. The status of the VM says so.
+  if (vm !== undefined && volumeImageOn(state, vm, volume.name, host.id) !== null) return {};
   const pairing = poolEngine(host, volume.pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
   if ('problem' in pairing) return { problem: `it has no peer: ${pairing.problem}` };
   return { command: { type: 'mirrorPair', hostId: host.id, volume: volume.uid } };

@@ -25,6 +25,7 @@ import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus } from '../
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
+import { imageHold } from '../images/gate.ts';
 import { mirrorHold } from '../mirrors/gate.ts';
 import { networkHold } from '../networks/host-networks.ts';
 import { snapshotHold } from '../snapshots/reconcile.ts';
@@ -174,6 +175,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   };
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const hold = (vm: Vm) =>
+    imageHold(state, vm, hostId) ??
     mirrorHold(state, vm, hostId, input.mirrors) ??
     volumeHold(state, vm, hostId, input.volumes) ??
     snapshotHold(state, vm, hostId) ??

@@ -17,6 +17,7 @@ import { isLeaving } from '../../model/move.ts';
 import { vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
+import { volumeImageOn } from '../images/gate.ts';
 import { isBeforeRecovery, isFromLostFuture } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
 import { type CopyCommand, type CopyInput, hasRunWithCopy, hostVolume, isWanted, reconcileCopies } from './copies.ts';
@@ -98,8 +99,9 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
     for (const volume of vmVolumes(vm)) {
       if (volume.created || volume.place?.hostId !== hostId) continue;
       if (volume.mirror !== undefined || poolEngine(state.host(hostId), volume.pool) !== undefined) continue;
+      const image = volumeImageOn(state, vm, volume.name, hostId);
       if (observed.has(volume.uid)) made.push(volume.uid);
-      else offer({ type: 'create', volume: hostVolume(volume) });
+      else if (image !== undefined) offer({ type: 'create', volume: hostVolume(volume), ...(image && { image }) });
     }
     if (made.length === 0) continue;
     const { name, uid } = vm;

@@ -7,6 +7,7 @@ import type { LeftOut, Manifest } from '../../model/backup-job.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { DEFAULT_READINESS } from '../../model/health.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
+import { specImages } from '../../model/image-uses.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { DEFAULT_HOLD_SECONDS } from '../../model/network.ts';
 import { blocksReplicas, poolFailure, poolNames } from '../../model/pool.ts';
@@ -14,6 +15,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { draftAddresses } from '../network/address-allocation.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit, remedy } from '../placement/fit-text.ts';
@@ -25,6 +27,7 @@ import { volumeSpecs } from '../volume/volumes.ts';
 import {
   type Drop,
   dropAddress,
+  dropCdrom,
   dropHost,
   dropNetwork,
   dropPool,
@@ -137,11 +140,14 @@ function isSoonFree(state: ClusterState, address: string, nowMs: number): boolea
   return network.spec.holdSeconds * 1000 - heldMs <= DEFAULT_HOLD_SECONDS * 1000;
 }
 
-/** What the VM cannot have on any host: secrets, networks and addresses. */
+/** What the VM cannot have on any host: secrets, CD-ROMs, networks and addresses. */
 function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: number): Drop[] {
   const drops = (wanted.secrets ?? [])
     .filter((secret) => state.table('secret').get(qualifiedName(projectOf(name), secret)) === undefined)
     .map((secret) => dropSecret(name, secret));
+  for (const use of specImages(wanted, () => false)) {
+    if (imageRefusal(state, name, [use]) !== undefined) drops.push(dropCdrom(name, use.ref));
+  }
   // Each round takes an address or a network from the spec.
   for (;;) {
     const spec = dropped(wanted, drops);
@@ -278,7 +284,7 @@ function draftOf(state: State, name: string, spec: VmSpec): ReturnType<typeof dr
   return draftVm(
     state,
     state.cluster,
-    { name, uid: name, spec, power: 'stopped' },
+    { name, uid: name, spec, power: 'stopped', isRestored: true },
     { index: state.index + 1, atMs: 0 },
   );
 }

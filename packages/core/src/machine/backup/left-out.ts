@@ -2,6 +2,7 @@
 import type { LeftOut } from '../../model/backup-job.ts';
 import { DEFAULT_READINESS } from '../../model/health.ts';
 import type { Host } from '../../model/host.ts';
+import { imageNameFor } from '../../model/image.ts';
 import { labelPairs, type Placement } from '../../model/placement.ts';
 import { type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm-name.ts';
@@ -82,6 +83,18 @@ export function dropSecret(vm: string, secret: string): Drop {
   };
   const why = `secret ${qualifiedName(projectOf(vm), secret)} does not exist`;
   return { rule: 'secret', what: `--secret ${secret}`, why, apply, stops: true };
+}
+
+/** Empties the drives that have an image. */
+export function dropCdrom(vm: string, ref: string): Drop {
+  const apply = ({ source, ...rest }: VmSpec): VmSpec => {
+    if (source.kind !== 'inline' || source.boot === undefined) return { ...rest, source };
+    const cdroms = source.boot.cdroms.map((one) => (one === ref ? null : one));
+    return { ...rest, source: { ...source, boot: { ...source.boot, cdroms } } };
+  };
+  const why = `the cluster has no usable image ${imageNameFor(vm, ref)}`;
+  const wayBack = 'To put it back, add it with `n3xctl image create`, and insert it';
+  return { rule: 'cdrom', what: `the CD-ROM ${ref}`, why, apply, wayBack };
 }
 
 /** Lets the cluster choose an address. A user's own flake would still use the old one, so that guest does not start. */

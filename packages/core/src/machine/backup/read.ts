@@ -44,7 +44,7 @@ export function applyBackupRestore(tx: Transaction, command: BackupCommand<'back
   const refusal = queueRefusal(state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   return tx.allOrNothing(() => {
-    const created = applyVmCreate(tx, { type: 'vmCreate', name, uid, spec, power: 'stopped' }, entry);
+    const created = applyVmCreate(tx, { type: 'vmCreate', name, uid, spec, power: 'stopped', isRestored: true }, entry);
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
     const assigned = command.dataOnly

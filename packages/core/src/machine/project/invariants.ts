@@ -1,5 +1,6 @@
 /** Invariants of projects, recounted object by object. They are written from the rules, independently of `apply`. */
 
+import type { Image } from '../../model/image.ts';
 import type { ClusterObject, ObjectChange } from '../../model/object.ts';
 import { NO_AMOUNTS, PROJECTS_MAX, QUOTA_RESOURCES, type QuotaResource, quotaUse } from '../../model/project.ts';
 import { DEFAULT_RETENTION } from '../../model/protection.ts';
@@ -13,7 +14,7 @@ import { findProject } from './find.ts';
 
 type Sums = Record<QuotaResource, number>;
 /** An object that counts for a project. */
-type Counted = Vm | StoredVolume | Snapshot;
+type Counted = Vm | StoredVolume | Snapshot | Image;
 
 /** A project may be beyond these maxima. Then no request may add to them. */
 const MAY_EXCEED: readonly QuotaResource[] = ['diskMib', 'snapshotMib'];
@@ -50,19 +51,26 @@ function usageOf(objects: readonly Counted[]): Sums & { detachedMib: number; ask
   const unplannedMib = total([...taken].map(([line, mib]) => Math.max(0, mib - (planned.get(line) ?? 0))));
   const detachedMib = total(detached.map(({ sizeMib }) => sizeMib));
   const sums = sumOf(vms);
-  return { ...sums, diskMib: sums.diskMib + detachedMib, snapshotMib: askedMib + unplannedMib, detachedMib, askedMib };
+  const imagesMib = total(objects.map((one) => (one.kind === 'image' ? one.content?.usedMib : 0)));
+  const diskMib = sums.diskMib + detachedMib + imagesMib;
+  return { ...sums, diskMib, snapshotMib: askedMib + unplannedMib, detachedMib, askedMib };
 }
 
 function isCounted(object: ClusterObject | null | undefined): object is Counted {
-  return object?.kind === 'vm' || object?.kind === 'volume' || object?.kind === 'snapshot';
+  return object?.kind === 'vm' || object?.kind === 'volume' || object?.kind === 'snapshot' || object?.kind === 'image';
 }
 
 function ownerOf(object: Counted): string {
-  return projectOf(object.kind === 'vm' ? object.name : object.kind === 'volume' ? object.formerVm : object.vm);
+  return projectOf(object.kind === 'snapshot' ? object.vm : object.kind === 'volume' ? object.formerVm : object.name);
 }
 
 function objectsOf(state: ClusterState, project: string): Counted[] {
-  const all = [...state.vms(), ...state.table('volume').all(), ...state.table('snapshot').all()];
+  const all = [
+    ...state.vms(),
+    ...state.table('volume').all(),
+    ...state.table('snapshot').all(),
+    ...state.table('image').all(),
+  ];
   return all.filter((object) => ownerOf(object) === project);
 }
 
@@ -138,7 +146,7 @@ export function checkProjects(state: ClusterState, found: string[]): void {
     names.add(name);
   }
   if (count > PROJECTS_MAX) found.push(`there are ${count} projects`);
-  for (const kind of ['vm', 'volume', 'snapshot'] as const)
+  for (const kind of ['vm', 'volume', 'snapshot', 'image'] as const)
     for (const one of state.table(kind).all()) names.add(ownerOf(one));
   for (const name of names) checkProject(state, name, found);
 }

@@ -14,6 +14,7 @@ import {
 } from '../../model/project.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { imagesIn } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { secretsIn } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
@@ -225,6 +226,11 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   if (detachedMib > 0) {
     const message = `project ${name} has ${formatSizeMib(detachedMib)} in detached volumes: delete them first, \`n3xctl volume list --project ${name}\` shows them`;
     return no(ERROR_CODES.refused, message, { name, detachedMib });
+  }
+  const image = imagesIn(tx.state, name)[0]?.name;
+  if (image !== undefined) {
+    const message = `project ${name} has the image ${image}: delete it first with \`n3xctl image delete ${image}\``;
+    return no(ERROR_CODES.refused, message, { name, image });
   }
   const [secret] = secretsIn(tx.state, name);
   if (secret !== undefined) {

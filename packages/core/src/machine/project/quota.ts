@@ -17,6 +17,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { imagesIn } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { NO_USE, type ProjectUse, plus, stands } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -99,7 +100,8 @@ export function freedBy(state: ClusterState, project: string, resource: QuotaRes
   const { detachedMib } = countedUse(state, project);
   if (resource === 'snapshotMib') return 'snapshots or schedules';
   if (resource !== 'diskMib' || !inForce(state, 6)) return 'VMs';
-  return detachedMib === 0 ? 'VMs or volumes' : `VMs or detached volumes (${formatSizeMib(detachedMib)})`;
+  const others = imagesIn(state, project).some(({ content }) => content) ? 'VMs, images' : 'VMs';
+  return detachedMib === 0 ? `${others} or volumes` : `${others} or detached volumes (${formatSizeMib(detachedMib)})`;
 }
 
 /** `failed` begins the message. `name` is the object of the request. */

@@ -1,11 +1,13 @@
 /** Requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { neededImages, newUses, specImages } from '../../model/image-uses.ts';
 import { REVISIONS_MAX } from '../../model/revision.ts';
 import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
 import { firstPins } from '../cluster/sources.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { missingSecret } from '../secret/uses.ts';
@@ -58,7 +60,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
       name,
     });
   }
-  const missing = missingSecret(tx.state, name, template);
+  const missing = missingSecret(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
   if (missing !== undefined) return missing;
   tx.put({
     ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
@@ -145,7 +147,9 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
     template,
   );
   if (refusal !== undefined) return refusal;
-  const missing = missingSecret(tx.state, set.name, template);
+  const missing =
+    missingSecret(tx.state, set.name, template) ??
+    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
   if (missing !== undefined) return missing;
   const number = Math.max(...set.revisions.map((one) => one.number)) + 1;
   const rebuilds = (now.rebuilds ?? 0) + (rebuild ? 1 : 0);
@@ -180,7 +184,9 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
     const hint = kept === '' ? 'no other one was ready on all its VMs' : `ready on all its VMs were ${kept}`;
     return no(ERROR_CODES.refused, `the set ${set.name} cannot go ${which}: ${hint}`, { name: set.name });
   }
-  const missing = missingSecret(tx.state, set.name, back.template);
+  const missing =
+    missingSecret(tx.state, set.name, back.template) ??
+    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(back.template)));
   if (missing !== undefined) return missing;
   goBack(tx, set, back.number, set.generation + 1);
   tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${back.number}`);

@@ -4,11 +4,13 @@
  */
 
 import { allocatedTexts } from '../../model/allocated-texts.ts';
+import type { Image } from '../../model/image.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';
 import { type ProjectUse, ProjectUses } from './project-use.ts';
@@ -41,6 +43,7 @@ export function waitsForHost(vm: Vm): boolean {
 /** Indexes over all VMs. */
 export class VmIndexes implements Loads {
   readonly snapshots = new SnapshotIndexes();
+  readonly images = new ImageIndexes();
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();
   readonly #zones = new Map<string, Occupancy>();
@@ -168,6 +171,14 @@ export class VmIndexes implements Loads {
     for (const index of [this.snapshots, this.#projects]) {
       index.countSnapshot(before, -1);
       index.countSnapshot(after, 1);
+    }
+  }
+
+  /** Call this when an image was replaced. Same rules as {@link replace}. */
+  replaceImage(before: Image | undefined, after: Image | undefined): void {
+    for (const index of [this.images, this.#projects]) {
+      index.countImage(before, -1);
+      index.countImage(after, 1);
     }
   }
 
@@ -344,6 +355,7 @@ export class VmIndexes implements Loads {
 
   /** Adds a VM to its host, with its resource usage. */
   #add(vm: Vm): void {
+    this.images.countVm(vm, 1);
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
     if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
     if (vm.protected === true) this.#protected.add(vm.name);
@@ -405,6 +417,7 @@ export class VmIndexes implements Loads {
   }
 
   #remove(vm: Vm): void {
+    this.images.countVm(vm, -1);
     this.#waiting.delete(vm.name);
     this.#unstarted.delete(vm.name);
     if (vm.protected === true) this.#protected.delete(vm.name);

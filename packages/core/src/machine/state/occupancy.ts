@@ -6,6 +6,7 @@ import type { Resources } from '../../model/host.ts';
 import type { Domain, LabelPair } from '../../model/placement.ts';
 import { heldResources, type Vm, vmVolumes } from '../../model/vm.ts';
 import { isElsewhere } from '../../model/volume.ts';
+import type { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
 import { inProject, pairsInProject } from './label-scope.ts';
 import type { SnapshotIndexes } from './snapshot-indexes.ts';
@@ -219,6 +220,8 @@ export interface Loads {
   stored(hostId: number, pool: string): number;
   /** The data in snapshots. */
   readonly snapshots: Pick<SnapshotIndexes, 'keptMib' | 'followingMib'>;
+  /** The data in images. */
+  readonly images: Pick<ImageIndexes, 'mib'>;
 }
 
 /** Resource usage without this VM, on both its current host and its move target. */
@@ -237,6 +240,7 @@ export function withoutVm(
     stored: (id, pool) => loads.stored(id, pool) - (id === held.hostId ? comingMib(vm, id, pool) : 0),
     placed: (pair) => there.placed(pair),
     snapshots: loads.snapshots,
+    images: loads.images,
   };
 }
 
@@ -263,6 +267,7 @@ export function withVms(loads: Loads, hostId: number, zone: string, vms: readonl
       return loads.stored(id, pool) + coming;
     },
     snapshots: loads.snapshots,
+    images: loads.images,
     placed: (pair) => loads.placed(pair) + vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };
 }
@@ -280,6 +285,7 @@ export function withoutVms(loads: Loads, hostId: number, zone: string, vms: read
     zone: (name) => (name === zone ? inZone : loads.zone(name)),
     stored: (id, pool) => loads.stored(id, pool),
     snapshots: loads.snapshots,
+    images: loads.images,
     placed: (pair) => loads.placed(pair) - vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };
 }

@@ -1,6 +1,8 @@
 /**
  * Resource usage by project, updated with every change, so that checking a quota costs the same for any number of VMs.
  */
+
+import type { Image } from '../../model/image.ts';
 import { displacedBy } from '../../model/move.ts';
 import { type Amounts, NO_AMOUNTS, quotaUse, scheduleUse, snapshotUse, volumeUse } from '../../model/project.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
@@ -10,7 +12,7 @@ import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts'
 
 /** Resource usage of one project. */
 export interface ProjectUse {
-  /** Usage of all its VMs, volumes and snapshots. Maxima are compared with this. */
+  /** Usage of all its VMs, volumes, snapshots and images. Maxima are compared with this. */
   readonly used: Amounts;
   /** Usage of its VMs that have a host and will keep it. Guarantees are compared with this. */
   readonly standing: Amounts;
@@ -98,6 +100,14 @@ export class ProjectUses {
     const { used, standing, detachedMib } = this.of(project);
     this.#set(project, { used: { ...used, diskMib: used.diskMib + mib }, standing, detachedMib: detachedMib + mib });
     this.#plan(project, volume, by);
+  }
+
+  /** Adds or removes an image. It counts once, however many hosts have it. */
+  countImage(image: Image | undefined, by: 1 | -1): void {
+    if (image?.content === undefined) return;
+    const project = projectOf(image.name);
+    const use = this.of(project);
+    this.#set(project, { ...use, used: { ...use.used, diskMib: use.used.diskMib + by * image.content.usedMib } });
   }
 
   /** Adds or removes a snapshot. */

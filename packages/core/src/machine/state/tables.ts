@@ -137,6 +137,9 @@ export class StateTables {
       case 'snapshot':
         this.indexes.replaceSnapshot(this.#named.snapshot.put(object), object);
         return undefined;
+      case 'image':
+        this.indexes.replaceImage(this.#named.image.put(object), object);
+        return undefined;
       default:
         putNamed(this.#named, object.kind, object);
         return undefined;
@@ -170,6 +173,10 @@ export class StateTables {
       case 'snapshot':
         this.indexes.replaceSnapshot(this.#named.snapshot.get(object.id), undefined);
         this.#named.snapshot.delete(object);
+        return;
+      case 'image':
+        this.indexes.replaceImage(this.#named.image.get(object.name), undefined);
+        this.#named.image.delete(object);
         return;
       default:
         deleteNamed(this.#named, object.kind, object);

@@ -2,12 +2,14 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { hostZone } from '../../model/host.ts';
+import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isFenced, type PastRevision, type Vm, type VmSpec, vmFailover, vmResources } from '../../model/vm.ts';
 import { wantedAddresses } from '../../model/vm-address.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
@@ -60,6 +62,11 @@ export function inPlaceRefusal(
   for (const volume of spec.source.volumes) {
     const there = before.source.volumes.find((one) => one.name === volume.name);
     if (there === undefined) continue;
+    if (volume.image !== undefined && volume.image !== there.image && !goesBack) {
+      return refuse(
+        `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: create a new VM from it`,
+      );
+    }
     for (const field of ['sizeMib', 'fsType'] as const) {
       if (there[field] === volume[field]) continue;
       const has = volumes?.find((one) => one.name === volume.name);
@@ -159,6 +166,11 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
+  // A rollback must work without its images, and a set has checked those of its VMs.
+  const isAsked = next.restores === undefined && vm.memberOf === undefined;
+  const images = isAsked ? newUses(neededImages(vm), neededImages({ ...vm, spec: next.spec })) : [];
+  const unusable = imageRefusal(tx.state, vm.name, images);
+  if (unusable !== undefined) return { refusal: unusable };
   const changed = withSpec(tx, vm, next);
   const allocated = reallocate(tx.state, vm, next.spec);
   if (!allocated.ok) return { refusal: refused(vm, `VM ${vm.name} cannot be changed: ${allocated.message}`) };

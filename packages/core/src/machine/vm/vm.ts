@@ -3,11 +3,13 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { bootProblem } from '../../model/boot-rules.ts';
 import type { Cluster } from '../../model/cluster.ts';
+import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { StoredVolume } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { type AddressDraft, draftAddresses, takeAddresses } from '../network/address-allocation.ts';
@@ -124,11 +126,14 @@ export type VmDraft =
   | { readonly type: 'there'; readonly vm: Vm }
   | { readonly type: 'refused'; readonly verdict: Verdict };
 
+/** Set for a VM whose volumes get their data from a backup, and so need no image. */
+type Restored = { readonly isRestored?: true };
+
 /** Computes the effect of `vmCreate` without applying it. `at` sets the index and wall clock of the new VM. */
 export function draftVm(
   state: ClusterState,
   cluster: Cluster,
-  command: Omit<VmCommand<'vmCreate'>, 'type'>,
+  command: Omit<VmCommand<'vmCreate'>, 'type'> & Restored,
   at: { readonly index: number; readonly atMs: number; readonly newVolumes?: number },
 ): VmDraft {
   const { name, spec, power } = command;
@@ -145,7 +150,8 @@ export function draftVm(
   }
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
-  const refusal = specRefusal(state, name, spec);
+  const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
+  const refusal = specRefusal(state, name, spec) ?? imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);
   if (!drafted.ok) return { type: 'refused', verdict: drafted.verdict };
@@ -192,7 +198,7 @@ export function draftVm(
 }
 
 /** `vmCreate`. */
-export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'>, { cluster }: Entry): Verdict {
+export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & Restored, { cluster }: Entry): Verdict {
   const { name, power } = command;
   const draft = draftVm(tx.state, cluster, command, tx);
   if (draft.type === 'refused') return draft.verdict;

@@ -5,8 +5,10 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostZone } from '../../model/host.ts';
+import { specImages } from '../../model/image-uses.ts';
 import { isFenced, type Vm, type VmSpec, VOLUMES_MAX, type Volume, vmResources, vmVolumes } from '../../model/vm.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { decision } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
@@ -271,6 +273,9 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   const volume: VmVolume = { ...freshVolume(asked, volumeUid(tx.index, 0)), ...place };
   const draft = draftAttached(tx, found.vm, volume, asked);
   if ('refusal' in draft) return draft.refusal;
+  const images = specImages(draft.vm.spec).filter((use) => use.volume?.name === asked.name);
+  const unusable = imageRefusal(tx.state, draft.vm.name, images);
+  if (unusable !== undefined) return unusable;
   put(tx, draft.vm);
   tell(tx, draft.vm, volume, 'VolumeAdded', `VM ${draft.vm.name} gets a new volume ${volume.name}`);
   return done({ generation: draft.vm.generation });

@@ -15,10 +15,10 @@ interface Needed {
   readonly sizeMib: number;
 }
 
-/** MiB of a pool that are assigned: to volumes, to replicas, and to snapshots that are full copies. */
+/** MiB of a pool that are assigned: to volumes, replicas, images, and snapshots that are full copies. */
 export function assignedMib(loads: Loads, host: Host, pool: string): number {
   const copies = copiesSnapshots(host, pool) ? loads.snapshots.keptMib(host.id, pool) : 0;
-  return loads.stored(host.id, pool) + loads.of(host.id).disk(pool) + copies;
+  return loads.stored(host.id, pool) + loads.of(host.id).disk(pool) + copies + loads.images.mib(host.id, pool);
 }
 
 /** MiB of the full copies that the snapshots of a volume would become if it moved to a host. */

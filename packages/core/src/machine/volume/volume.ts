@@ -2,9 +2,11 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
+import { startImages } from '../../model/image-uses.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
+import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { dataRefusal } from '../project/quota.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -27,7 +29,8 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   const volumes = vmVolumes(vm).map((volume): VmVolume => {
     if (volume.created || !made.has(volume.uid) || volume.place?.hostId !== hostId) return volume;
     changed = true;
-    return { ...volume, created: true };
+    const image = startImages(vm).find((use) => use.volume?.name === volume.name)?.ref;
+    return { ...volume, created: true, ...(image && { madeFrom: { type: 'image', name: image } }) };
   });
   if (!changed) return unchanged();
   tx.put({ ...vm, volumes });
@@ -187,10 +190,13 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   const failed = `VM ${vm.name} cannot get empty volumes beside its old ones`;
   const over = dataRefusal(tx.state, vm.name, failed, { before: vmVolumes(vm), after: [...volumes, ...left] });
   if (over !== undefined) return over;
+  const images = startImages({ ...vm, volumes }).filter(({ volume }) => renewed.includes(volume?.name ?? ''));
+  const unusable = imageRefusal(tx.state, vm.name, images);
+  if (unusable !== undefined) return unusable;
   const what =
     renewed.length === 0
       ? 'begins anew, without what it had on its host'
-      : `begins anew with an empty ${renewed.join(', ')}`;
+      : `begins anew with ${images.length > 0 ? 'a new' : 'an empty'} ${renewed.join(', ')}`;
   const next: Vm = { ...rest, assignment, ...(volumes.length === 0 ? {} : { volumes }), generation: vm.generation + 1 };
   if (assignment === null && vm.power === 'running') {
     tx.putVmStatus(next, { ...vm.status, phase: 'pending', reason: 'VolumesRecreated', message: 'waits for a host' });

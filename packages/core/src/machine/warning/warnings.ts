@@ -6,11 +6,13 @@ import type { Channel } from '../../model/channel.ts';
 import { COPY_KINDS } from '../../model/copies.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
+import type { Image } from '../../model/image.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
 import { hasLabels } from '../backup/due.ts';
+import { troubleOf } from '../image/uses.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -87,6 +89,16 @@ function* scheduleWarnings(state: ClusterState, schedule: BackupSchedule): Gener
   yield warning(schedule, 'backup', 'ScheduleEmpty', `it backs up nothing, because no VM has ${labels.join(' and ')}`);
 }
 
+function* imageWarnings(state: ClusterState, image: Image): Generator<Warning> {
+  const [trouble, stuck] = [troubleOf(image), image.content && image.copies.find(({ problem }) => problem)];
+  if (trouble !== undefined)
+    yield warning(image, 'state', image.content ? 'ImageLost' : 'ImageFailed', `it ${trouble}`);
+  else if (stuck !== undefined) {
+    const host = state.host(stuck.hostId)?.name ?? 'a host';
+    yield warning(image, 'state', 'ImageCopyFailing', `it does not reach ${host}: ${stuck.problem}`);
+  }
+}
+
 /** Why a mirrored volume would not survive the loss of its host. */
 function mirrorProblem(state: ClusterState, { name, mirror }: VmVolume): string | undefined {
   const peer = mirror?.peer;
@@ -107,6 +119,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   }
   for (const target of state.table('backuptarget').all()) yield* targetWarnings(target);
   for (const schedule of state.table('backupschedule').all()) yield* scheduleWarnings(state, schedule);
+  for (const image of state.table('image').all()) yield* imageWarnings(state, image);
   for (const channel of state.table('channel').all()) {
     const problem = channelProblem(channel);
     if (problem !== undefined) yield warning(channel, 'state', 'ChannelFailing', problem);

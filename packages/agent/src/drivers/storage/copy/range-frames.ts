@@ -9,6 +9,7 @@
  * The source may send the refusal of copy-frames.ts at any time. Both sides send `busy` while they work on their disks.
  */
 import { createCipheriv } from 'node:crypto';
+import { imageIdSchema } from '@n3x/core/model/image';
 import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
@@ -47,7 +48,11 @@ const rangesSchema = z.array(z.object({ offset: bytesSchema, length: bytesSchema
 
 const SCHEMAS = {
   open: z.object({
-    image: z.union([partRefSchema, z.object({ uid: volumeUidSchema, move: z.int().min(1) })]),
+    image: z.union([
+      partRefSchema,
+      z.object({ uid: volumeUidSchema, move: z.int().min(1) }),
+      z.object({ imageId: imageIdSchema }),
+    ]),
     /** A snapshot that the target has. */
     base: partRefSchema.optional(),
     /** Key for the digests of this stream. */

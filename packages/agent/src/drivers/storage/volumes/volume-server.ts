@@ -1,4 +1,4 @@
-/** The source's side of copies: decides who may read the data of volumes and snapshots, and sends it. */
+/** The source's side of copies: decides who may read the data of volumes, snapshots and images, and sends it. */
 import type { Duplex } from 'node:stream';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -13,7 +13,7 @@ import { type Sending, sendRanges } from '../copy/range-sender.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from './volume-store.ts';
 
-/** Maximum number of volumes that this host sends at a time, and of snapshots. So replicas never crowd out a move. */
+/** Maximum number of volumes that this host sends at a time, of snapshots, and of images. So replicas never crowd out a move. */
 const MAX_READERS = 4;
 /** Time in ms between two checks whether the reader may continue. */
 const ALLOWED_MS = 2_000;
@@ -26,6 +26,8 @@ export interface VolumeServerOptions {
   readonly snapshots: Pick<SnapshotImages, 'part'>;
   /** Why a host may not read a snapshot now. Undefined when it may. */
   readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
+  /** An image of this host; undefined when the reader is not to get it. */
+  readonly imageFor?: (readerId: NodeId, id: string) => Promise<PooledImage> | undefined;
   /** Speed limit for data that leaves this host. */
   readonly pace: Pace;
   readonly journal: JournalPort;
@@ -50,7 +52,7 @@ export class VolumeServer {
   readonly #options: VolumeServerOptions;
   /** All open channels, even if they are being refused. */
   readonly #channels = new Set<CopyChannel>();
-  readonly #readers = { volumes: 0, snapshots: 0 };
+  readonly #readers = { volumes: 0, snapshots: 0, images: 0 };
   #closed = false;
 
   constructor(options: VolumeServerOptions) {
@@ -74,7 +76,8 @@ export class VolumeServer {
       const first = await channel.next();
       if (first === undefined) throw new Refusal('the request names no volume', false);
       const opening = first[0] === KIND.open ? decode('open', first) : undefined;
-      await this.#counted(opening !== undefined && 'snapshot' in opening.image ? 'snapshots' : 'volumes', () =>
+      const wanted = opening?.image ?? {};
+      await this.#counted('snapshot' in wanted ? 'snapshots' : 'imageId' in wanted ? 'images' : 'volumes', () =>
         opening === undefined ? this.#byChunks(channel, readerId, first) : this.#byRanges(channel, readerId, opening),
       );
       await channel.close();
@@ -91,7 +94,7 @@ export class VolumeServer {
     for (const channel of this.#channels) channel.destroy(new Error('this host no longer serves volumes'));
   }
 
-  async #counted(what: 'volumes' | 'snapshots', send: () => Promise<void>): Promise<void> {
+  async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
     if (this.#readers[what] >= MAX_READERS) throw new Refusal(`it already sends ${MAX_READERS} other ${what}`, true);
     this.#readers[what] += 1;
     try {
@@ -119,8 +122,9 @@ export class VolumeServer {
 
   async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key }: Opening): Promise<void> {
     let sending: Sending;
-    if ('snapshot' in image) {
-      const look = () => this.#allowedPart(readerId, image);
+    if ('snapshot' in image || 'imageId' in image) {
+      const look = () =>
+        'imageId' in image ? this.#allowedImage(readerId, image.imageId) : this.#allowedPart(readerId, image);
       sending = this.#sending(channel, await look(), look);
     } else {
       const found = await this.#allowed(readerId, image);
@@ -142,6 +146,12 @@ export class VolumeServer {
       lookedAt = performance.now();
     };
     return { channel, image, pace, check };
+  }
+
+  async #allowedImage(readerId: NodeId, id: string): Promise<PooledImage> {
+    const image = await this.#options.imageFor?.(readerId, id);
+    if (image === undefined) throw new Refusal(`host ${readerId} is not to get image ${id}`, true);
+    return image;
   }
 
   /** One volume of a snapshot, if it may be read now. */

@@ -216,7 +216,7 @@ export class VolumeStore {
 
   /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
   create(volume: HostVolume): Promise<void> {
-    return this.#make(volume, async (driver, directory) => {
+    return this.make(volume, async (driver, directory) => {
       await driver.create(directory, volume.sizeMib * MIB);
       const image = await driver.open(directory);
       await makeFileSystem(this.#options.exec, image, volume.fsType, volume.name);
@@ -227,7 +227,7 @@ export class VolumeStore {
 
   /** The same, with the data of a snapshot in the same pool. `from` finds the directory of that image, or rejects. */
   restore(volume: HostVolume, from: () => Promise<string>): Promise<void> {
-    return this.#make(volume, async (driver, to) => {
+    return this.make(volume, async (driver, to) => {
       await driver.clone({ from: await from(), to });
       // A driver may round the size up.
       return Math.min(volume.sizeMib, Math.ceil(((await driver.size(to))?.bytes ?? MIB) / MIB));
@@ -246,15 +246,15 @@ export class VolumeStore {
     if (volume === undefined) return await write([]);
     const rest = (image: string | undefined) => this.fill(others, (images) => write([image, ...images]));
     if ((await this.find(volume)) !== undefined) return await rest(undefined);
-    await this.#make(volume, async (driver, directory) => {
+    await this.make(volume, async (driver, directory) => {
       await driver.create(directory, volume.sizeMib * MIB);
       await rest(await driver.open(directory));
       return volume.sizeMib;
     });
   }
 
-  /** `fill` creates the image, and returns its size in MiB. */
-  #make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
+  /** The same for any data. `fill` creates the image, and returns its size in MiB. */
+  make(volume: HostVolume, fill: (driver: PoolDriver, directory: string) => Promise<number>): Promise<void> {
     return this.#queue.run(volume.uid, async () => {
       if ((await this.find(volume)) !== undefined) return;
       const directory = await this.directory(volume);

@@ -1,4 +1,4 @@
-/** Connects exports and imports with the requests that carry their files. Either side may come first. */
+/** Connects exports, imports and uploads with the requests that carry their files. Either side may come first. */
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
@@ -10,16 +10,18 @@ const [CLIENT_MS, LOOK_MS] = [60_000, 50];
 export class Clients {
   readonly #pipes = new Map<string, PassThrough>();
   readonly #isActive: (job: string) => boolean;
+  readonly #what: string;
 
-  /** `isActive` says whether a job has not ended yet. */
-  constructor(isActive: (job: string) => boolean) {
+  /** `isActive` says whether a job has not ended yet. `what` precedes its name in errors. */
+  constructor(isActive: (job: string) => boolean, what = 'job') {
+    this.#what = what;
     this.#isActive = isActive;
   }
 
   /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request, or a late one. */
   attach(job: string): PassThrough {
-    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `job ${job} has its client already`);
-    if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `job ${job} has ended`);
+    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} has its client already`);
+    if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} has ended`);
     const pipe = new PassThrough();
     // Both sides learn of a broken pipe when they use it.
     pipe.on('error', () => pipe.destroy());

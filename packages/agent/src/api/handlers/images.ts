@@ -1,0 +1,94 @@
+/** Images. */
+import { PassThrough } from 'node:stream';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { poolFor } from '@n3x/core/machine/image/places';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { catalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
+import { isCatalogueRef } from '@n3x/core/model/image-names';
+import { projectOf } from '@n3x/core/model/vm-name';
+import { imageView } from '../../views/image-view.ts';
+import type { Call } from '../calls/call.ts';
+import { knownHost, knownObject, knownProject } from '../calls/unknown-object.ts';
+import type { HostUpgrade } from './upgrade.ts';
+
+/** Throws `N3X_INVALID` for an entry that the catalogue lacks. The state machine cannot: catalogues differ between builds. */
+export function checkCatalogue(ref: string | undefined): void {
+  if (ref === undefined || !isCatalogueRef(ref) || catalogueEntry(ref) !== undefined) return;
+  const names = IMAGE_CATALOGUE.map(({ name }) => name).join(', ');
+  throw new N3xError('N3X_INVALID', `the catalogue has no image ${ref}: it has ${names}`);
+}
+
+/** `GET /v1/images` */
+function listImages(call: Call<'listImages'>): Promise<RouteResult<'listImages'>> {
+  const { project } = call.query;
+  return call.list(call.query, (state) => {
+    if (project !== undefined) knownProject(state, project);
+    return [...state.table('image').all()]
+      .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('image', name))
+      .map((image) => imageView(state, image));
+  });
+}
+
+/** `GET /v1/images/:name` */
+async function getImage(call: Call<'getImage'>): Promise<RouteResult<'getImage'>> {
+  const state = await call.stateFor(call.query.consistency);
+  return imageView(state, knownObject(state, 'image', call.params.name));
+}
+
+/** The host that makes an image, unless the leader may choose. An upload is fastest to the host that was asked. */
+function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): number | undefined {
+  const { host, pool, source } = body;
+  if (host !== undefined) return knownHost(state, host).id;
+  if (source.type !== 'upload' && pool === undefined) return undefined;
+  const local = knownHost(state, backend.local().name);
+  const fitting = [local, ...state.hosts()].find((one) => {
+    const found = one.reachable ? poolFor(state, one, {}, pool) : undefined;
+    return found !== undefined && found === (pool ?? found);
+  });
+  return (fitting ?? local).id;
+}
+
+/** `PUT /v1/images/:name` */
+async function createImage(call: Call<'createImage'>): Promise<RouteResult<'createImage'>> {
+  const [{ name }, { host: _, pool, ...request }] = [call.params, call.body];
+  if (request.source.type === 'catalogue') checkCatalogue(request.source.entry);
+  const before = await call.stateFor('linearizable');
+  // A retry at another host would choose another maker, and so be another command.
+  const earlier = before.request(call.options().requestId)?.result;
+  const isRetry = earlier?.ok === true && before.table('image').get(name)?.id === `i${earlier.index}-0`;
+  const on = makerOf(call, before);
+  const command = { type: 'imageCreate', name, request, ...(on && { on }), ...(pool && { pool }) } as const;
+  const { changed, index } = isRetry ? earlier : await call.command(command);
+  const state = await call.stateAt(index);
+  return { image: imageView(state, knownObject(state, 'image', name)), changed, index };
+}
+
+/** `DELETE /v1/images/:name` */
+async function deleteImage(call: Call<'deleteImage'>): Promise<RouteResult<'deleteImage'>> {
+  const { changed, index } = await call.command({ type: 'imageDelete', ...call.params, ...call.query });
+  return { changed, index };
+}
+
+/** `GET /v1/images/:name/upload` */
+export const UPLOAD: HostUpgrade = {
+  operation: 'openImageUpload',
+  what: 'an upload',
+  halfOpen: true,
+  locate: (backend, state, name, isForwarded) => {
+    const { id, source, content, failure, copies } = knownObject(state, 'image', name);
+    const host = source.type === 'upload' && content === undefined ? state.host(copies[0]?.hostId ?? 0) : undefined;
+    const isHere = host?.id === backend.local().hostId;
+    if (host === undefined || (isForwarded && !isHere)) {
+      throw new N3xError('N3X_CONFLICT', `image ${name} ${failure ? `has failed: ${failure}` : 'waits for no file'}`);
+    }
+    return {
+      place: isHere ? { type: 'here', hostId: host.id } : { type: 'there', hostId: host.id, hostName: host.name },
+      role: ', which receives the image',
+      open: async () => ({ input: backend.uploads.attach(id), output: new PassThrough() }),
+    };
+  },
+};
+
+/** Handlers for images, by operation id. */
+export const IMAGE_HANDLERS = { listImages, getImage, createImage, deleteImage };

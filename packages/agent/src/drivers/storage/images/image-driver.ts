@@ -1,0 +1,133 @@
+/** The image driver of a host. It performs the loop's actions on images and reports what it finds. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { imageFor } from '@n3x/core/host/images/reconcile';
+import type { ImageProgress } from '@n3x/core/model/image';
+import type { DriverOutcome } from '@n3x/core/ports/driver';
+import type { ImageAction, ImageInput, ImagePort } from '@n3x/core/ports/images';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { Clients } from '../../../base/clients.ts';
+import { failedOutcome } from '../../../base/failure.ts';
+import { KeyedQueue } from '../../../base/keyed-queue.ts';
+import type { MemberView } from '../../../base/mark.ts';
+import { Slots } from '../../../base/slots.ts';
+import { Watcher } from '../../../base/watcher.ts';
+import type { VolumeSource } from '../copy/copy-link.ts';
+import type { Pool } from '../pools/pool.ts';
+import type { ImageStore } from './image-store.ts';
+
+/** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
+const [LOOK_MS, PROGRESS_MS, CLOSE_MS] = [10_000, 500, 2_000];
+
+/** Options of the driver. */
+export interface ImageDriverOptions {
+  readonly store: ImageStore;
+  readonly pools: readonly Pool[];
+  readonly member: MemberView;
+  /** The host to copy an image from. */
+  readonly source: (hostId: number) => VolumeSource;
+  readonly journal: JournalPort;
+  readonly deliver: (input: ImageInput) => void;
+}
+
+/** The image driver. */
+export class ImageDriver implements ImagePort {
+  /** The requests that carry uploads, by the id of their image. */
+  readonly uploads = new Clients((id) => this.#isPending(id), 'the upload of image');
+  readonly #options: ImageDriverOptions;
+  readonly #queue = new KeyedQueue();
+  /** Slow servers and clients must not hold up each other, or the copies that VMs wait for. */
+  readonly #slots = { download: new Slots(4), upload: new Slots(4), fetch: new Slots(2) };
+  readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
+  readonly #watcher = new Watcher({
+    look: async () => {
+      this.uploads.sweep();
+      return (await this.#options.store.list()).map(({ directory: _d, driver: _r, isOwn: _o, ...found }) => found);
+    },
+    report: (images) => this.#options.deliver({ type: 'imagesObserved', images }),
+    onError: (error) => this.#options.journal.log('error', 'image.lookFailed', { error: String(error) }),
+    pollMs: LOOK_MS,
+  });
+
+  constructor(options: ImageDriverOptions) {
+    this.#options = options;
+  }
+
+  /** Starts to watch, or reports again for a new receiver. */
+  observeAgain(): void {
+    if (!this.#watcher.isStopped) void this.#watcher.start();
+  }
+
+  perform(token: number, action: ImageAction): void {
+    // The next daemon will do it.
+    if (this.#watcher.isStopped) return;
+    const { id } = action;
+    const running = { id, abort: new AbortController() };
+    if (action.type === 'drop') for (const other of this.#running) if (other.id === id) other.abort.abort();
+    this.#running.add(running);
+    void this.#queue.run(id, async () => {
+      const outcome = await this.#act(token, action, running.abort.signal).then(
+        (): DriverOutcome => ({ ok: true }),
+        failedOutcome,
+      );
+      this.#running.delete(running);
+      // An abort or a missing program says nothing about the source, so another attempt or host may succeed.
+      const isOfHost = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
+      const told = isOfHost ? { ...outcome, retriable: true } : outcome;
+      // Report the results first, so that whoever learns of the completion finds current facts.
+      await this.#watcher.observe();
+      if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: told });
+    });
+  }
+
+  /** Aborts running work, whose durable parts stay. Resolves once no action is left. */
+  async abortWork(): Promise<void> {
+    for (const { abort } of this.#running) abort.abort();
+    await this.#queue.idle();
+  }
+
+  /** Stops reporting and aborts running work. It does not wait long for a disk that hangs. */
+  async close(): Promise<void> {
+    void this.#watcher.stop();
+    await Promise.race([this.abortWork(), sleep(CLOSE_MS, undefined, { ref: false })]);
+  }
+
+  #isPending(id: string): boolean {
+    const member = this.#options.member();
+    const image = member && imageFor(member.state, member.hostId, id);
+    return image !== undefined && image.content === undefined;
+  }
+
+  #act(token: number, action: ImageAction, signal: AbortSignal): Promise<void> {
+    if (action.type === 'drop') return this.#options.store.drop(action.id);
+    const lane = action.type === 'fetch' ? 'fetch' : action.source.type === 'upload' ? 'upload' : 'download';
+    return this.#slots[lane].run(() => this.#fill(token, action, signal), signal);
+  }
+
+  async #fill(token: number, action: Exclude<ImageAction, { type: 'drop' }>, signal: AbortSignal): Promise<void> {
+    const { store, pools, source, journal, deliver } = this.#options;
+    const { id, pool } = action;
+    const place = await store.begin(id, pool);
+    if (place.content !== undefined) return;
+    let latest: ImageProgress | undefined;
+    const tell = (): void => latest && deliver({ type: 'imageMoved', token, progress: latest });
+    const timer = setInterval(tell, PROGRESS_MS);
+    const onProgress = (progress: ImageProgress): void => {
+      latest = progress;
+    };
+    const reserveBytes = (pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576;
+    const work = { place, signal, reserveBytes, onProgress };
+    try {
+      const { fetchImage, makeImage } = await import('./image-work.ts');
+      const content = await (action.type === 'make'
+        ? makeImage(work, action, (ended) => this.uploads.wait(id, ended))
+        : fetchImage(work, action.content, source(action.sourceId), journal));
+      await store.finish(place, content);
+    } catch (error) {
+      // The loop keeps trying while attempts get further.
+      if (!signal.aborted) tell();
+      throw error;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+}

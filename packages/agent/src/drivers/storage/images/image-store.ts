@@ -1,0 +1,195 @@
+/**
+ * The images in the pools of a host:
+ *
+ *     <pool>/images/<id>/n3x-host.json   its creator (../../../base/mark.ts)
+ *     <pool>/images/<id>/volume.img      the raw image, sealed like a snapshot
+ *     <pool>/images/<id>/image.json      its content
+ *     <pool>/images/<id>/intake/         the source, until it is converted
+ *
+ * If another cluster or host already uses the id, the name continues with `@` and some digits. An image is whole while it
+ * has its `image.json`, which is written last and deleted first.
+ */
+import { randomBytes } from 'node:crypto';
+import { basename, dirname, join } from 'node:path';
+import { isLostIndex } from '@n3x/core/model/cluster';
+import { type ImageContent, imageContentSchema, imageIdSchema, imageIndex } from '@n3x/core/model/image';
+import type { HostVolume } from '@n3x/core/model/volume';
+import type { ObservedImage } from '@n3x/core/ports/images';
+import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
+import { chmod, chown, mkdir, rm } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, namesIn, readIfThere } from '../../../base/files.ts';
+import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
+import { findOwner } from '../../../base/owner.ts';
+import { removeReceipt } from '../copy/copy-receipt.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import type { PooledImage } from '../pools/snapshot-images.ts';
+import { VolumePlaces } from '../volumes/volume-places.ts';
+import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
+
+const [FOLDER, RECORD_FILE] = ['images', 'image.json'];
+const ENTRY = /^(i\d{1,16}-\d{1,6})(?:@[0-9a-f]{8})?$/;
+const MIB = 1_048_576;
+
+/** The directory of an image. */
+export interface ImagePlace extends ObservedImage, PooledImage {
+  readonly isOwn: boolean;
+}
+
+/** A damaged record makes the image incomplete, so it is fetched again. */
+async function contentIn(directory: string): Promise<ImageContent | undefined> {
+  const text = await readIfThere(join(directory, RECORD_FILE));
+  if (text === undefined || !(await exists(join(directory, IMAGE_FILE)))) return undefined;
+  try {
+    return imageContentSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The images of a host. The caller makes one change of an image at a time. */
+export class ImageStore {
+  readonly #volumes: VolumeStore;
+  readonly #marks: VolumePlaces;
+  readonly #member: MemberView | undefined;
+
+  /** Without `member`, everything in a pool belongs to this host. */
+  constructor(volumes: VolumeStore, member?: MemberView) {
+    this.#volumes = volumes;
+    this.#marks = new VolumePlaces(member);
+    this.#member = member;
+  }
+
+  /** All images that can be read, whoever created them. The volume driver reports a pool that has failed. */
+  async list(only?: string): Promise<ImagePlace[]> {
+    const found = this.#volumes.pools.map(({ name }) => this.#placesIn(name, only).catch(() => []));
+    return (await Promise.all(found)).flat();
+  }
+
+  /** A whole image of this host. Rejects with `ImageMissing`. */
+  async whole(id: string): Promise<ImagePlace & { readonly content: ImageContent }> {
+    for (const { content, ...place } of await this.list(id)) if (place.isOwn && content) return { ...place, content };
+    throw new DriverFailure('ImageMissing', `the image ${id} is not on the disks of this host`, true);
+  }
+
+  /** The directory for an image. It keeps its content between attempts, and may be whole already. */
+  async begin(id: string, pool: string): Promise<ImagePlace> {
+    const folder = join(await this.#volumes.poolToFill(pool), FOLDER);
+    const earlier = (await this.#placesIn(pool, id)).find(({ isOwn }) => isOwn);
+    if (earlier !== undefined) {
+      if (earlier.content === undefined) await this.#unrecord(earlier.directory);
+      return earlier;
+    }
+    await mkdir(folder, { recursive: true });
+    const plain = join(folder, imageIdSchema.parse(id));
+    // It is empty if a crash came before its mark.
+    const isTaken = (await namesIn(plain)).some((name) => !name.endsWith('.tmp'));
+    const directory = isTaken ? `${plain}@${randomBytes(4).toString('hex')}` : plain;
+    await mkdir(directory, { recursive: true });
+    try {
+      await this.#marks.sign(directory);
+    } catch (error) {
+      await rm(directory, { recursive: true, force: true });
+      throw error;
+    }
+    for (const path of [directory, folder]) await chmod(path, 0o755);
+    for (const path of [folder, dirname(folder)]) await syncDirectory(path);
+    return { id, pool, directory, driver: this.#volumes.driver(pool), isOwn: true };
+  }
+
+  /** Makes an image whole. Its data must be durable. */
+  async finish({ id, driver, directory }: ImagePlace, content: ImageContent): Promise<void> {
+    // No fetch could continue in a sealed image.
+    await removeReceipt(directory);
+    await driver.seal(directory);
+    await writeFileAtomically(join(directory, RECORD_FILE), `${JSON.stringify(content)}\n`, 0o644);
+    await this.drop(id, directory);
+  }
+
+  /** Deletes an image from all pools, whole or not, except for the directory `kept`. It works in a full pool. */
+  async drop(id: string, kept?: string): Promise<void> {
+    for (const { isOwn, pool, directory } of await this.list(id)) {
+      if (isOwn && directory !== kept) await this.erase(pool, directory);
+    }
+  }
+
+  /** Deletes one directory. The mark goes last, so the rest of it always has an owner. */
+  async erase(pool: string, directory: string): Promise<void> {
+    await this.#unrecord(directory);
+    await this.#volumes.driver(pool).remove(directory);
+    for (const name of await namesIn(directory)) {
+      if (name !== HOST_MARK_FILE) await rm(join(directory, name), { recursive: true, force: true });
+    }
+    await rm(directory, { recursive: true, force: true });
+    await syncDirectory(dirname(directory));
+  }
+
+  /** The images that others left in the pools, and those that a recovery has forgotten. */
+  async left(): Promise<LeftVolume[]> {
+    const cluster = this.#member?.()?.state.cluster;
+    return (await this.list())
+      .filter(({ id, isOwn, mark }) => (isOwn ? isLostIndex(cluster, imageIndex(id)) : mark !== undefined))
+      .map(({ pool, directory: path, mark, content, isOwn }) => ({
+        ...{ what: `${pool}/${FOLDER}/${basename(path)}`, pool, path, mark, ...(isOwn && { isOwn }) },
+        usedBytes: (content?.usedMib ?? 0) * MIB,
+      }));
+  }
+
+  /** The file or device of an image, which runners can read and not write. A device loses that at each boot. */
+  async pathForRunner(id: string): Promise<string> {
+    const { driver, directory } = await this.whole(id);
+    const [path, owner] = [await driver.open(directory), await findOwner()];
+    await chmod(path, 0o440);
+    if (owner !== undefined) await chown(path, 0, owner.gid);
+    return path;
+  }
+
+  /** Creates a volume that begins with the data of an image, and does not depend on it afterwards. */
+  createVolume(volume: HostVolume, id: string): Promise<void> {
+    return this.#volumes.make(volume, async (driver, directory) => {
+      const [image, bytes] = [await this.whole(id), volume.sizeMib * MIB];
+      if (image.content.bytes > bytes) {
+        throw new DriverFailure('Unsupported', `volume ${volume.name} is smaller than its image`, false);
+      }
+      const stored = await image.driver.size(image.directory);
+      if (image.driver === driver && stored !== undefined && stored.bytes <= bytes) {
+        await driver.clone({ from: image.directory, to: directory });
+        await driver.grow(directory, bytes);
+      } else {
+        await driver.create(directory, bytes);
+        await (await import('./image-data.ts')).copyData(image, { driver, directory }, image.content.bytes);
+      }
+      return volume.sizeMib;
+    });
+  }
+
+  async #unrecord(directory: string): Promise<void> {
+    await rm(join(directory, RECORD_FILE), { force: true });
+    await syncDirectory(directory);
+  }
+
+  async #placesIn(pool: string, only: string | undefined): Promise<ImagePlace[]> {
+    const { reads } = this.#volumes;
+    const folder = join(this.#volumes.pool(pool), FOLDER);
+    const places: ImagePlace[] = [];
+    for (const name of await reads.run(pool, () => namesIn(folder))) {
+      const [id, directory] = [ENTRY.exec(name)?.[1], join(folder, name)];
+      if (id === undefined || id !== (only ?? id)) continue;
+      const read = async (): Promise<ImagePlace> => {
+        const [mark, content] = [await readMark(directory), await contentIn(directory)];
+        const found = { id, pool, ...(mark && { mark }), ...(content && { content }) };
+        return { ...found, directory, driver: this.#volumes.driver(pool), isOwn: await this.#marks.isOwn(directory) };
+      };
+      // One that cannot be read must not hide the others. The log then says that this host no longer finds it.
+      places.push(
+        ...(await reads.run(pool, () =>
+          read().then(
+            (place) => [place],
+            () => [],
+          ),
+        )),
+      );
+    }
+    return places;
+  }
+}

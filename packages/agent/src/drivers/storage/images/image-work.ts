@@ -1,0 +1,136 @@
+/** Fills the directory of an image: from its source, or from another host. Most daemons never load this. */
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
+import type { ImageContent, ImageProgress } from '@n3x/core/model/image';
+import { catalogueEntry } from '@n3x/core/model/image-catalogue';
+import type { ImageAction } from '@n3x/core/ports/images';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { mkdir, rename, rm, statfs } from '../../../base/disk.ts';
+import { exec } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { CopyLink, needRoom, type VolumeSource } from '../copy/copy-link.ts';
+import { removeReceipt } from '../copy/copy-receipt.ts';
+import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import { copyData, measure } from './image-data.ts';
+import type { ImagePlace } from './image-store.ts';
+import { convertImage } from './intake/convert.ts';
+import { download } from './intake/download.ts';
+import { receiveUpload } from './upload.ts';
+
+const MIB = 1_048_576;
+/** Images are stored in multiples of LVM's usual extent, so that a copy has the same size in every pool. */
+const UNIT_BYTES = 4 * MIB;
+/** Bytes of the source between two checks of the room. */
+const ROOM_BYTES = 16 * MIB;
+const INTAKE = 'intake';
+
+type Make = Extract<ImageAction, { type: 'make' }>;
+
+/** What both kinds of work need. */
+export interface Work {
+  readonly place: ImagePlace;
+  /** Bytes that must stay free for the guests. */
+  readonly reserveBytes: number;
+  readonly signal: AbortSignal;
+  readonly onProgress: (progress: ImageProgress) => void;
+}
+
+/** Rejects with `DiskFull` unless the directory has room. With a block pool, that is another disk than the pool's. */
+async function checkRoom({ place, reserveBytes }: Work, bytes: number): Promise<void> {
+  const { bavail, bsize } = await statfs(place.directory);
+  const pool = place.driver instanceof DirectoryPool ? place.pool : `${place.pool}'s directory`;
+  needRoom('the image', pool, bavail * bsize, Math.max(1, bytes), reserveBytes);
+}
+
+function addressOf(source: Exclude<Make['source'], { type: 'upload' }>) {
+  if (source.type === 'url')
+    return { url: source.url, checksum: source.sha256 ? { sha256: source.sha256 } : undefined };
+  const entry = catalogueEntry(source.entry);
+  if (entry !== undefined) return { url: entry.url, checksum: { sumsUrl: entry.sumsUrl } };
+  throw new DriverFailure('Unsupported', `the catalogue has no ${source.entry}: upgrade n3x there`, true);
+}
+
+/** Puts the source into a file, and resolves with its SHA-256. It ends before the guests' reserve is used up. */
+async function takeSource(work: Work, action: Make, to: string, client: Client): Promise<string> {
+  const { source, limitMib } = action;
+  const full = new AbortController();
+  const [signal, limitBytes] = [AbortSignal.any([work.signal, full.signal]), limitMib * MIB];
+  let checkedBytes = Number.NEGATIVE_INFINITY;
+  const onProgress = (bytes: number, totalBytes?: number): void => {
+    const step = source.type === 'upload' ? 'uploading' : 'downloading';
+    work.onProgress({ step, bytes, ...(totalBytes === undefined ? {} : { totalBytes }) });
+    if (Math.abs(bytes - checkedBytes) < ROOM_BYTES) return;
+    checkedBytes = bytes;
+    checkRoom(work, (totalBytes ?? bytes) - bytes).catch((error: unknown) => full.abort(error));
+  };
+  try {
+    const common = { to, limitBytes, onProgress };
+    if (source.type !== 'upload') return (await download({ ...common, ...addressOf(source), signal })).sha256;
+    return await receiveUpload({ ...common, input: await client(signal), sha256: source.sha256 });
+  } catch (error) {
+    if (!full.signal.aborted) throw error;
+    await rm(to, { force: true });
+    throw full.signal.reason;
+  }
+}
+
+/** Waits for the client of an upload. Its stream breaks with the signal. */
+type Client = (signal: AbortSignal) => Promise<Readable>;
+
+/** Makes the image from its source. After a failure, the part of a download stays for the next attempt. */
+export async function makeImage(work: Work, action: Make, client: Client): Promise<ImageContent> {
+  const { place, signal, reserveBytes } = work;
+  const { driver, directory, pool } = place;
+  const intake = join(directory, INTAKE);
+  const [input, hasFiles] = [join(intake, 'source'), driver instanceof DirectoryPool];
+  // This gives the directory the flags for images, which the converted file inherits.
+  if (hasFiles) await driver.create(directory, 0);
+  await mkdir(intake, { recursive: true, mode: 0o700 });
+  const sha256 = await takeSource(work, action, input, client);
+  work.onProgress({ step: 'converting', bytes: 0 });
+  const { path, ...found } = await convertImage({
+    ...{ input, directory: intake, format: action.format, limitBytes: action.limitMib * MIB, signal },
+    checkRoom: (bytes) => checkRoom(work, bytes),
+  });
+  const raw = hasFiles ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };
+  await rename(path, join(raw.directory, IMAGE_FILE));
+  const measured = await measure(raw, found.bytes, signal);
+  const storedBytes = Math.ceil(found.bytes / UNIT_BYTES) * UNIT_BYTES;
+  if (hasFiles) await driver.grow(directory, storedBytes);
+  else {
+    needRoom('the image', pool, (await driver.room()).freeBytes, measured.usedMib * MIB, reserveBytes);
+    await driver.create(directory, storedBytes);
+    await copyData(raw, place, found.bytes, signal);
+  }
+  await rm(intake, { recursive: true });
+  return { ...found, ...measured, sha256 };
+}
+
+/** Copies the image from a host, and compares its digest. The next attempt continues a copy that has broken off. */
+export async function fetchImage(
+  { place, signal, reserveBytes, onProgress }: Work,
+  content: ImageContent,
+  source: VolumeSource,
+  journal: JournalPort,
+): Promise<ImageContent> {
+  const { id, pool, driver, directory } = place;
+  // This host may once have begun the download.
+  await rm(join(directory, INTAKE), { recursive: true, force: true });
+  const onDurable = async (bytes: number) => onProgress({ step: 'copying', bytes, totalBytes: content.bytes });
+  const began = performance.now();
+  const received = await CopyLink.use(`image ${id}`, { source, signal }, (link) =>
+    receiveRanges({ link, image: place, pool, reserveBytes, onDurable, wanted: { imageId: id }, trustMs: 0 }),
+  );
+  const isRight =
+    received.imageBytes >= content.bytes && (await measure(place, content.bytes, signal)).digest === content.digest;
+  if (!isRight) {
+    await removeReceipt(directory);
+    await driver.remove(directory);
+    const message = `its copy from host ${source.name} has another digest: check the disks of both hosts`;
+    throw new DriverFailure('ChecksumMismatch', message, true);
+  }
+  logReceived(journal, { image: id, from: source.name }, received, began);
+  return content;
+}

@@ -1,0 +1,23 @@
+/** Images as users see them: without the credentials of their URLs. */
+import type { ImageView } from '@n3x/core/api/image-routes';
+import { copyText } from '@n3x/core/host/images/gate';
+import { sourceText, troubleOf, usersOf } from '@n3x/core/machine/image/uses';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { type Image, imageState } from '@n3x/core/model/image';
+import { projectOf } from '@n3x/core/model/vm-name';
+
+/** An image as users see it. */
+export function imageView(state: ClusterState, image: Image): ImageView {
+  const { kind, name, id, content, system, failure, copies, createdAtMs, modifiedIndex } = image;
+  return {
+    ...{ kind, name, project: projectOf(name), id, state: imageState(image) },
+    message: failure ?? troubleOf(image) ?? (content === undefined ? copyText(state, copies[0]) : ''),
+    source: sourceText(image),
+    content: content === undefined ? null : { ...content, ...(system && { system }) },
+    hosts: copies.map(({ hostId, pool, isWhole = false, progress = null, problem = null }) => {
+      const { name: host = String(hostId), reachable = false } = state.host(hostId) ?? {};
+      return { host, pool, isWhole, reachable, progress, problem };
+    }),
+    ...{ neededBy: usersOf(state, name), createdAtMs, modifiedIndex },
+  };
+}

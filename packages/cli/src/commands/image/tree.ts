@@ -1,0 +1,53 @@
+/** The verbs of images. */
+import { type Command, Option } from 'commander';
+import type { Terminal } from '../../output/terminal.ts';
+import { verbsOf } from '../verb.ts';
+
+const IMAGE = ['<image>', 'name of the image'] as const;
+
+/** Adds the noun. */
+export function addImages(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program.command('image').description('keep disk images and ISOs for VMs'), terminal);
+  add({
+    name: 'create',
+    description: 'add an image from a URL, a file or the catalogue',
+    work: { until: 'a host has the image', waits: true },
+    examples: [
+      'n3xctl image create haos https://example.org/haos.qcow2.xz',
+      'n3xctl image create debian/13',
+      'n3xctl image create mine - < disk.vmdk',
+    ],
+    notes: 'It takes raw, qcow2, VMDK, OVA and ISO, also packed with xz, gz, zst or bz2.',
+    load: async () => (await import('./verbs.ts')).create,
+  })
+    .argument('<name>', 'name of the image, or an entry of the catalogue')
+    .argument('[source]', 'URL, file, - for standard input, or an entry of the catalogue')
+    .option('--sha256 <digest>', 'refuse a source with another digest')
+    .addOption(
+      new Option('--arch <arch>', 'architecture of the system in it').choices(['x86_64', 'amd64', 'aarch64', 'arm64']),
+    )
+    .option('--raw', 'take the source as a raw disk, whatever it looks like')
+    .option('--host <host>', 'host that gets it first')
+    .option('--pool <pool>', 'pool on that host');
+  add({
+    name: 'list',
+    description: 'list the images of a project, or the catalogue',
+    examples: ['n3xctl image list', 'n3xctl image list --catalogue'],
+    load: async () => (await import('./verbs.ts')).list,
+  })
+    .option('-A, --all-projects', 'list the images of all projects')
+    .option('--catalogue', 'list the images that need no URL');
+  add({
+    name: 'show',
+    description: 'show an image with its digest and its hosts',
+    examples: ['n3xctl image show haos'],
+    load: async () => (await import('./verbs.ts')).show,
+  }).argument(...IMAGE);
+  add({
+    name: 'delete',
+    description: 'delete an image; volumes that were made from it stay',
+    destructive: true,
+    examples: ['n3xctl image delete haos'],
+    load: async () => (await import('./verbs.ts')).remove,
+  }).argument(...IMAGE);
+}

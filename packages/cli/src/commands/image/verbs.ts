@@ -1,0 +1,122 @@
+/** The verbs of images. */
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { ImageView } from '@n3x/core/api/image-routes';
+import type { ImageSource } from '@n3x/core/model/image';
+import { type CatalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
+import { localImageName } from '@n3x/core/model/image-names';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { contentText, imageDetails, imageTable } from '../../output/image-text.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+import { waitUntilReady } from '../../wait/image-wait.ts';
+import { readingVerbs, showList } from '../listing.ts';
+import { uploadImage } from './upload.ts';
+
+/** A version has no letters, so a mistyped path is reported as a path. */
+const ENTRY = /^[a-z][a-z0-9-]{0,15}\/\d[\d.]{0,11}$/;
+const SYSTEMS = {
+  x86_64: 'x86_64-linux',
+  amd64: 'x86_64-linux',
+  aarch64: 'aarch64-linux',
+  arm64: 'aarch64-linux',
+} as const;
+
+interface CreateFlags {
+  readonly sha256?: string;
+  readonly arch?: keyof typeof SYSTEMS;
+  readonly raw?: true;
+  readonly host?: string;
+  readonly pool?: string;
+  readonly wait?: boolean;
+}
+
+function nameIn(context: Context, text: string): string {
+  return vmNameIn(context.project, ENTRY.test(text) ? localImageName(text) : text);
+}
+
+/** The URL as a browser would ask for it. No error repeats it, because it may contain a password. */
+function urlOf(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {
+    throw new UsageError('the URL of an image must be like https://HOST/PATH, or begin with http://');
+  }
+  url.hash = '';
+  return url.href;
+}
+
+function sourceOf(context: Context, text: string, digest: string | undefined): ImageSource {
+  const sha256 = digest?.toLowerCase().replace(/^sha256:/, '');
+  if (sha256 !== undefined && !/^[0-9a-f]{64}$/.test(sha256)) {
+    throw new UsageError('--sha256 takes 64 digits from 0-9 and a-f, as sha256sum prints them');
+  }
+  if (text.includes('://')) return { type: 'url', url: urlOf(text), sha256 };
+  if (!ENTRY.test(text) || existsSync(resolve(context.terminal.cwd, text))) return { type: 'upload', sha256 };
+  if (sha256 !== undefined) throw new UsageError(`${text} is checked against its vendor's sums: leave --sha256 out`);
+  return { type: 'catalogue', entry: text };
+}
+
+/** `image create NAME [SOURCE]`. */
+export async function create(
+  context: Context,
+  [given = '', text]: readonly string[],
+  flags: CreateFlags,
+): Promise<void> {
+  context.refuseStale();
+  if (!ENTRY.test(given) && (text === undefined || given.includes('/'))) {
+    throw new UsageError('an image needs a name, and then a URL or a file', 'n3xctl image create NAME SOURCE');
+  }
+  const { arch, raw, host, pool, wait } = flags;
+  const [name, from] = [nameIn(context, given), text ?? given];
+  const source = sourceOf(context, from, flags.sha256);
+  const request = { host, pool, system: arch && SYSTEMS[arch], format: raw && ('raw' as const) };
+  let image: ImageView;
+  if (source.type === 'upload')
+    image = await uploadImage(context, { ...request, name, from, sha256: source.sha256, wait });
+  else {
+    ({ image } = await context.call('createImage', { params: { name }, body: { ...request, source } }));
+    if (wait) image = await waitUntilReady(context, image);
+  }
+  const result = image.state === 'ready' ? `ready, ${contentText(image)}` : `accepted, see: n3xctl image show ${name}`;
+  await context.show(image, { names: [name], text: () => `image ${name}: ${result}\n` });
+}
+
+/** `image list`. */
+export async function list(
+  context: Context,
+  _: readonly string[],
+  { allProjects, catalogue }: { readonly allProjects?: true; readonly catalogue?: true },
+): Promise<void> {
+  if (catalogue) {
+    const columns: Column<CatalogueEntry>[] = [
+      { head: 'NAME', cell: ({ name }) => name },
+      { head: 'URL', cell: ({ url }) => url },
+    ];
+    const text = () => renderTable(columns, IMAGE_CATALOGUE, false);
+    return await context.show({ items: IMAGE_CATALOGUE }, { names: IMAGE_CATALOGUE.map(({ name }) => name), text });
+  }
+  const query = { ...context.consistency, ...(allProjects ? {} : { project: context.project }) };
+  await showList(context, await context.call('listImages', { query }), { name: ({ name }) => name, table: imageTable });
+}
+
+const reading = readingVerbs({
+  kind: 'image',
+  all: (client, read) => client.call('listImages', read),
+  one: (client, read) => client.call('getImage', read),
+  table: imageTable,
+  details: imageDetails,
+});
+
+/** `image show NAME`. */
+export function show(context: Context, [name = '']: readonly string[]): Promise<void> {
+  return reading.show(context, [nameIn(context, name)], {});
+}
+
+/** `image delete NAME`. */
+export async function remove(context: Context, [given = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const name = nameIn(context, given);
+  const answer = await context.call('deleteImage', { params: { name }, query: {} });
+  await context.show({ name, ...answer }, { names: [name], text: () => `image ${name}: deleted\n` });
+}

@@ -1,0 +1,36 @@
+/** Follows an image until a host has made it. */
+import type { ImageView } from '@n3x/core/api/image-routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { Deadline } from '../client/deadline.ts';
+import type { Context } from '../context.ts';
+import { CommandFailure } from '../output/error-report.ts';
+import { printable } from '../output/table.ts';
+import { follow } from './poll.ts';
+
+/** Default time limits in ms: for an image, and for deleting one that has failed. */
+const [IMAGE_MS, DISCARD_MS] = [24 * 3_600_000, 3_000];
+
+/** Deletes an image that this command has added. It works after Ctrl-C too, and only says so if the image stays. */
+export async function discardImage(context: Context, { name, id }: Pick<ImageView, 'name' | 'id'>): Promise<void> {
+  await context.client
+    .call('deleteImage', { deadline: new Deadline(DISCARD_MS), params: { name }, query: { id } })
+    .catch(() => context.tell(`image ${name} stays listed, see: n3xctl image show ${name}`));
+}
+
+/** Gives the image once it is ready. If it fails, this rejects with the reason, and deletes it unless a VM waits for it. */
+export function waitUntilReady(context: Context, asked: ImageView): Promise<ImageView> {
+  const { name, id } = asked;
+  const deadline = context.deadline(IMAGE_MS);
+  let image = asked;
+  const standing = () => ({ what: `image ${name} (${printable(image.message)})`, show: `n3xctl image show ${name}` });
+  return follow(context, deadline, standing, async () => {
+    const request = { deadline, signal: context.terminal.interrupted, params: { name }, query: {} };
+    image = await context.call('getImage', request);
+    if (image.id !== id) throw new CommandFailure(ERROR_CODES.conflict, `image ${name} was replaced meanwhile`);
+    if (image.state === 'pending') return undefined;
+    if (image.state === 'ready') return image;
+    if (image.state === 'failed' && image.neededBy.length === 0) await discardImage(context, image);
+    const message = `image ${name} ${image.state === 'failed' ? 'failed: ' : ''}${printable(image.message)}`;
+    throw new CommandFailure(ERROR_CODES.driver, message, { details: { name } });
+  });
+}

@@ -1,0 +1,86 @@
+/** Decides whether a VM has the images that it needs on its host. An image counts once the log says that it is there. */
+import { poolFor, sourcesOf } from '../../machine/image/places.ts';
+import { imageOf, mirroredText, mismatchOf, troubleOf } from '../../machine/image/uses.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { copyOn, type Image, type ImageCopy, imageNameFor } from '../../model/image.ts';
+import { type ImageUse, startImages } from '../../model/image-uses.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import type { Vm } from '../../model/vm.ts';
+import { bootOf } from '../../model/vm-source.ts';
+import { DEFAULT_POOL } from '../../model/volume.ts';
+import type { VolumeHold } from '../volumes/gate.ts';
+
+function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
+  return image && copyOn(image, hostId)?.isWhole && mismatchOf(image, use) === undefined ? image.id : undefined;
+}
+
+/**
+ * For each drive of a VM: the id of its image, null if it is empty, and undefined while the image is not on this host. A
+ * rollback may name an image that was deleted since. That drive is empty.
+ */
+export function cdromsOn(state: ClusterState, vm: Vm, hostId: number): (string | null | undefined)[] {
+  return (bootOf(vm.spec.source)?.cdroms ?? []).map((ref) => {
+    const image = ref === null ? undefined : imageOf(state, vm.name, ref);
+    return ref === null || image === undefined ? null : idOn(image, { ref }, hostId);
+  });
+}
+
+/** The same for a volume that is yet to be created. Null if it begins empty. */
+export function volumeImageOn(state: ClusterState, vm: Vm, volume: string, hostId: number): string | null | undefined {
+  const use = startImages(vm).find((one) => one.volume?.name === volume);
+  return use === undefined ? null : idOn(imageOf(state, vm.name, use.ref), use, hostId);
+}
+
+/** What a host does about an image. The percentage is a multiple of `steps`. */
+export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps = 1): string {
+  if (copy === undefined) return 'no host with room for it is chosen yet';
+  const [{ progress, problem }, host] = [copy, state.host(copy.hostId)];
+  if (host?.reachable !== true) return `${host?.name ?? 'its host'} is unreachable`;
+  if (problem !== undefined) return `${host.name} tries again: ${problem}`;
+  if (progress === undefined) return `${host.name} is about to get it`;
+  const { step, bytes, totalBytes } = progress;
+  const part = totalBytes ? `, ${Math.min(100, steps * Math.floor((100 * bytes) / totalBytes / steps))}%` : '';
+  return `${step} ${step === 'downloading' || step === 'converting' ? 'on' : 'to'} ${host.name}${part}`;
+}
+
+function failed(reason: string, message: string): VolumeHold {
+  return { phase: 'failed', reason, message };
+}
+
+/** Why a host cannot get an image now. */
+function obstacleOf(state: ClusterState, image: Image, hostId: number): string | undefined {
+  const [{ content }, copy, host] = [image, copyOn(image, hostId), state.host(hostId)];
+  const trouble = troubleOf(image);
+  if (trouble !== undefined || content === undefined || host === undefined) return trouble;
+  if (sourcesOf(state, image).length === 0) return 'is only on hosts that are unreachable: bring one back';
+  if (copy?.problem !== undefined) return `does not reach ${host.name}: ${copy.problem}`;
+  if (copy !== undefined || poolFor(state, host, image) !== undefined) return undefined;
+  return `needs ${formatSizeMib(content.usedMib)}, which no pool of ${host.name} has: make room, or move the VM`;
+}
+
+function holdOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): VolumeHold | undefined {
+  const { ref, volume } = use;
+  const [image, name, pool] = [imageOf(state, vm.name, ref), imageNameFor(vm.name, ref), volume?.pool ?? DEFAULT_POOL];
+  if (volume !== undefined && poolEngine(state.host(hostId), pool) !== undefined) {
+    return failed('ImageUnfit', mirroredText(volume.name, pool));
+  }
+  if (image === undefined) {
+    return volume && failed('ImageMissing', `its image ${name} does not exist: add it with \`n3xctl image create\``);
+  }
+  const mismatch = mismatchOf(image, use);
+  if (mismatch !== undefined) return failed('ImageUnfit', mismatch);
+  if (copyOn(image, hostId)?.isWhole) return undefined;
+  const obstacle = obstacleOf(state, image, hostId);
+  if (obstacle !== undefined) return failed('ImageMissing', `its ${volume ? 'image' : 'CD-ROM'} ${name} ${obstacle}`);
+  const copy = image.content === undefined ? image.copies[0] : copyOn(image, hostId);
+  // Each new text is an entry in the log, for every VM that waits.
+  const detail = copy === undefined ? '' : `: ${copyText(state, copy, 10)}`;
+  return { phase: 'building', reason: 'WaitingForImage', message: `waits for its image ${name}${detail}` };
+}
+
+/** Why a VM must wait for an image, or cannot have it; undefined when all are here. */
+export function imageHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+  const holds = startImages(vm).flatMap((use) => holdOf(state, vm, use, hostId) ?? []);
+  return holds.find(({ phase }) => phase === 'failed') ?? holds[0];
+}

@@ -1,0 +1,127 @@
+/**
+ * The reconciler of a host's images. It makes and fetches what the log asks for, reports what is on the disks, and keeps a
+ * whole copy as long as its image exists. Pure and level-triggered.
+ */
+import type { ImageCommand } from '../../machine/image/commands.ts';
+import { sourcesOf } from '../../machine/image/places.ts';
+import { findProject } from '../../machine/project/find.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { clip } from '../../machine/state/transaction.ts';
+import {
+  copyOn,
+  IMAGE_PROBLEM_MAX,
+  type Image,
+  type ImageCopy,
+  type ImageProgress,
+  imageIndex,
+} from '../../model/image.ts';
+import { poolCapacity, poolNames } from '../../model/pool.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import type { ImageAction, ObservedImage } from '../../ports/images.ts';
+import type { ActionFailure } from '../attempts.ts';
+import { isFromLostFuture } from '../lost-future.ts';
+
+/** Attempts without progress after which a host gives a download up, or reports the problem of a fetch. */
+const ATTEMPTS = 3;
+/** The size of the largest volume. */
+const LIMIT_MIB = 64 * 1_048_576;
+
+/** The last failure of an action on an image. */
+export interface ImageTrouble {
+  readonly failure: ActionFailure;
+  /** Consecutive failed attempts without any progress. */
+  readonly attempts: number;
+  /** Whether it is time for another attempt. */
+  readonly isDue: boolean;
+}
+
+/** Input of a reconciliation. */
+export interface ImageView {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  /** This host's own images, by id. */
+  readonly observed: ReadonlyMap<string, ObservedImage>;
+  /** The actions in progress, by id. */
+  readonly running: ReadonlyMap<string, ImageAction>;
+  /** The progress to report, by id. */
+  readonly progress: ReadonlyMap<string, ImageProgress>;
+  readonly trouble: (id: string, action: ImageAction['type']) => ImageTrouble | undefined;
+}
+
+/** What to do about one image. */
+export interface ImageStep {
+  readonly action?: ImageAction | undefined;
+  readonly report?: ImageCommand<'imageLacking' | 'imageMade' | 'imageFailed' | 'imageHeld'> | undefined;
+}
+
+/** No volume could be made from an image that is larger than every pool, or than its project's quota. */
+function limitMib(state: ClusterState, { name }: Image): number {
+  const pools = [...state.hosts()].flatMap((host) => poolNames(host).map((pool) => poolCapacity(host, pool) ?? 0));
+  const quota = findProject(state, projectOf(name))?.quotas.diskMib?.maximum ?? LIMIT_MIB;
+  return Math.min(LIMIT_MIB, quota, Math.max(0, ...pools));
+}
+
+function drop({ state, observed, running, trouble }: ImageView, id: string): ImageStep {
+  if (!(observed.has(id) || running.has(id)) || isFromLostFuture(state, imageIndex(id))) return {};
+  return trouble(id, 'drop')?.isDue === false ? {} : { action: { type: 'drop', id } };
+}
+
+/** The report about unfinished work, if it is news. */
+function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?: ImageTrouble): ImageStep['report'] {
+  const { hostId, since } = copy;
+  const [progress, problem] = [view.progress.get(id), failed && clip(failed.failure.message, IMAGE_PROBLEM_MAX)];
+  if (!copy.isWhole && same(copy.progress, progress) && copy.problem === problem) return undefined;
+  return { type: 'imageLacking', name, id, hostId, since, ...(progress && { progress }), ...(problem && { problem }) };
+}
+
+function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
+  const { name, id, source, format } = image;
+  const { hostId, pool, since } = copy;
+  const [content, failed] = [view.observed.get(id)?.content, view.trouble(id, 'make')];
+  if (content !== undefined) return { report: { type: 'imageMade', name, id, hostId, since, content } };
+  if (view.running.has(id)) return { report: lacking(view, image, copy) };
+  if (failed !== undefined && (!failed.failure.retriable || source.type === 'upload' || failed.attempts >= ATTEMPTS)) {
+    const [failure, isFinal] = [clip(failed.failure.message, IMAGE_PROBLEM_MAX), !failed.failure.retriable];
+    return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal } };
+  }
+  if (failed?.isDue === false) return { report: lacking(view, image, copy, failed) };
+  return { action: { type: 'make', id, pool, source, format, limitMib: limitMib(view.state, image) } };
+}
+
+function stepFor(view: ImageView, image: Image): ImageStep {
+  const { state, hostId, observed, running } = view;
+  const { name, id, content } = image;
+  const [copy, found] = [copyOn(image, hostId), observed.get(id)];
+  if (content === undefined) return copy === undefined ? drop(view, id) : make(view, image, copy);
+  if (found?.content !== undefined) {
+    // Another host has taken the download over, and the server has given it another file.
+    if (found.content.digest !== content.digest) return drop(view, id);
+    return copy?.isWhole ? {} : { report: { type: 'imageHeld', name, id, hostId, pool: found.pool } };
+  }
+  if (copy === undefined || running.get(id)?.type === 'make') return drop(view, id);
+  const failed = view.trouble(id, 'fetch');
+  const report = lacking(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS ? failed : undefined);
+  const sources = sourcesOf(state, image).filter((one) => one !== hostId);
+  // Hosts begin with different holders. After a failure, the next holder gets its turn.
+  const sourceId = sources[(hostId + (failed?.attempts ?? 0)) % sources.length];
+  if (sourceId === undefined || running.has(id) || failed?.isDue === false) return { report };
+  return { report, action: { type: 'fetch', id, pool: copy.pool, content, sourceId } };
+}
+
+/** Runs one reconciliation for one host. */
+export function reconcileImages(view: ImageView): ImageStep[] {
+  const { state, observed, running } = view;
+  const images = new Map([...state.table('image').all()].map((image) => [image.id, image]));
+  return [...new Set([...images.keys(), ...observed.keys(), ...running.keys()])].map((id) => {
+    // What is being deleted must not be reported, even if the log wants it again.
+    if (running.get(id)?.type === 'drop') return {};
+    const image = images.get(id);
+    return image === undefined ? drop(view, id) : stepFor(view, image);
+  });
+}
+
+/** The image with this id, if a host has it or must get it. Only such a host may read it from others. */
+export function imageFor(state: ClusterState, hostId: number, id: string): Image | undefined {
+  return [...state.table('image').all()].find((image) => image.id === id && copyOn(image, hostId) !== undefined);
+}

@@ -1,0 +1,94 @@
+/** The worker for a host's images. */
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { ImageProgress } from '../../model/image.ts';
+import type { DriverOutcome } from '../../ports/driver.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import type { ImageAction, ObservedImage } from '../../ports/images.ts';
+import { type ActionFailure, Attempts } from '../attempts.ts';
+import { isOwnMark, ownMarks } from '../marks.ts';
+import { type Schedule, type Turn, Worker } from '../worker.ts';
+import { imageFor, reconcileImages } from './reconcile.ts';
+
+/** Shortest time in ms between two reports of progress. Each is an entry in the log. */
+const TELL_MS = 2_000;
+
+/** One action at a time for each image, except for a drop that aborts another one. */
+export class ImageWorker extends Worker<'images', ImageAction> {
+  readonly #attempts = new Attempts<{ readonly failure: ActionFailure }>();
+  /** Actions that have just succeeded. If the next look does not show their effect, they must not repeat at once. */
+  readonly #successes = new Attempts<object>();
+  /** By id: the most bytes of the running action, and the progress that is reported. */
+  readonly #moved = new Map<string, { bytes: number; readonly told: ImageProgress; readonly atMs: number }>();
+  /** Everything on the disks, whoever left it; null before the first look. */
+  #found: readonly ObservedImage[] | null = null;
+  protected override readonly schedule: Schedule = { revision: (state) => state.table('image').version };
+
+  override handle(input: DriverInput, nowMs: number): void {
+    if (input.type === 'imageDone') this.#done(input.token, input.outcome, nowMs);
+    if (input.type === 'imageMoved') this.#move(input.token, input.progress, nowMs);
+    if (input.type !== 'imagesObserved') return;
+    this.#found = input.images;
+    this.wake();
+  }
+
+  #move(token: number, progress: ImageProgress, nowMs: number): void {
+    const id = this.running.get(token)?.id;
+    if (id === undefined) return;
+    const before = this.#moved.get(id);
+    const bytes = Math.max(before?.bytes ?? 0, progress.bytes);
+    if (before?.told.step === progress.step && nowMs - before.atMs < TELL_MS) before.bytes = bytes;
+    else this.#moved.set(id, { bytes, told: progress, atMs: nowMs });
+  }
+
+  #done(token: number, outcome: DriverOutcome, nowMs: number): void {
+    const action = this.ended(token);
+    if (action === undefined) return;
+    const { id, type } = action;
+    // Only an attempt that gets further than all before it is progress. Some servers always begin at the start.
+    const copiedBytes = Math.max(this.#moved.get(id)?.bytes ?? 0, this.#attempts.of(id, type)?.copiedBytes ?? 0);
+    this.#moved.delete(id);
+    if (outcome.ok) {
+      this.#attempts.delete(id);
+      this.#successes.record(id, type, nowMs, {});
+      return;
+    }
+    this.#attempts.record(id, type, nowMs, { failure: outcome, copiedBytes });
+    const { reason, message } = outcome;
+    this.host.ports.journal.log('warn', 'host.imageFailed', { image: id, action: type, reason, message });
+  }
+
+  protected override isReady(state: ClusterState): boolean {
+    return this.#found !== null && ownMarks(state, this.host.id) !== undefined;
+  }
+
+  protected override isSettled(state: ClusterState): boolean {
+    return state.table('image').size === 0 && (this.#found ?? []).length === 0;
+  }
+
+  protected reconcile({ state, nowMs }: Turn): void {
+    const { id: hostId, ports } = this.host;
+    const marks = ownMarks(state, hostId);
+    if (this.#found === null || marks === undefined) return;
+    const observed = new Map<string, ObservedImage>();
+    for (const found of this.#found) {
+      const isOwn = found.mark !== undefined && isOwnMark(marks, found.mark);
+      if (isOwn && observed.get(found.id)?.content === undefined) observed.set(found.id, found);
+    }
+    const steps = reconcileImages({
+      ...{ state, hostId, observed, running: this.lanes(({ id }) => id) },
+      progress: new Map([...this.#moved].map(([id, { told }]) => [id, told])),
+      trouble: (id, action) => {
+        const trouble = this.#attempts.of(id, action);
+        return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };
+      },
+    });
+    for (const { action, report } of steps) {
+      if (report !== undefined) this.host.offer(`${report.type}/${report.id}`, report);
+      if (action === undefined || this.#successes.isWaiting(action.id, action.type, nowMs)) continue;
+      ports.journal.log('info', 'host.imageAction', { image: action.id, action: action.type });
+      this.begin(ports.images, action);
+    }
+    this.#successes.forget((_, { notBeforeMs }) => nowMs >= notBeforeMs);
+    this.#attempts.forget((id) => !observed.has(id) && imageFor(state, hostId, id) === undefined);
+  }
+}

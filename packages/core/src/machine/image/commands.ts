@@ -1,0 +1,50 @@
+/** Commands about images. */
+import { z } from 'zod';
+import {
+  imageContentSchema,
+  imageIdSchema,
+  imageProblemSchema,
+  imageProgressSchema,
+  imageRequestSchema,
+} from '../../model/image.ts';
+import { nameSchema } from '../../model/names.ts';
+import { vmNameSchema } from '../../model/vm-name.ts';
+import { hostId } from '../command-fields.ts';
+
+const image = { name: vmNameSchema, id: imageIdSchema };
+/** A report about the work for which a host was chosen at `since`. It is void after another choice. */
+const ofCopy = { ...image, hostId, since: z.int().min(1) };
+
+/** Commands about images. */
+export const IMAGE_COMMANDS = [
+  /** A user adds an image. `on` is the host that makes it, which an upload must name. */
+  z.strictObject({
+    type: z.literal('imageCreate'),
+    name: vmNameSchema,
+    request: imageRequestSchema,
+    on: hostId.optional(),
+    pool: nameSchema.optional(),
+  }),
+  z.strictObject({ type: z.literal('imageDelete'), name: vmNameSchema, id: imageIdSchema.optional() }),
+  /** The leader chooses a host that must make or fetch an image. */
+  z.strictObject({ type: z.literal('imageAssign'), ...image, on: hostId, pool: nameSchema }),
+  /** The leader takes that choice back. A member that has the whole image keeps it. */
+  z.strictObject({ type: z.literal('imageUnassign'), ...image, on: hostId, since: ofCopy.since }),
+  /** The host does not have the whole image: not yet, or no longer. */
+  z.strictObject({
+    type: z.literal('imageLacking'),
+    ...ofCopy,
+    progress: imageProgressSchema.optional(),
+    problem: imageProblemSchema.optional(),
+  }),
+  /** The host has made a pending image. This decides its content. */
+  z.strictObject({ type: z.literal('imageMade'), ...ofCopy, content: imageContentSchema }),
+  /** The host gives a pending image up. `isFinal`: another host would fail too. */
+  z.strictObject({ type: z.literal('imageFailed'), ...ofCopy, failure: imageProblemSchema, isFinal: z.boolean() }),
+  /** The host has the whole image, with the right digest. */
+  z.strictObject({ type: z.literal('imageHeld'), ...image, hostId, pool: nameSchema }),
+] as const;
+
+type Any = z.infer<(typeof IMAGE_COMMANDS)[number]>;
+/** Any of these commands, or the one with the given type. */
+export type ImageCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;

@@ -1,0 +1,137 @@
+/** The leader chooses hosts for an image, and they report what they have. The first result decides the content. */
+import { copyOn, DOWNLOADERS_MAX, IMAGE_PROBLEM_MAX, type Image, type ImageCopy } from '../../model/image.ts';
+import { shownUrl } from '../../model/image-names.ts';
+import { dataRefusal } from '../project/quota.ts';
+import { same } from '../state/difference.ts';
+import { clip, type Transaction } from '../state/transaction.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import { shortage } from '../volume/room.ts';
+import type { ImageCommand } from './commands.ts';
+import { hostsFor } from './places.ts';
+
+type Named = Pick<Image, 'name' | 'id'>;
+
+function find({ state }: Transaction, { name, id }: Named): Image | undefined {
+  const image = state.table('image').get(name);
+  return image?.id === id ? image : undefined;
+}
+
+/** The image and the copy that a command is about, unless the leader has chosen again since. */
+function findCopy(tx: Transaction, command: Named & { readonly since: number }, hostId: number) {
+  const image = find(tx, command);
+  const copy = image && copyOn(image, hostId);
+  return image !== undefined && copy?.since === command.since ? { image, copy } : undefined;
+}
+
+function withCopy(image: Image, hostId: number, copy?: ImageCopy): Image {
+  const others = image.copies.filter((one) => one.hostId !== hostId);
+  return { ...image, copies: [...others, ...(copy ? [copy] : [])].sort((a, b) => a.hostId - b.hostId) };
+}
+
+function nameOf({ state }: Transaction, hostId: number): string {
+  return state.host(hostId)?.name ?? `host ${hostId}`;
+}
+
+function about({ name }: Image) {
+  return { kind: 'image', name } as const;
+}
+
+/** Nobody downloads it again, so the credentials go. */
+function settled({ tried: _, source, ...image }: Image): Image {
+  return { ...image, source: source.type === 'url' ? { ...source, url: shownUrl(source.url) } : source, copies: [] };
+}
+
+function fail(tx: Transaction, image: Image, why: string): Verdict {
+  tx.put({ ...settled(image), failure: clip(why, IMAGE_PROBLEM_MAX) });
+  tx.event(about(image), 'Failed', why, 'error');
+  return done();
+}
+
+/** Leaves a download to another host, which may have a way out, room, or the programs. */
+function passOn(tx: Transaction, image: Image, hostId: number, why: string): Verdict {
+  const next = { ...image, tried: [...(image.tried ?? []), hostId], copies: [] };
+  const mayGoOn = image.source.type !== 'upload' && next.tried.length < DOWNLOADERS_MAX;
+  if (!mayGoOn || hostsFor(tx.state, next).length === 0) return fail(tx, image, why);
+  tx.put(next);
+  tx.event(about(image), 'DownloadFailed', `${why}. Another host tries`, 'warning');
+  return done();
+}
+
+/** `imageAssign`. */
+export function applyAssign(tx: Transaction, command: ImageCommand<'imageAssign'>): Verdict {
+  const { on: hostId, pool } = command;
+  const [image, host] = [find(tx, command), tx.state.host(hostId)];
+  if (image === undefined || host === undefined || image.failure !== undefined) return unchanged();
+  if (copyOn(image, hostId) !== undefined) return unchanged();
+  if (image.content === undefined && image.copies.length > 0) return unchanged();
+  if (shortage(tx.state, host, [{ pool, sizeMib: image.content?.usedMib ?? 0 }]) !== undefined) return unchanged();
+  tx.put(withCopy(image, hostId, { hostId, pool, since: tx.index }));
+  return done();
+}
+
+/** `imageUnassign`. */
+export function applyUnassign(tx: Transaction, command: ImageCommand<'imageUnassign'>): Verdict {
+  const { on } = command;
+  const { image, copy } = findCopy(tx, command, on) ?? {};
+  const isMember = (tx.state.host(on)?.membership ?? 'lost') !== 'lost';
+  if (image === undefined || (copy?.isWhole && isMember)) return unchanged();
+  if (image.content === undefined && image.source.type === 'upload') {
+    return fail(tx, image, `${nameOf(tx, on)} or its pool was lost during the upload`);
+  }
+  tx.put(withCopy(image, on));
+  return done();
+}
+
+/** `imageLacking`. */
+export function applyLacking(tx: Transaction, command: ImageCommand<'imageLacking'>): Verdict {
+  const { hostId, progress, problem } = command;
+  const found = findCopy(tx, command, hostId);
+  if (found === undefined) return unchanged();
+  const { image, copy } = found;
+  const next = {
+    hostId,
+    pool: copy.pool,
+    since: copy.since,
+    ...(progress && { progress }),
+    ...(problem && { problem }),
+  };
+  if (same(copy, next)) return unchanged();
+  tx.put(withCopy(image, hostId, next));
+  if (copy.isWhole) tx.event(about(image), 'CopyMissing', `${nameOf(tx, hostId)} no longer finds it`, 'warning');
+  return done();
+}
+
+/** `imageMade`. Only now is the size known, so the quota and the room are checked here. */
+export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): Verdict {
+  const { hostId, content } = command;
+  const [found, host] = [findCopy(tx, command, hostId), tx.state.host(hostId)];
+  if (found === undefined || host === undefined || found.image.content !== undefined) return unchanged();
+  const [{ image }, { pool }] = [found, found.copy];
+  const over = dataRefusal(tx.state, image.name, 'it is too large', { adds: { diskMib: content.usedMib } });
+  if (over?.ok === false) return fail(tx, image, over.error.message);
+  const lack = shortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);
+  if (lack !== undefined) return passOn(tx, image, hostId, `${host.name} ${lack}`);
+  tx.put<Image>({ ...settled(image), content, copies: [{ hostId, pool, since: tx.index, isWhole: true }] });
+  tx.event(about(image), 'Ready', `is on ${host.name}; its source has the SHA-256 ${content.sha256}`);
+  return done();
+}
+
+/** `imageFailed`. */
+export function applyFailed(tx: Transaction, command: ImageCommand<'imageFailed'>): Verdict {
+  const { hostId, failure, isFinal } = command;
+  const image = findCopy(tx, command, hostId)?.image;
+  if (image === undefined || image.content !== undefined) return unchanged();
+  return isFinal ? fail(tx, image, failure) : passOn(tx, image, hostId, `on ${nameOf(tx, hostId)}, ${failure}`);
+}
+
+/** `imageHeld`. Any host may say so: after it has joined again, it may have the last copy. */
+export function applyHeld(tx: Transaction, command: ImageCommand<'imageHeld'>): Verdict {
+  const { hostId, pool } = command;
+  const image = find(tx, command);
+  if (image?.content === undefined || tx.state.host(hostId) === undefined) return unchanged();
+  if (copyOn(image, hostId)?.isWhole) return unchanged();
+  // The new index voids late reports of progress.
+  tx.put(withCopy(image, hostId, { hostId, pool, since: tx.index, isWhole: true }));
+  tx.event(about(image), 'Copied', `is on ${nameOf(tx, hostId)}`);
+  return done();
+}

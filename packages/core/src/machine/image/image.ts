@@ -1,0 +1,97 @@
+/** Users add and delete images, and a spec that names the catalogue adds one. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { firstFew } from '../../base/first-few.ts';
+import { type Image, type ImageCopy, type ImageRequest, imageNameFor, imageState } from '../../model/image.ts';
+import { neededImages, newUses } from '../../model/image-uses.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { findProject } from '../project/find.ts';
+import { unknownProject } from '../project/project.ts';
+import { dataRefusal } from '../project/quota.ts';
+import { inOrder } from '../state/in-order.ts';
+import { recordHash } from '../state/record-hash.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { ImageCommand } from './commands.ts';
+import { poolFor } from './places.ts';
+import { countRefusal, isAddedByUse, sourceText, usersOf } from './uses.ts';
+
+const USERS_NAMED = 3;
+
+function hashOf(request: ImageRequest): number {
+  return recordHash('', inOrder(request));
+}
+
+function add(tx: Transaction, name: string, request: ImageRequest, number: number, copies: ImageCopy[] = []): void {
+  const made = { id: `i${tx.index}-${number}`, createdAtMs: tx.atMs, modifiedIndex: tx.index };
+  tx.put<Image>({ kind: 'image', name, ...request, requestHash: hashOf(request), copies, ...made });
+  tx.event({ kind: 'image', name }, 'Created', `from ${sourceText(request)}`);
+}
+
+/** Two uploads are the same only if their digests say so. */
+function isRepeated(image: Image, request: ImageRequest): boolean {
+  const { source } = request;
+  const isKnown = source.type !== 'upload' || (source.sha256 !== undefined && image.content !== undefined);
+  return isKnown && image.requestHash === hashOf(request);
+}
+
+/** `imageCreate`. An image that has failed or is lost makes way for a new one with another id. */
+export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCreate'>): Verdict {
+  const { name, request, on } = command;
+  const { state } = tx;
+  const [project, known] = [projectOf(name), state.table('image').get(name)];
+  if (findProject(state, project) === undefined) return unknownProject(project);
+  if (known !== undefined && (imageState(known) === 'pending' || imageState(known) === 'ready')) {
+    if (isRepeated(known, request)) return unchanged();
+    const message = `image ${name} exists, and images never change: choose another name, or run \`n3xctl image delete ${name}\` first`;
+    return no(ERROR_CODES.conflict, message, { name });
+  }
+  const adds = { diskMib: 1 - (known?.content?.usedMib ?? 0) };
+  const refusal =
+    (known === undefined ? countRefusal(state, project) : undefined) ??
+    dataRefusal(state, name, `image ${name} cannot be added`, { adds });
+  if (refusal !== undefined) return refusal;
+  const copies: ImageCopy[] = [];
+  if (on !== undefined || request.source.type === 'upload') {
+    const host = state.host(on ?? 0);
+    if (host === undefined) return notFound('host', String(on), 'it is no member');
+    const pool = poolFor(state, host, {}, command.pool);
+    if (!host.reachable || pool === undefined || pool !== (command.pool ?? pool)) {
+      const which = command.pool === undefined ? 'pool' : `pool ${command.pool}`;
+      const why = host.reachable ? `has no ${which} that works, has room and is not mirrored` : 'is unreachable';
+      return no(ERROR_CODES.refused, `host ${host.name} ${why}: choose another for image ${name}`, { name });
+    }
+    copies.push({ hostId: host.id, pool, since: tx.index });
+  }
+  add(tx, name, request, 0, copies);
+  return done();
+}
+
+/** `imageDelete`. Hosts delete the files of images that the log does not have. */
+export function applyImageDelete(tx: Transaction, { name, id }: ImageCommand<'imageDelete'>): Verdict {
+  const image = tx.state.table('image').get(name);
+  if (id !== undefined && image?.id !== id) return unchanged();
+  if (image === undefined) return notFound('image', name, '`n3xctl image list` shows those that do');
+  const users = usersOf(tx.state, name);
+  if (users.length > 0) {
+    const message = `image ${name} is needed by ${firstFew(users, USERS_NAMED)}, as a CD-ROM or for new volumes: take the CD-ROM out, or delete the VM or set first`;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  tx.delete(image);
+  tx.event({ kind: 'image', name }, 'Deleted', 'deleted');
+  return done();
+}
+
+/** Adds the images of the catalogue that VMs and sets have begun to need in this entry, by whatever command. */
+export function addCatalogueImages(tx: Transaction): void {
+  let added = 0;
+  for (const { object, before } of tx.changesSoFar()) {
+    if (object?.kind !== 'vm' && object?.kind !== 'vmset') continue;
+    const needed = neededImages(object);
+    if (needed.length === 0) continue;
+    const had = before?.kind === 'vm' || before?.kind === 'vmset' ? neededImages(before) : [];
+    for (const { ref: entry } of newUses(had, needed)) {
+      if (!isAddedByUse(tx.state, object.name, entry)) continue;
+      add(tx, imageNameFor(object.name, entry), { source: { type: 'catalogue', entry } }, added++);
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/** The hosts and pools that can take an image. */
+import type { Host } from '../../model/host.ts';
+import type { Image } from '../../model/image.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { poolAbilities, poolFailure, poolNames } from '../../model/pool.ts';
+import type { ClusterState } from '../state/state.ts';
+import { freeMib } from '../volume/room.ts';
+
+/** Whether a pool of a host exists, works, and takes data from n3x. */
+export function takesImages(host: Host, pool: string): boolean {
+  return poolNames(host).includes(pool) && poolEngine(host, pool) === undefined && !poolFailure(host, pool);
+}
+
+/**
+ * The pool of a host for a copy; undefined when none has room. It is `wanted` if possible. Otherwise pools with clones
+ * come first, because volumes in all others cost a copy anyway.
+ */
+export function poolFor(
+  state: ClusterState,
+  host: Host,
+  { content }: Pick<Image, 'content'>,
+  wanted?: string,
+): string | undefined {
+  const free = (pool: string): number => freeMib(state, host, pool) ?? 0;
+  const rank = (pool: string): number =>
+    pool === wanted ? 2 : Number(poolAbilities(host, pool)?.snapshots === 'instant');
+  return poolNames(host)
+    .filter((pool) => takesImages(host, pool) && free(pool) >= (content?.usedMib ?? 1))
+    .sort((a, b) => rank(b) - rank(a) || free(b) - free(a))[0];
+}
+
+/** The hosts that could make or fetch an image now, and have not given it up. */
+export function hostsFor(state: ClusterState, image: Image): { readonly host: Host; readonly pool: string }[] {
+  const taken = new Set([...(image.tried ?? []), ...image.copies.map(({ hostId }) => hostId)]);
+  return [...state.hosts()].flatMap((host) => {
+    const isIn = host.reachable && (host.membership === 'voter' || host.membership === 'learner');
+    const pool = isIn && !taken.has(host.id) ? poolFor(state, host, image) : undefined;
+    return pool === undefined ? [] : { host, pool };
+  });
+}
+
+/** The reachable hosts that have the whole image. */
+export function sourcesOf(state: ClusterState, { copies }: Image): number[] {
+  return copies.flatMap(({ hostId, isWhole }) => (isWhole && state.host(hostId)?.reachable ? hostId : []));
+}

@@ -1,0 +1,101 @@
+/** Who needs an image, and whether it suits them. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { IMAGES_MAX, type Image, imageNameFor, imageState } from '../../model/image.ts';
+import { isCatalogueRef, shownUrl } from '../../model/image-names.ts';
+import { type ImageUse, neededImages } from '../../model/image-uses.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { poolNames } from '../../model/pool.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { projectOf, vmNameSchema } from '../../model/vm-name.ts';
+import { DEFAULT_POOL } from '../../model/volume.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, notFound, type Verdict } from '../verdict.ts';
+
+const MIB = 1_048_576;
+
+/** The image that the spec of the VM or set `owner` calls `ref`. */
+export function imageOf(state: ClusterState, owner: string, ref: string): Image | undefined {
+  return state.table('image').get(imageNameFor(owner, ref));
+}
+
+/** The images of a project. */
+export function imagesIn(state: ClusterState, project: string): Image[] {
+  return [...state.table('image').all()].filter(({ name }) => projectOf(name) === project);
+}
+
+/** The names of the sets and VMs that need an image. */
+export function usersOf(state: ClusterState, name: string): string[] {
+  const sets = [...state.table('vmset').all()].filter((set) =>
+    neededImages(set).some(({ ref }) => imageNameFor(set.name, ref) === name),
+  );
+  return [...sets.map((set) => set.name), ...[...state.indexes.images.neededBy(name)].sort()];
+}
+
+/** The source of an image as anybody may see it. */
+export function sourceText({ source }: Pick<Image, 'source'>): string {
+  return source.type === 'url' ? shownUrl(source.url) : source.type === 'catalogue' ? source.entry : 'upload';
+}
+
+/** Why an image has failed or is lost, with the way out. It follows the image's name. */
+export function troubleOf(image: Image): string | undefined {
+  const { name, source, failure } = image;
+  const from = source.type === 'catalogue' ? source.entry : source.type === 'url' ? 'URL' : 'FILE';
+  const again = `\`n3xctl image create ${name} ${from}\``;
+  if (failure !== undefined) return `has failed: ${failure}. To try again: ${again}`;
+  return imageState(image) === 'lost' ? `is on no host any more: bring its disk back, or run ${again}` : undefined;
+}
+
+/** Why an image does not suit a use, as far as its content is known. An ISO may be a disk, as on a USB stick. */
+export function mismatchOf({ name, content, system }: Image, { volume }: ImageUse): string | undefined {
+  const built = system ?? content?.system ?? 'x86_64-linux';
+  if (built !== 'x86_64-linux') {
+    return `image ${name} is for ${built}, and VMs from images are x86_64-linux: use the image for amd64`;
+  }
+  if (content === undefined) return undefined;
+  if (volume === undefined) {
+    return content.type === 'iso'
+      ? undefined
+      : `image ${name} is a disk, and a CD-ROM needs an ISO: use it with --image`;
+  }
+  if (volume.sizeMib * MIB >= content.bytes) return undefined;
+  const least = formatSizeMib(Math.ceil(content.bytes / MIB));
+  return `volume ${volume.name} has ${formatSizeMib(volume.sizeMib)}, less than its image ${name}: create it with ${least} or more`;
+}
+
+/** The text for a volume from an image in a mirrored pool. */
+export function mirroredText(volume: string, pool: string): string {
+  return `volume ${volume} cannot begin as an image, because the pool ${pool} is mirrored: choose another pool`;
+}
+
+/** Why a project cannot have one more image. */
+export function countRefusal(state: ClusterState, project: string): Verdict | undefined {
+  if (imagesIn(state, project).length < IMAGES_MAX) return undefined;
+  return no(ERROR_CODES.refused, `a project has at most ${IMAGES_MAX} images: delete one of ${project} first`);
+}
+
+/** Whether the first use of `ref` adds an image from the catalogue. That also repeats a failed download. */
+export function isAddedByUse(state: ClusterState, owner: string, ref: string): boolean {
+  if (!isCatalogueRef(ref)) return false;
+  const image = imageOf(state, owner, ref);
+  return image === undefined ? vmNameSchema.safeParse(imageNameFor(owner, ref)).success : image.failure !== undefined;
+}
+
+function useRefusal(state: ClusterState, owner: string, use: ImageUse): Verdict | undefined {
+  const { ref, volume } = use;
+  const pool = volume?.pool ?? DEFAULT_POOL;
+  const hosts = [...state.hosts()].filter((host) => poolNames(host).includes(pool));
+  if (volume !== undefined && hosts.length > 0 && hosts.every((host) => poolEngine(host, pool) !== undefined)) {
+    return no(ERROR_CODES.refused, mirroredText(volume.name, pool), { name: owner });
+  }
+  const image = imageOf(state, owner, ref);
+  if (isAddedByUse(state, owner, ref)) return image === undefined ? countRefusal(state, projectOf(owner)) : undefined;
+  if (image === undefined) return notFound('image', imageNameFor(owner, ref), 'add it with `n3xctl image create`');
+  const trouble = troubleOf(image);
+  const why = trouble === undefined ? mismatchOf(image, use) : `image ${image.name} ${trouble}`;
+  return why === undefined ? undefined : no(ERROR_CODES.refused, why, { name: owner, image: image.name });
+}
+
+/** Why the VM or set `owner` cannot begin to need these images; undefined when it can. */
+export function imageRefusal(state: ClusterState, owner: string, uses: readonly ImageUse[]): Verdict | undefined {
+  return uses.map((use) => useRefusal(state, owner, use)).find(Boolean);
+}

@@ -1,0 +1,43 @@
+/** Indexes over images and the VMs that need them. Like all indexes, they are derived and never stored. */
+import { type Image, imageNameFor } from '../../model/image.ts';
+import { neededImages } from '../../model/image-uses.ts';
+import type { Vm } from '../../model/vm.ts';
+
+/** Indexes over images. */
+export class ImageIndexes {
+  /** By host and pool. */
+  readonly #mib = new Map<string, number>();
+  /** Names of VMs, by the name of an image. */
+  readonly #users = new Map<string, Set<string>>();
+
+  /** MiB of the images that a pool has, or is getting. */
+  mib(hostId: number, pool: string): number {
+    return this.#mib.size === 0 ? 0 : (this.#mib.get(`${hostId}/${pool}`) ?? 0);
+  }
+
+  /** Names of the VMs that need an image, in no particular order. */
+  neededBy(image: string): Iterable<string> {
+    return this.#users.get(image) ?? [];
+  }
+
+  /** Adds or removes an image. */
+  countImage(image: Image | undefined, by: 1 | -1): void {
+    for (const { hostId, pool } of image?.copies ?? []) {
+      const mib = this.mib(hostId, pool) + by * (image?.content?.usedMib ?? 0);
+      if (mib === 0) this.#mib.delete(`${hostId}/${pool}`);
+      else this.#mib.set(`${hostId}/${pool}`, mib);
+    }
+  }
+
+  /** Adds or removes a VM. */
+  countVm(vm: Vm, by: 1 | -1): void {
+    for (const { ref } of neededImages(vm)) {
+      const image = imageNameFor(vm.name, ref);
+      const users = this.#users.get(image) ?? new Set();
+      if (by === 1) users.add(vm.name);
+      else users.delete(vm.name);
+      if (users.size === 0) this.#users.delete(image);
+      else this.#users.set(image, users);
+    }
+  }
+}

@@ -1,0 +1,24 @@
+/** Names and URLs of images. n3xctl reads this without loading a schema. */
+
+/** The protocol of an upload: pieces, each after its length in 4 bytes (big endian). The length 0 ends the file. */
+export const UPLOAD_UPGRADE = 'n3x-image';
+
+/** Whether a spec names an entry of the catalogue, and not an image of its project. */
+export function isCatalogueRef(ref: string): boolean {
+  return ref.includes('/');
+}
+
+/** The name within a project for what a spec names: `ubuntu/24.04` becomes `ubuntu-24-04`. */
+export function localImageName(ref: string): string {
+  return isCatalogueRef(ref) ? ref.replace(/[/.]/g, '-') : ref;
+}
+
+/** A URL without its user and password. */
+export function withoutLogin(url: string): string {
+  return url.replace(/^(https?:\/\/)[^/?]*@/, '$1');
+}
+
+/** A URL that anybody may see. A query often contains a signature. */
+export function shownUrl(url: string): string {
+  return withoutLogin(url).replace(/\?.*/, '?...');
+}

@@ -1,0 +1,52 @@
+/**
+ * The images on one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as
+ * an `imageDone` input, after an `imagesObserved` input that shows the effect. Every action is idempotent.
+ */
+import type { ImageContent, ImageProgress, ImageRequest } from '../model/image.ts';
+import type { NodeId } from '../raft/types.ts';
+import type { DriverOutcome } from './driver.ts';
+import type { Mark } from './mark.ts';
+
+/** One action on one image. Each image has at most one in progress, but `drop` may follow the others. */
+export type ImageAction =
+  /**
+   * Download or receive the source, and convert it. An interrupted download is resumed. A failure that is not retriable
+   * would be the same on every host. `limitMib` bounds the source and the raw result.
+   */
+  | ({ readonly type: 'make'; readonly id: string; readonly pool: string; readonly limitMib: number } & Pick<
+      ImageRequest,
+      'source' | 'format'
+    >)
+  /** Copy the image from `sourceId`. An interrupted attempt is resumed. It becomes whole only with the right digest. */
+  | {
+      readonly type: 'fetch';
+      readonly id: string;
+      readonly pool: string;
+      readonly content: ImageContent;
+      readonly sourceId: NodeId;
+    }
+  /** Delete the image, whole or not. It first aborts other work on it. Volumes that were made from it stay. */
+  | { readonly type: 'drop'; readonly id: string };
+
+/** An image as found on the host. It is read from disk, never from memory alone. */
+export interface ObservedImage {
+  readonly id: string;
+  readonly pool: string;
+  /** Present when it is whole and durable. */
+  readonly content?: ImageContent;
+  /** Who put it there. Several clusters may have left images with the same id. */
+  readonly mark?: Mark;
+}
+
+/** What the driver tells the loop. */
+export type ImageInput =
+  | { readonly type: 'imageDone'; readonly token: number; readonly outcome: DriverOutcome }
+  | { readonly type: 'imageMoved'; readonly token: number; readonly progress: ImageProgress }
+  /** All images in the host's pools, as far as these can be read. */
+  | { readonly type: 'imagesObserved'; readonly images: readonly ObservedImage[] };
+
+/** What the host must implement to manage images. */
+export interface ImagePort {
+  /** The `imageDone` input repeats `token`. */
+  perform(token: number, action: ImageAction): void;
+}

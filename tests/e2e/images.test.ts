@@ -1,0 +1,142 @@
+/** Images on two real daemons: from a server on loopback and from files, to the other host and into volumes. */
+import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { namesIn } from '@n3x/agent/base/files';
+import { testPort } from '@n3x/agent/transport/test-port';
+import type { ImageView } from '@n3x/core/api/image-routes';
+import t from 'tap';
+import { Cluster, type Host, until } from './cluster.ts';
+
+const MIB = 1_048_576;
+const WAIT_MS = 90_000;
+const DISK = Buffer.concat([Buffer.alloc(4096), randomBytes(MIB), Buffer.alloc(5 * MIB), randomBytes(512)]);
+const PACKED = gzipSync(DISK);
+const HALF = PACKED.length >> 1;
+const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
+
+/** The ranges that were asked of `/disk`. Its first answer breaks off. */
+const ranges: (string | undefined)[] = [];
+const server = createServer(({ url = '', headers }, answer) => {
+  if (url === '/page') return void answer.end('<!DOCTYPE html><html><body>Sign in</body></html>');
+  if (url === '/whole') return void answer.end(PACKED);
+  if (!url.startsWith('/disk')) return void answer.writeHead(404).end();
+  const from = Number(/\d+/.exec(headers.range ?? '')?.[0] ?? 0);
+  const range = { 'content-range': `bytes ${from}-${PACKED.length - 1}/${PACKED.length}` };
+  answer.writeHead(from > 0 ? 206 : 200, { 'content-length': PACKED.length - from, ...(from > 0 && range) });
+  if (ranges.push(headers.range) > 1) answer.end(PACKED.subarray(from));
+  else answer.write(PACKED.subarray(0, HALF), () => answer.socket?.end());
+});
+const port = await testPort();
+await once(server.listen(port, '127.0.0.1'), 'listening');
+const SERVER = `http://127.0.0.1:${port}`;
+
+const cluster = await Cluster.formed(2);
+t.teardown(async () => {
+  server.close().closeAllConnections();
+  await cluster.destroy();
+});
+const [one, two] = [cluster.host(0), cluster.host(1)];
+
+const pool = (host: Host): string => join(host.stateDirectory, '.volumes');
+const add = (...args: string[]) => one.json<ImageView>(['image', 'add', ...args], { timeoutMs: WAIT_MS });
+const show = (name: string) => one.json<ImageView>(['image', 'show', name]);
+const onBoth = (name: string) =>
+  until(`both have ${name}`, WAIT_MS, async () => (await show(name)).hosts.filter((host) => host.isWhole).length === 2);
+
+function createVm(name: string, volumes: readonly object[]) {
+  const source = {
+    kind: 'inline',
+    boot: { firmware: 'bios' },
+    volumes: volumes.map((own) => ({ fsType: 'none', ...own })),
+  };
+  return one.call([
+    'api',
+    'POST',
+    '/v1/vms',
+    JSON.stringify({ name, power: 'stopped', spec: { source, memoryMib: 128 } }),
+  ]);
+}
+
+t.test('one host downloads and resumes, and the other gets the image without its URL', async (t) => {
+  const url = `http://me:hunter2@127.0.0.1:${port}/disk?signature=hunter3`;
+  const image = await add('base', url, '--sha256', sha256(PACKED));
+  t.match(image, { state: 'ready', source: `${SERVER}/disk?...` });
+  t.match(image.content, { type: 'disk', bytes: DISK.length, usedMib: 3, sha256: sha256(PACKED) });
+  await onBoth('base');
+  t.equal((await add('base', url, '--sha256', sha256(PACKED))).id, image.id, 'the same request changes nothing');
+  t.equal(ranges.length, 2);
+  t.match(ranges[1], /^bytes=[1-9]\d*-$/);
+  const told = await Promise.all(
+    [['events'], ['audit'], ['image', 'list']].map((args) => one.call([...args, '-o', 'json'])),
+  );
+  t.match(told[1]?.stdout, 'image.create');
+  t.notMatch([...told.map(({ stdout }) => stdout), await one.log(), await two.log()].join(), /hunter/);
+});
+
+t.test('an upload reaches another host, and volumes begin as their images', async (t) => {
+  const [variables, file] = [randomBytes(528 * 1024 + 1), join(one.directory, 'variables')];
+  await writeFile(file, variables);
+  t.match(await add('vars', file, '--raw', '--host', two.name), { content: { sha256: sha256(variables) } });
+  const root = { name: 'root', sizeMib: 16, image: 'base' };
+  t.match(await createVm('db', [root, { name: 'vars', sizeMib: 1, image: 'vars' }]), { code: 0 });
+  t.match((await one.call(['image', 'delete', 'base'])).stderr, /image base is needed by db/);
+  t.match(await one.call(['vm', 'place', 'db', '--host', one.name]), { code: 0 });
+  const volumes = await until('its volumes exist', WAIT_MS, async () => {
+    const { volumes = [] } = await one.vm('db');
+    return volumes.every(({ created }) => created) && volumes;
+  });
+  await one.json(['image', 'delete', 'vars']);
+  for (const [at, wanted] of [Buffer.concat([DISK], 16 * MIB), Buffer.concat([variables], MIB)].entries()) {
+    t.equal(sha256(await readFile(join(pool(one), volumes[at]?.uid ?? '', 'volume.img'))), sha256(wanted));
+  }
+});
+
+t.test('a copy that was damaged on its disk is not passed on', async (t) => {
+  const { id } = await show('base');
+  const file = (host: Host): string => join(pool(host), 'images', id, 'volume.img');
+  await rm(file(one));
+  await writeFile(file(one), Buffer.concat([Buffer.of(1), DISK.subarray(1)], 8 * MIB));
+  await rm(file(two));
+  const problem = await until('the copy fails', WAIT_MS, async () => (await show('base')).hosts[1]?.problem ?? false);
+  t.match(problem, /has another digest/);
+  t.match((await one.call(['work', 'list'])).stdout, /image\/base +copying/);
+  await writeFile(file(one), DISK, { flag: 'r+' });
+  await onBoth('base');
+});
+
+t.test('wrong input gets one line, and leaves no file', async (t) => {
+  const [file, other] = [join(one.directory, 'variables'), '0'.repeat(64)];
+  for (const [args, line] of [
+    [['bad', `${SERVER}/page`], /web page/],
+    [['bad', `${SERVER}/missing`], /404/],
+    [['bad', `${SERVER}/whole`, '--sha256', other], /the download has the sha256 \w+, not 0{64}/],
+    [['bad', file, '--raw', '--sha256', other], /the upload has the sha256 \w+, not 0{64}/],
+    [['bad', `${file}.gone`], /cannot read/],
+    [['bad', file, '--pool', 'fast'], /has no pool fast/],
+    [['base', `${SERVER}/whole`], /images never change/],
+    [['nosuch/1'], /the catalogue has no image nosuch\/1/],
+  ] as const) {
+    const { code, stderr } = await one.call(['image', 'add', ...args], { timeoutMs: WAIT_MS });
+    t.match(
+      { failed: code !== 0, lines: stderr.trim().split('\n').length, stderr },
+      { failed: true, lines: 1, stderr: line },
+    );
+  }
+  for (const [image, line] of [
+    ['base', /less than its image base: create it with 7M/],
+    ['bas', /did you mean base/],
+    ['nosuch/1', /the catalogue has no image/],
+  ] as const) {
+    const { stdout, stderr } = await createVm('bad', [{ name: 'root', sizeMib: 6, image }]);
+    t.match(stdout + stderr, line);
+  }
+  await one.json(['image', 'delete', 'base']);
+  t.same(await one.items(['image', 'list']), []);
+  for (const host of [one, two]) {
+    await until('no file is left', WAIT_MS, async () => (await namesIn(join(pool(host), 'images'))).length === 0);
+  }
+});
