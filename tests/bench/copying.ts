@@ -47,7 +47,7 @@ function ping(duplex: Duplex): { end(): Promise<number[]> } {
 }
 
 /** An rsync daemon on loopback that offers one file. It does not encrypt. */
-async function rsyncDaemon(directory: string, image: string): Promise<{ url: string } & Disposable> {
+export async function rsyncDaemon(directory: string, image: string): Promise<{ url: string } & Disposable> {
   const [port, config] = [await testPort(), join(directory, 'rsyncd.conf')];
   const owner = `uid = ${process.getuid?.()}\ngid = ${process.getgid?.()}`;
   await writeFile(config, `use chroot = no\nreverse lookup = no\n${owner}\n[pool]\npath = ${dirname(image)}\n`);

@@ -38,6 +38,7 @@ import { benchStandby } from './standby.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTraces } from './traces.ts';
 import { benchTurns } from './turns.ts';
+import { benchImages } from './images.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {
@@ -61,6 +62,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   failover: benchFailover,
   faults: benchFaults,
   forecasts: benchForecasts,
+  images: benchImages,
   idle: benchIdle,
   list: onCluster(benchList),
   metrics: benchMetrics,

@@ -81,6 +81,10 @@ export const SECTIONS = {
     about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
   },
   names: { title: 'Names of VMs', about: 'DNS in a lab of three containers. Medians of seven.' },
+  images: {
+    title: 'Images',
+    about: 'Two daemons on loopback. The copy includes the check of its digest. Nine tenths of the large upload are zeros.',
+  },
   copying: {
     title: 'Copies of volumes',
     about:

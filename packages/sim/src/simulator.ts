@@ -64,6 +64,7 @@ import { Misbehaviours } from './world/misbehaviour.ts';
 import { Observers, Violation } from './world/observer.ts';
 import { SharedCodec } from './world/shared-codec.ts';
 import { World } from './world/world.ts';
+import { ImageParts } from './workloads/images.ts';
 
 export type { RunOptions, RunResult };
 
@@ -153,6 +154,7 @@ class Run {
     if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
+    if (options.workload.images) this.#parts.push(new ImageParts(world, this.#random.fork('images')));
     const { mirrors } = options.workload;
     if (mirrors) this.#parts.push(new MirrorParts(world, view.state, this.#random, mirrors, trustsLeases));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;

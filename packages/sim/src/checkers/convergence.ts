@@ -11,6 +11,7 @@ import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { lacksOthers } from './upkeep.ts';
+import { lacksImage } from './images.ts';
 
 /** Name of the rule. */
 export const CONVERGENCE = 'L1 convergence';
@@ -157,6 +158,8 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   // No host can start it, but it must say so.
   if (phase === 'failed' && reason === 'RestoreFailed' && where.length === 0 && hasLostOrigin(world, state, vm))
     return undefined;
+  // The rules of images check whether that is true.
+  if (lacksImage(vm) && where.length === 0) return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
   if (where.length !== 1) return `runs on ${where.length} hosts`;
   return vm.status.observedRestarts === vm.restarts ? undefined : 'still needs a restart';

@@ -4,6 +4,7 @@ import { MIRROR_MEANINGS } from './mirror-meanings.ts';
 import { POOL_MEANINGS } from './pool-meanings.ts';
 import { PROTECTED_MEANINGS } from './protected-meanings.ts';
 import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
+import { IMAGE_MEANINGS } from './image-meanings.ts';
 
 /** Kinds of events that a story can show. */
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';
@@ -173,6 +174,7 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
   ...BACKUP_MEANINGS,
   ...MIRROR_MEANINGS,
   ...POOL_MEANINGS,
+  ...IMAGE_MEANINGS,
   'S5 replica-newest': {
     promise: 'A VM fails over to the newest replica that the log knows.',
     broken: 'The VM got older data. Look at which replicas were reported before its failover.',

@@ -42,6 +42,7 @@ import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
 import { VOLUME_MUTATIONS } from './volumes.ts';
+import { IMAGE_MUTATIONS } from './images.ts';
 
 /** All planted bugs. */
 export const MUTATIONS: readonly Mutation[] = [
@@ -85,5 +86,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STANDBY_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
+  ...IMAGE_MUTATIONS,
   ...PROTECTED_MUTATIONS,
 ];

@@ -21,6 +21,8 @@ import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
 import { type Pace, pacesFor, pacesOf } from './paces.ts';
+import { SimulatedImages } from '../world/simulated-images.ts';
+import { copyOn } from '@n3x/core/model/image';
 
 /** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
 const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
@@ -59,6 +61,14 @@ function giveSnapshots(state: ClusterState, { id: hostId, volumes }: SimulatedHo
     if (snapshot === undefined || !holds(snapshot, hostId)) continue;
     const parts = new Map(snapshot.parts.map(({ uid, sizeMib }) => [uid, { content: 0, sizeMib }]));
     volumes.disk.snapshots.set(id, { id, mark: volumes.tenant.mark, volumes: parts, pieces: 0, isWhole: true });
+  }
+}
+
+function giveImages(state: ClusterState, host: SimulatedHost, images: SimulatedImages): void {
+  images.isFlaky = false;
+  for (const image of state.table('image').all()) {
+    const [{ id, content }, copy] = [image, copyOn(image, host.id)];
+    if (content !== undefined && copy?.isWhole) images.of(host).set(id, { pool: copy.pool, pieces: 0, content });
   }
 }
 
@@ -106,11 +116,13 @@ export class Original {
     const driver = { ...STEADY, buildMs: UNKNOWN_MS, bootMs: UNKNOWN_MS, paces: pacesFor(seed, this.paces) };
     const secrets =
       state.table('secret').size > 0 ? new SecretMachines(() => world, random.fork('secrets')) : undefined;
+    const images = state.table('image').size > 0 ? new SimulatedImages(() => world, random.fork('images')) : undefined;
+    const tampering = images?.around(this.#asOriginal()) ?? this.#asOriginal();
     const world: World = calmWorld({
       ...{ random, cluster: state.cluster.settings, clusterId: state.cluster.id, stateCodec: this.#codec },
       driver,
       observer: secrets === undefined ? observer : new Observers([observer, secrets]),
-      tampering: secrets?.around(this.#asOriginal()) ?? this.#asOriginal(),
+      tampering: secrets?.around(tampering) ?? tampering,
       // The state knows what each pool can do, and asks for no more than that.
       snapshots: (name) =>
         state.hostByName(name)?.facts?.pools?.some(({ can }) => can) === true ? 'instant' : undefined,
@@ -122,6 +134,7 @@ export class Original {
       host.volumes.isFlaky = false;
       if (secrets !== undefined) secrets.of(host).keys = member.sealKeys ?? [];
       giveSnapshots(state, host);
+      if (images !== undefined) giveImages(state, host, images);
       giveRunners(state, host, driver);
       for (const vm of state.vmsOnHost(member.id)) {
         host.driver.vms.set(vm.name, microVmOf(vm, host));

@@ -123,6 +123,8 @@ export interface Workload {
   readonly standby?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */
   readonly notifications?: true;
+  /** Adds images, and VMs that need them. */
+  readonly images?: true;
   /** Hosts have mirrored pools. Adds users who keep VMs on these engines. */
   readonly mirrors?: readonly MirrorEngine[];
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */

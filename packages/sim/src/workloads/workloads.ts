@@ -463,4 +463,12 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 1_000, membership: true, moves: true, agents: 1, secrets: true, next: vmRead },
   },
   ...mirrorWorkloads(vmRead),
+  images: {
+    ...{ name: 'images', summary: 'images that are added, used and deleted, while downloads fail' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, next: vmRead },
+  },
+  'image-losses': {
+    ...{ name: 'image-losses', summary: 'like images, while machines fail permanently' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, voters: 3, casualties: true, next: vmRead },
+  },
 };

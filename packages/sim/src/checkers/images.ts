@@ -1,0 +1,116 @@
+/**
+ * Holders, volumes and CD-ROMs have the one content of their image. After the faults, every image has its copies, and no
+ * disk has anything else.
+ */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
+import { IMAGE_HOLDERS, type Image, imageNameFor } from '@n3x/core/model/image';
+import { specImages } from '@n3x/core/model/image-uses';
+import type { ObjectChange } from '@n3x/core/model/object';
+import type { Vm } from '@n3x/core/model/vm';
+import type { Ports } from '@n3x/core/ports/ports';
+import type { VolumeAction } from '@n3x/core/ports/volumes';
+import { Violation } from '../world/observer.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import { IMAGE_MIB, type SimulatedImages } from '../world/simulated-images.ts';
+import type { World } from '../world/world.ts';
+
+const RULE = 'image-content';
+
+/** The rules about images. */
+export class ImageRules {
+  readonly counts = { imagesMade: 0, imagesFailed: 0, imagesCopied: 0, volumesFromImages: 0, startsWithCdrom: 0 };
+  readonly #world: () => World;
+  readonly #images: SimulatedImages;
+
+  constructor(world: () => World, images: SimulatedImages) {
+    this.#world = world;
+    this.#images = images;
+  }
+
+  /** The ports of a daemon, with checks of each new volume and each start. */
+  watch(host: SimulatedHost, ports: Ports): Ports {
+    const { volumes, driver } = ports;
+    const perform: typeof driver.perform = (token, action) => {
+      for (const { ref } of action.type === 'start' ? specImages(action.vm.spec, () => false) : []) {
+        const image = host.loop?.state.table('image').get(ref);
+        if (image === undefined) continue;
+        if (!this.#has(host, image)) throw new Violation(RULE, `${host.name} starts a VM without its CD-ROM ${ref}`);
+        this.counts.startsWithCdrom += 1;
+      }
+      driver.perform(token, action);
+    };
+    return {
+      ...ports,
+      driver: { ...driver, perform },
+      volumes: {
+        perform: (token, action) => {
+          if (action.type === 'create') this.#creates(host, action);
+          volumes.perform(token, action);
+        },
+      },
+    };
+  }
+
+  #has(host: SimulatedHost, { id, content }: Image): boolean {
+    return content !== undefined && this.#images.of(host).get(id)?.content?.digest === content.digest;
+  }
+
+  #creates(host: SimulatedHost, { volume, image: id }: Extract<VolumeAction, { type: 'create' }>): void {
+    const state = host.loop?.state;
+    const vm = state && volumeOf(state, volume.uid)?.vm;
+    const ref = vm && volumeSpecs(vm.spec).find(({ name }) => name === volume.name)?.image;
+    if (vm === undefined || ref === undefined) return;
+    const image = state?.table('image').get(imageNameFor(vm.name, ref));
+    if (image === undefined || image.id !== id || !this.#has(host, image) || volume.sizeMib < IMAGE_MIB) {
+      throw new Violation(RULE, `${host.name} creates ${volume.name} of ${vm.name} without all of its image ${ref}`);
+    }
+    this.counts.volumesFromImages += 1;
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object, before } of changes) {
+      if (object?.kind !== 'image' || before?.kind !== 'image') continue;
+      if (object.failure !== undefined) this.counts.imagesFailed += 1;
+      for (const { hostId, isWhole } of object.copies) {
+        const host = this.#world().hostById(hostId);
+        if (!isWhole || !host || before.copies.some((one) => one.hostId === hostId && one.isWhole)) continue;
+        if (!this.#has(host, object)) throw new Violation(RULE, `${host.name} counts as a holder of ${object.name}, but is none`);
+        this.counts[before.content === undefined ? 'imagesMade' : 'imagesCopied'] += 1;
+      }
+    }
+  }
+
+  /** The first image or file that is not as it must be in the end. */
+  whyNotSettled(state: ClusterState): string | undefined {
+    const living = this.#world().hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
+    const images = [...state.table('image').all()].filter(({ failure }) => failure === undefined);
+    for (const image of images) {
+      if (image.content === undefined) return `image ${image.name} is still pending`;
+      const holders = living.filter((host) => this.#has(host, image));
+      const listed = image.copies.filter(({ isWhole }) => isWhole).map(({ hostId }) => hostId);
+      const wrong = living.find((host) => holders.includes(host) !== listed.includes(host.id));
+      if (wrong !== undefined) return `the log is wrong about image ${image.name} on ${wrong.name}`;
+      // A dead holder is replaced only after a time that is longer than a run.
+      const wanted = image.spares === false ? 1 : Math.min(IMAGE_HOLDERS, living.length);
+      if (holders.length > 0 && listed.length < wanted) return `image ${image.name} has ${listed.length} of ${wanted} copies`;
+    }
+    for (const host of living) {
+      const isWanted = (id: string) => images.some((one) => one.id === id && one.copies.some((on) => on.hostId === host.id));
+      const left = [...this.#images.of(host).keys()].find((id) => !isWanted(id));
+      if (left !== undefined) return `${host.name} still has files of image ${left}`;
+    }
+    const usable = images.filter((image) => living.some((host) => this.#has(host, image))).map(({ name }) => name);
+    const couldRun = ({ name, spec }: Vm): boolean =>
+      specImages(spec).every(({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB);
+    const held = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
+    return held && `VM ${held.name} says that it cannot have its images, but it can`;
+  }
+}
+
+/** Whether a VM says that it cannot start because of an image. */
+export function lacksImage({ status: { phase, reason } }: Vm): boolean {
+  return phase === 'failed' && (reason === 'ImageMissing' || reason === 'ImageUnfit');
+}

@@ -1,0 +1,87 @@
+/** The parts of a run with images: their disks, their rules, and users who add, use and delete them. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { QemuFacts } from '@n3x/core/model/qemu';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { ImageRules } from '../checkers/images.ts';
+import type { Trace } from '../trace/trace.ts';
+import { IMAGE_MIB, SimulatedImages } from '../world/simulated-images.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios'], tpm: false };
+const DISKS = ['base', 'single', 'upload'];
+/** The name of an image is a part of its URL, which decides its fate. */
+const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2'];
+const VMS = 5;
+
+type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmDelete' }>;
+
+function aboutImage(state: ClusterState, random: Random, name: string, on: number): Asked {
+  if (state.table('image').get(name) !== undefined && random.below(3) === 0) return { type: 'imageDelete', name };
+  if (name === 'upload') return { type: 'imageCreate', name, on, request: { source: { type: 'upload' } } };
+  const source = { type: 'url', url: `https://images.invalid/${name}` } as const;
+  return { type: 'imageCreate', name, request: { source, ...(['single', 'iso'].includes(name) && { spares: false }) } };
+}
+
+/** One VM is too small for its image, one is disposable, and two have a CD-ROM. */
+function aboutVm(state: ClusterState, random: Random, pick: Pick): Asked[] {
+  const number = random.below(VMS);
+  const name = `own-${number}`;
+  if (state.vm(name) !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : [];
+  const image = pick([...DISKS, 'debian/13']);
+  const volumes = [{ name: 'root', fsType: 'none', sizeMib: number === 0 ? IMAGE_MIB - 1 : IMAGE_MIB, image }];
+  const boot = { firmware: 'bios', cdroms: number > 2 ? ['iso'] : [] };
+  const source = { kind: 'inline', boot, volumes: number === 4 ? [] : volumes };
+  const spec = vmSpecSchema.parse({ source, memoryMib: 64, ...(number === 1 && { disposable: true }) });
+  return [{ type: 'vmCreate', name, uid: `o${random.below(2 ** 30)}`, spec, power: 'running' }];
+}
+
+/** The parts. */
+export class ImageParts implements Parts {
+  readonly rules: ImageRules;
+  readonly #images: SimulatedImages;
+  readonly #world: () => World;
+  readonly #random: Random;
+  #users: Asker<Asked> | undefined;
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random.fork('users');
+    this.#images = new SimulatedImages(world, random.fork('disks'));
+    this.rules = new ImageRules(world, this.#images);
+  }
+
+  around(planted: Tampering): Tampering {
+    return {
+      ...this.#images.around(planted, (host, ports) => this.rules.watch(host, ports)),
+      input: (host, given) => {
+        const input = given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, qemu: QEMU } } : given;
+        return planted.input?.(host, input) ?? [input];
+      },
+    };
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.rules.whyNotSettled(state);
+  }
+
+  start(trace: Trace): void {
+    const random = this.#random;
+    this.#users = new Asker(this.#world(), random, trace, {
+      ...{ name: 'images', pauseMs: 200 },
+      choose: (state, through, pick) =>
+        random.below(2) === 0 ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)] : aboutVm(state, random, pick),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#images.isFlaky = false;
+  }
+}
