@@ -10,6 +10,9 @@ import { testPort } from '@n3x/agent/transport/test-port';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
+import { localSsh } from '@n3x/cli/testing/ssh';
+import { startCli } from '@n3x/cli/testing/run-cli';
+import { PassThrough } from 'node:stream';
 
 const MIB = 1_048_576;
 const WAIT_MS = 90_000;
@@ -34,12 +37,16 @@ const port = await testPort();
 await once(server.listen(port, '127.0.0.1'), 'listening');
 const SERVER = `http://127.0.0.1:${port}`;
 
-const cluster = await Cluster.formed(2);
+const cluster = await Cluster.create(2);
 t.teardown(async () => {
   server.close().closeAllConnections();
   await cluster.destroy();
 });
 const [one, two] = [cluster.host(0), cluster.host(1)];
+one.api = `listen = ["127.0.0.1:${await testPort()}"]`;
+await one.configure();
+await cluster.form();
+await cluster.takesVms();
 
 const pool = (host: Host): string => join(host.stateDirectory, '.volumes');
 const add = (...args: string[]) => one.json<ImageView>(['image', 'add', ...args], { timeoutMs: WAIT_MS });
@@ -53,11 +60,12 @@ function createVm(name: string, volumes: readonly object[]) {
     boot: { firmware: 'bios' },
     volumes: volumes.map((own) => ({ fsType: 'none', ...own })),
   };
+  const spec = { source, memoryMib: 128, stopTimeoutSeconds: 1, placement: { strategy: 'manual' } };
   return one.call([
     'api',
     'POST',
     '/v1/vms',
-    JSON.stringify({ name, power: 'stopped', spec: { source, memoryMib: 128 } }),
+    JSON.stringify({ name, spec }),
   ]);
 }
 
@@ -85,6 +93,7 @@ t.test('an upload reaches another host, and volumes begin as their images', asyn
   t.match(await createVm('db', [root, { name: 'vars', sizeMib: 1, image: 'vars' }]), { code: 0 });
   t.match((await one.call(['image', 'delete', 'base'])).stderr, /image base is needed by db/);
   t.match(await one.call(['vm', 'place', 'db', '--host', one.name]), { code: 0 });
+  await one.json(['vm', 'stop', 'db']);
   const volumes = await until('its volumes exist', WAIT_MS, async () => {
     const { volumes = [] } = await one.vm('db');
     return volumes.every(({ created }) => created) && volumes;
@@ -93,6 +102,29 @@ t.test('an upload reaches another host, and volumes begin as their images', asyn
   for (const [at, wanted] of [Buffer.concat([DISK], 16 * MIB), Buffer.concat([variables], MIB)].entries()) {
     t.equal(sha256(await readFile(join(pool(one), volumes[at]?.uid ?? '', 'volume.img'))), sha256(wanted));
   }
+});
+
+t.test('uploads work over TLS and ssh, and a member needs an approval for a URL', async (t) => {
+  const [file, bytes] = [join(cluster.directory, 'random'), randomBytes(5 * MIB)];
+  await writeFile(file, bytes);
+  const env = { PATH: localSsh(cluster.directory).path, HOME: cluster.directory };
+  const remote = (where: object, args: string[], stdin = new PassThrough(), interrupted = new AbortController().signal) =>
+    startCli(args, { env: { ...env, ...where }, stdin, interrupted, cwd: cluster.directory }).result;
+  const [tls, ssh] = [{ N3X_CONTEXT: 'lab' }, { N3X_URL: `ssh://n1${one.socket}` }];
+  const invitation = await one.ok(['user', 'invite', 'dev', '--role', 'member', '--project', 'default']);
+  t.match(await remote(tls, ['login', '-', '--name', 'lab'], new PassThrough().end(invitation)), { code: 0 });
+  for (const where of [tls, ssh]) {
+    const sent = await remote(where, ['image', 'add', 'sent', file, '--raw', '--sha256', sha256(bytes)]);
+    t.match(sent, { code: 0, stdout: /^image sent: ready/, stderr: /^$/ });
+    await one.json(['image', 'delete', 'sent']);
+  }
+  t.match((await remote(tls, ['image', 'add', 'bad', `${SERVER}/whole`])).stderr, /an admin approves its URL/);
+  const [stdin, stop] = [new PassThrough(), new AbortController()];
+  const endless = remote(tls, ['image', 'add', 'endless', '-'], stdin, stop.signal);
+  stdin.write(bytes);
+  await until('the upload runs', WAIT_MS, async () => (await show('endless')).hosts[0]?.progress?.step === 'uploading');
+  stop.abort();
+  t.match((await endless).stderr, /stopped the upload/);
 });
 
 t.test('a copy that was damaged on its disk is not passed on', async (t) => {
