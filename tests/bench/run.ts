@@ -20,6 +20,7 @@ import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
+import { benchImages } from './images.ts';
 import { benchList } from './list.ts';
 import { foreignLoad, machineText, processes, restingLoad } from './machine.ts';
 import { benchMemory } from './memory.ts';
@@ -38,7 +39,6 @@ import { benchStandby } from './standby.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTraces } from './traces.ts';
 import { benchTurns } from './turns.ts';
-import { benchImages } from './images.ts';
 
 /** Gives `part` a separate cluster with three hosts. */
 function onCluster(part: (cluster: Cluster) => Promise<Figure[]>): () => Promise<Figure[]> {

@@ -83,7 +83,8 @@ export const SECTIONS = {
   names: { title: 'Names of VMs', about: 'DNS in a lab of three containers. Medians of seven.' },
   images: {
     title: 'Images',
-    about: 'Two daemons on loopback. The copy includes the check of its digest. Nine tenths of the large upload are zeros.',
+    about:
+      'Two daemons on loopback. The copy includes the check of its digest. Nine tenths of the large upload are zeros.',
   },
   copying: {
     title: 'Copies of volumes',

@@ -4,15 +4,15 @@ import { once } from 'node:events';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { namesIn } from '@n3x/agent/base/files';
 import { testPort } from '@n3x/agent/transport/test-port';
+import { startCli } from '@n3x/cli/testing/run-cli';
+import { localSsh } from '@n3x/cli/testing/ssh';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import t from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
-import { localSsh } from '@n3x/cli/testing/ssh';
-import { startCli } from '@n3x/cli/testing/run-cli';
-import { PassThrough } from 'node:stream';
 
 const MIB = 1_048_576;
 const WAIT_MS = 90_000;
@@ -61,12 +61,7 @@ function createVm(name: string, volumes: readonly object[]) {
     volumes: volumes.map((own) => ({ fsType: 'none', ...own })),
   };
   const spec = { source, memoryMib: 128, stopTimeoutSeconds: 1, placement: { strategy: 'manual' } };
-  return one.call([
-    'api',
-    'POST',
-    '/v1/vms',
-    JSON.stringify({ name, spec }),
-  ]);
+  return one.call(['api', 'POST', '/v1/vms', JSON.stringify({ name, spec })]);
 }
 
 t.test('one host downloads and resumes, and the other gets the image without its URL', async (t) => {
@@ -108,8 +103,12 @@ t.test('uploads work over TLS and ssh, and a member needs an approval for a URL'
   const [file, bytes] = [join(cluster.directory, 'random'), randomBytes(5 * MIB)];
   await writeFile(file, bytes);
   const env = { PATH: localSsh(cluster.directory).path, HOME: cluster.directory };
-  const remote = (where: object, args: string[], stdin = new PassThrough(), interrupted = new AbortController().signal) =>
-    startCli(args, { env: { ...env, ...where }, stdin, interrupted, cwd: cluster.directory }).result;
+  const remote = (
+    where: object,
+    args: string[],
+    stdin = new PassThrough(),
+    interrupted = new AbortController().signal,
+  ) => startCli(args, { env: { ...env, ...where }, stdin, interrupted, cwd: cluster.directory }).result;
   const [tls, ssh] = [{ N3X_CONTEXT: 'lab' }, { N3X_URL: `ssh://n1${one.socket}` }];
   const invitation = await one.ok(['user', 'invite', 'dev', '--role', 'member', '--project', 'default']);
   t.match(await remote(tls, ['login', '-', '--name', 'lab'], new PassThrough().end(invitation)), { code: 0 });

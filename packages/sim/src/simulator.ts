@@ -42,6 +42,7 @@ import { Casualties } from './workloads/casualties.ts';
 import { Clients } from './workloads/clients.ts';
 import { collectionUsers } from './workloads/collections.ts';
 import { History } from './workloads/history.ts';
+import { ImageParts } from './workloads/images.ts';
 import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
 import { MirrorParts } from './workloads/mirrors.ts';
@@ -64,7 +65,6 @@ import { Misbehaviours } from './world/misbehaviour.ts';
 import { Observers, Violation } from './world/observer.ts';
 import { SharedCodec } from './world/shared-codec.ts';
 import { World } from './world/world.ts';
-import { ImageParts } from './workloads/images.ts';
 
 export type { RunOptions, RunResult };
 

@@ -49,10 +49,16 @@ function isGivenUp(state: ClusterState, { hostId, pool, isWhole }: ImageCopy, aw
   return !isWhole && (away(hostId) >= WORK_AWAY_MS || !takesImages(host, pool));
 }
 
-/** Chooses one more host: one that needs the image, or else one with QEMU, in another zone, and with the most room. */
+/** Chooses one more host. Servers come first, because the host that makes an image decides its content. */
 function oneMore(state: ClusterState, image: Image, needs: ReturnType<typeof needsOf>): Decision[] {
   const zones = image.copies.flatMap(({ hostId }) => state.host(hostId) ?? []).map(hostZone);
-  const rank = (host: Host): number => 4 * Number(needs.has(host.id)) + 2 * Number(host.facts?.qemu !== undefined) + Number(!zones.includes(hostZone(host)));
+  const rank = (host: Host): number =>
+    [
+      host.settings.role !== 'agent',
+      needs.has(host.id),
+      host.facts?.qemu !== undefined,
+      !zones.includes(hostZone(host)),
+    ].reduce((sum, is) => 2 * sum + Number(is), 0);
   const fresh = hostsFor(state, image);
   // The host that was left to try may be gone. Then another attempt of an earlier one ends the wait.
   const [best] = (fresh.length > 0 || image.tried === undefined ? fresh : hostsFor(state, { ...image, tried: [] }))

@@ -7,11 +7,11 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { World } from '../world/world.ts';
+import { lacksImage } from './images.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { lacksOthers } from './upkeep.ts';
-import { lacksImage } from './images.ts';
 
 /** Name of the rule. */
 export const CONVERGENCE = 'L1 convergence';

@@ -77,7 +77,8 @@ export class ImageRules {
       for (const { hostId, isWhole } of object.copies) {
         const host = this.#world().hostById(hostId);
         if (!isWhole || !host || before.copies.some((one) => one.hostId === hostId && one.isWhole)) continue;
-        if (!this.#has(host, object)) throw new Violation(RULE, `${host.name} counts as a holder of ${object.name}, but is none`);
+        if (!this.#has(host, object))
+          throw new Violation(RULE, `${host.name} counts as a holder of ${object.name}, but is none`);
         this.counts[before.content === undefined ? 'imagesMade' : 'imagesCopied'] += 1;
       }
     }
@@ -95,16 +96,20 @@ export class ImageRules {
       if (wrong !== undefined) return `the log is wrong about image ${image.name} on ${wrong.name}`;
       // A dead holder is replaced only after a time that is longer than a run.
       const wanted = image.spares === false ? 1 : Math.min(IMAGE_HOLDERS, living.length);
-      if (holders.length > 0 && listed.length < wanted) return `image ${image.name} has ${listed.length} of ${wanted} copies`;
+      if (holders.length > 0 && listed.length < wanted)
+        return `image ${image.name} has ${listed.length} of ${wanted} copies`;
     }
     for (const host of living) {
-      const isWanted = (id: string) => images.some((one) => one.id === id && one.copies.some((on) => on.hostId === host.id));
+      const isWanted = (id: string) =>
+        images.some((one) => one.id === id && one.copies.some((on) => on.hostId === host.id));
       const left = [...this.#images.of(host).keys()].find((id) => !isWanted(id));
       if (left !== undefined) return `${host.name} still has files of image ${left}`;
     }
     const usable = images.filter((image) => living.some((host) => this.#has(host, image))).map(({ name }) => name);
     const couldRun = ({ name, spec }: Vm): boolean =>
-      specImages(spec).every(({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB);
+      specImages(spec).every(
+        ({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB,
+      );
     const held = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
     return held && `VM ${held.name} says that it cannot have its images, but it can`;
   }

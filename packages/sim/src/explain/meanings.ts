@@ -1,10 +1,10 @@
 /** Explains each rule: its promise, the meaning of a violation, and the relevant events. */
 import { BACKUP_MEANINGS } from './backup-meanings.ts';
+import { IMAGE_MEANINGS } from './image-meanings.ts';
 import { MIRROR_MEANINGS } from './mirror-meanings.ts';
 import { POOL_MEANINGS } from './pool-meanings.ts';
 import { PROTECTED_MEANINGS } from './protected-meanings.ts';
 import { SNAPSHOT_MEANINGS } from './snapshot-meanings.ts';
-import { IMAGE_MEANINGS } from './image-meanings.ts';
 
 /** Kinds of events that a story can show. */
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';

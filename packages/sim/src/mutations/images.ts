@@ -7,10 +7,41 @@ function bug(name: string, summary: string, find: string, replace: string, workl
 
 /** The planted bugs of images. */
 export const IMAGE_MUTATIONS: readonly Mutation[] = [
-  bug('volume-before-image', 'a volume is created empty while its image is on its way', 'else if (image !== undefined) offer(', 'else offer('),
-  bug('start-before-cdrom', 'a VM starts before its CD-ROM is on its host', 'if (copyOn(image, hostId)?.isWhole) return undefined;', 'return undefined;'),
-  bug('image-cut-off', 'a volume is made from an image that has turned out larger', '&& mismatchOf(image, use) === undefined ? image.id', '? image.id'),
-  bug('needed-image-deleted', 'an image is deleted although a VM needs it', 'const users = usersOf(tx.state, name);', 'const users: string[] = [];'),
-  bug('failed-download-kept', 'a host keeps the files of a download that has failed', 'copy === undefined ? drop(view, id) : make(', 'copy === undefined ? {} : make('),
-  bug('download-not-taken-over', 'an image waits for ever for a dead host', 'away(hostId) >= WORK_AWAY_MS || ', '', 'image-losses'),
+  bug(
+    'volume-before-image',
+    'a volume is created empty while its image is on its way',
+    'else if (image !== undefined) offer(',
+    'else offer(',
+  ),
+  bug(
+    'start-before-cdrom',
+    'a VM starts before its CD-ROM is on its host',
+    'if (copyOn(image, hostId)?.isWhole) return undefined;',
+    'return undefined;',
+  ),
+  bug(
+    'image-cut-off',
+    'a volume is made from an image that has turned out larger',
+    '&& mismatchOf(image, use) === undefined ? image.id',
+    '? image.id',
+  ),
+  bug(
+    'needed-image-deleted',
+    'an image is deleted although a VM needs it',
+    'const users = usersOf(tx.state, name);',
+    'const users: string[] = [];',
+  ),
+  bug(
+    'failed-download-kept',
+    'a host keeps the files of a download that has failed',
+    'copy === undefined ? drop(view, id) : make(',
+    'copy === undefined ? {} : make(',
+  ),
+  bug(
+    'download-not-taken-over',
+    'an image waits for ever for a dead host',
+    'away(hostId) >= WORK_AWAY_MS || ',
+    '',
+    'image-losses',
+  ),
 ];

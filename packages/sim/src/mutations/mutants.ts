@@ -10,6 +10,7 @@ import { CONFIGURATION_MUTATIONS } from './configurations.ts';
 import { DURABILITY_MUTATIONS } from './durability.ts';
 import { ELECTION_MUTATIONS } from './elections.ts';
 import { HOST_MUTATIONS } from './hosts.ts';
+import { IMAGE_MUTATIONS } from './images.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LOCK_MUTATIONS } from './locks.ts';
 import { LOOP_MUTATIONS } from './loop.ts';
@@ -42,7 +43,6 @@ import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
 import { VOLUME_MUTATIONS } from './volumes.ts';
-import { IMAGE_MUTATIONS } from './images.ts';
 
 /** All planted bugs. */
 export const MUTATIONS: readonly Mutation[] = [

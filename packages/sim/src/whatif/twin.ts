@@ -6,6 +6,7 @@ import { isReadyOn } from '@n3x/core/machine/standby/readiness';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Membership } from '@n3x/core/model/host';
+import { copyOn } from '@n3x/core/model/image';
 import { holds } from '@n3x/core/model/snapshot';
 import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import type { StorageWrite } from '@n3x/core/ports/storage';
@@ -16,13 +17,12 @@ import { Observers, type WorldObserver } from '../world/observer.ts';
 import { SecretMachines } from '../world/secret-machines.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
+import { SimulatedImages } from '../world/simulated-images.ts';
 import { wrapsOf } from '../world/simulated-secrets.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
 import { type Pace, pacesFor, pacesOf } from './paces.ts';
-import { SimulatedImages } from '../world/simulated-images.ts';
-import { copyOn } from '@n3x/core/model/image';
 
 /** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
 const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([

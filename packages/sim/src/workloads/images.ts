@@ -74,7 +74,9 @@ export class ImageParts implements Parts {
     this.#users = new Asker(this.#world(), random, trace, {
       ...{ name: 'images', pauseMs: 200 },
       choose: (state, through, pick) =>
-        random.below(2) === 0 ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)] : aboutVm(state, random, pick),
+        random.below(2) === 0
+          ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)]
+          : aboutVm(state, random, pick),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();

@@ -73,7 +73,10 @@ export class SimulatedImages {
     const tell = (): void => {
       const { failure, tenant } = host.volumes;
       const found = failure === undefined ? [...this.of(host)] : [];
-      deliver({ type: 'imagesObserved', images: found.map(([id, { pieces: _, ...one }]) => ({ id, ...one, mark: tenant.mark })) });
+      deliver({
+        type: 'imagesObserved',
+        images: found.map(([id, { pieces: _, ...one }]) => ({ id, ...one, mark: tenant.mark })),
+      });
     };
     const look = (): void => {
       tell();
@@ -121,7 +124,8 @@ export class SimulatedImages {
     if ('ok' in read) return read;
     if (++stored.pieces < PIECES) return undefined;
     stored.pieces = 0;
-    if (action.type === 'fetch' && read.digest !== action.content.digest) return refusal('ChecksumMismatch', 'it differs');
+    if (action.type === 'fetch' && read.digest !== action.content.digest)
+      return refusal('ChecksumMismatch', 'it differs');
     stored.content = read;
     return DONE;
   }
@@ -129,12 +133,15 @@ export class SimulatedImages {
   #read(reader: SimulatedHost, action: Fill): ImageContent | DriverOutcome {
     if (action.type === 'fetch') {
       const source = this.#world().hostById(action.sourceId);
-      const isThere = source?.loop !== undefined && !source.isStalled && this.#world().network.isOpen(source.id, reader.id);
-      const sends = isThere && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
+      const isThere =
+        source?.loop !== undefined && !source.isStalled && this.#world().network.isOpen(source.id, reader.id);
+      const sends =
+        isThere && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
       return (sends && this.of(source).get(action.id)?.content) || refusal('CopyRefused', 'the source sends nothing');
     }
     const url = action.source.type === 'url' ? action.source.url : '';
-    if (url.includes('html')) return { ok: false, reason: 'ImageRefused', message: 'it is a web page', retriable: false };
+    if (url.includes('html'))
+      return { ok: false, reason: 'ImageRefused', message: 'it is a web page', retriable: false };
     if (url.includes('down')) return refusal('DownloadFailed', 'the server does not answer');
     const digest = String(++this.#files).padStart(64, '0');
     const size = { bytes: IMAGE_MIB * 1_048_576, usedMib: IMAGE_MIB / 2 };

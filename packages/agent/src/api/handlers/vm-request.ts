@@ -16,9 +16,13 @@ import { maxLossNotes } from './max-loss.ts';
 
 /**
  * Throws `N3X_INVALID` for a VM that cannot work on any host. Accepts problems that the existing VM (`before`) already
- * has.
+ * has. A restored VM has its data, even if its image has left the catalogue.
  */
-export function checkVmRequest(request: Pick<RouteBody<'createVm'>, 'spec'>, before?: VmSpec): void {
+export function checkVmRequest(
+  request: Pick<RouteBody<'createVm'>, 'spec'>,
+  before?: VmSpec,
+  isRestored = false,
+): void {
   const known = before === undefined ? [] : findImpossible(before);
   const issues: Issue[] = findImpossible(request.spec)
     .filter((message) => !known.includes(message))
@@ -35,6 +39,7 @@ export function checkVmRequest(request: Pick<RouteBody<'createVm'>, 'spec'>, bef
   }
   issues.push(...keysInModules(request.spec));
   if (issues.length > 0) throw invalid(issues);
+  if (isRestored) return;
   for (const { ref } of newUses(before ? specImages(before) : [], specImages(request.spec))) checkCatalogue(ref);
 }
 

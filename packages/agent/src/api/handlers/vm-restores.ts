@@ -94,7 +94,7 @@ async function create(
     return { job: findJob(state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
   // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
-  checkVmRequest({ spec: wanted }, of && wanted);
+  checkVmRequest({ spec: wanted }, of && wanted, true);
   const { spec, host, dataOnly, mayStart, leftOut } = await planFor(call, wanted, choices);
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);

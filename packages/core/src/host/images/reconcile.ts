@@ -3,7 +3,7 @@
  * whole copy as long as its image exists. Pure and level-triggered.
  */
 import type { ImageCommand } from '../../machine/image/commands.ts';
-import { sourcesOf } from '../../machine/image/places.ts';
+import { mayHold, sourcesOf } from '../../machine/image/places.ts';
 import { findProject } from '../../machine/project/find.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -97,6 +97,7 @@ function stepFor(view: ImageView, image: Image): ImageStep {
   if (found?.content !== undefined) {
     // Another host has taken the download over, and the server has given it another file.
     if (found.content.digest !== content.digest) return drop(view, id);
+    if (!mayHold(state, image, hostId)) return sourcesOf(state, image).length > 0 ? drop(view, id) : {};
     return copy?.isWhole ? {} : { report: { type: 'imageHeld', name, id, hostId, pool: found.pool } };
   }
   if (copy === undefined || running.get(id)?.type === 'make') return drop(view, id);

@@ -7,7 +7,7 @@ import { clip, type Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import { shortage } from '../volume/room.ts';
 import type { ImageCommand } from './commands.ts';
-import { hostsFor } from './places.ts';
+import { hostsFor, mayHold } from './places.ts';
 
 type Named = Pick<Image, 'name' | 'id'>;
 
@@ -124,11 +124,11 @@ export function applyFailed(tx: Transaction, command: ImageCommand<'imageFailed'
   return isFinal ? fail(tx, image, failure) : passOn(tx, image, hostId, `on ${nameOf(tx, hostId)}, ${failure}`);
 }
 
-/** `imageHeld`. Any host may say so: after it has joined again, it may have the last copy. */
+/** `imageHeld`. The host need not be chosen: after it has joined again, it may have the last copy. */
 export function applyHeld(tx: Transaction, command: ImageCommand<'imageHeld'>): Verdict {
   const { hostId, pool } = command;
   const image = find(tx, command);
-  if (image?.content === undefined || tx.state.host(hostId) === undefined) return unchanged();
+  if (image?.content === undefined || !mayHold(tx.state, image, hostId)) return unchanged();
   if (copyOn(image, hostId)?.isWhole) return unchanged();
   // The new index voids late reports of progress.
   tx.put(withCopy(image, hostId, { hostId, pool, since: tx.index, isWhole: true }));

@@ -5,6 +5,7 @@ import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/gate.ts';
 import { imageSourceSchema } from '../../model/image.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { planRestore } from '../backup/draft.ts';
+import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { freeMib } from '../volume/room.ts';
 import { warningsOf } from '../warning/warnings.ts';
@@ -16,8 +17,10 @@ function specOf(image: string, sizeMib = 100, cdroms: string[] = []): VmSpec {
 }
 
 const remove = (lab: ImageCluster, name = 'base') => said(lab.apply({ type: 'imageDelete', name }));
-const update = (lab: ImageCluster, spec: VmSpec) => said(lab.apply({ type: 'vmUpdate', name: 'db', spec, rebuild: false }));
-const warnings = ({ state }: ImageCluster) => warningsOf(state, 0).flatMap(({ kind, code }) => (kind === 'image' ? code : []));
+const update = (lab: ImageCluster, spec: VmSpec) =>
+  said(lab.apply({ type: 'vmUpdate', name: 'db', spec, rebuild: false }));
+const warnings = ({ state }: ImageCluster) =>
+  warningsOf(state, 0).flatMap(({ kind, code }) => (kind === 'image' ? code : []));
 const files = ({ disks }: ImageCluster) => [...disks.values()].flatMap((disk) => [...disk.values()]);
 
 /** A cluster with the disk `base` and the ISO `cd`. */
@@ -41,7 +44,10 @@ function makeVolumes(lab: ImageCluster): void {
 t.test('an image gets three holders, takes room and quota, and forgets its credentials', async (t) => {
   const lab = stocked();
   t.same([lab.holders(), lab.holders('cd')], [[1, 2, 3], [1]]);
-  t.same([...lab.state.hosts()].map((host) => freeMib(lab.state, host, 'default')), [920, 960, 960, 1000]);
+  t.same(
+    [...lab.state.hosts()].map((host) => freeMib(lab.state, host, 'default')),
+    [920, 960, 960, 1000],
+  );
   t.equal(lab.state.indexes.projectUse('default').used.diskMib, 80);
   t.notMatch(JSON.stringify([...lab.state.objects()]), /me:|\?secret/);
   t.match(lab.add('base'), { ok: true, changed: false });
@@ -66,7 +72,10 @@ t.test("another host takes a download over, and the first one's other file does 
   lab.apply({ type: 'imageMade', name: 'base', id, hostId: 4, since: copies[0]?.since ?? 0, content: CONTENT });
   lab.reach(4, true);
   lab.settle();
-  t.same([lab.image(), ...files(lab)].map(({ content }) => content?.digest[0]), ['c', 'c', 'c', 'c']);
+  t.same(
+    [lab.image(), ...files(lab)].map(({ content }) => content?.digest[0]),
+    ['c', 'c', 'c', 'c'],
+  );
 });
 
 t.test('the first use of the catalogue adds an image, and a VM says when that has failed', async (t) => {
@@ -76,7 +85,10 @@ t.test('the first use of the catalogue adds an image, and a VM says when that ha
   lab.assign('db', 4);
   t.match(imageHold(lab.state, lab.db, 4), { phase: 'building', reason: 'WaitingForImage' });
   lab.settle();
-  t.match(imageHold(lab.state, lab.db, 4), { phase: 'failed', message: /no route.*image create ubuntu-24-04 ubuntu\/24.04/ });
+  t.match(imageHold(lab.state, lab.db, 4), {
+    phase: 'failed',
+    message: /no route.*image create ubuntu-24-04 ubuntu\/24.04/,
+  });
   t.same(warnings(lab), ['ImageFailed']);
   lab.offline.delete(1);
   const set = { name: 'web', uid: 'web', replicas: 0, maxUnavailable: 1, onFailure: 'pause' } as const;
@@ -96,6 +108,21 @@ t.test('a lost image is a warning until its disk is back', async (t) => {
   lab.disks.set(1, disk);
   lab.settle();
   t.same(warnings(lab), []);
+});
+
+t.test('an agent neither downloads before the servers, nor makes itself a holder', async (t) => {
+  const lab = new ImageCluster();
+  lab.apply({
+    type: 'hostReport',
+    hostId: 4,
+    addresses: [],
+    settings: sampleSettings({ role: 'agent' }),
+    facts: sampleFacts(),
+  });
+  lab.add('base');
+  lab.settle();
+  lab.apply({ type: 'imageHeld', name: 'base', id: lab.image().id, hostId: 4, pool: 'default' });
+  t.same(lab.holders(), [1, 2, 3]);
 });
 
 t.test('images that do not suit are refused', async (t) => {
@@ -146,7 +173,10 @@ t.test('a VM needs its image only until its volume exists, unless it is disposab
 t.test('a restore needs no image, and leaves a missing CD-ROM out', async (t) => {
   const lab = new ImageCluster();
   const hasCluster = (state: typeof lab.state): state is Parameters<typeof planRestore>[0] => !!state.cluster;
-  for (const [name, image] of [['db', 'base'], ['deb', 'debian/13']] as const) {
+  for (const [name, image] of [
+    ['db', 'base'],
+    ['deb', 'debian/13'],
+  ] as const) {
     assert(hasCluster(lab.state), 'there is a cluster');
     const plan = planRestore(lab.state, specOf(image, 100, ['cd']), { name }, 0);
     assert(plan.ok, 'the restore is possible');
@@ -162,7 +192,11 @@ t.test('a URL needs an approval of exactly its text, apart from the login', asyn
   const approve = { sources: ['https://images.invalid/a'], networks: [] };
   lab.apply({ type: 'projectSet', name: 'default', quotas: {}, approve });
   const needs = (source: object) =>
-    contentNeeds(lab.state, 'image.create', { type: 'imageCreate', name: 'a', request: { source: imageSourceSchema.parse(source) } });
+    contentNeeds(lab.state, 'image.create', {
+      type: 'imageCreate',
+      name: 'a',
+      request: { source: imageSourceSchema.parse(source) },
+    });
   t.same(needs({ type: 'catalogue', entry: 'debian/13' }), []);
   t.same(needs({ type: 'url', url: 'https://me:secret@images.invalid/a' }), []);
   t.match(needs({ type: 'url', url: 'https://me:secret@images.invalid/a?secret' }), [

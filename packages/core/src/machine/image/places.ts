@@ -1,6 +1,6 @@
 /** The hosts and pools that can take an image. */
 import type { Host } from '../../model/host.ts';
-import type { Image } from '../../model/image.ts';
+import { copyOn, type Image, imageState } from '../../model/image.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { poolAbilities, poolFailure, poolNames } from '../../model/pool.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -37,6 +37,14 @@ export function hostsFor(state: ClusterState, image: Image): { readonly host: Ho
     const pool = isIn && !taken.has(host.id) ? poolFor(state, host, image) : undefined;
     return pool === undefined ? [] : { host, pool };
   });
+}
+
+/** Whether a host that finds an image becomes a holder. Holders may read it from others, so an agent needs a reason. */
+export function mayHold(state: ClusterState, image: Image, hostId: number): boolean {
+  const role = state.host(hostId)?.settings.role;
+  return (
+    role !== undefined && (role !== 'agent' || copyOn(image, hostId) !== undefined || imageState(image) === 'lost')
+  );
 }
 
 /** The reachable hosts that have the whole image. */

@@ -82,7 +82,8 @@ export class ImageCluster extends JudgedCluster {
     const failure = { ok: false, reason: 'DownloadFailed', message: 'no route', retriable: true } as const;
     const steps = reconcileImages({
       ...{ state: this.state, hostId, observed, running: new Map(), progress: new Map() },
-      trouble: (_, type) => (type === 'make' && this.offline.has(hostId) ? { failure, attempts: 3, isDue: true } : undefined),
+      trouble: (_, type) =>
+        type === 'make' && this.offline.has(hostId) ? { failure, attempts: 3, isDue: true } : undefined,
     });
     for (const { action, report } of steps) {
       if (report !== undefined) this.apply(report);
@@ -94,7 +95,9 @@ export class ImageCluster extends JudgedCluster {
   /** Lets the leader and the reachable hosts work. The others have been away for `awayMs`. */
   settle(awayMs = 0): void {
     const away = HOSTS.filter((id) => this.state.host(id)?.reachable !== true);
-    const peers = new Map(away.map((id) => [id, { match: 0, lastHeardMs: null, heardSinceMs: null, unreachableSinceMs: 0 }]));
+    const peers = new Map(
+      away.map((id) => [id, { match: 0, lastHeardMs: null, heardSinceMs: null, unreachableSinceMs: 0 }]),
+    );
     for (let round = 0; round < ROUNDS; round++) {
       for (const one of new ImageControl().plan(this.state, awayMs, { peers })) {
         if (one.type === 'command') this.apply(one.command);

@@ -59,7 +59,8 @@ async function hosts(t: Test, reserveMib = 0) {
     server.close();
     await rm(root, { recursive: true });
   });
-  const make = (limitMib = 100) => one.act({ type: 'make', id, pool: 'a', source: { type: 'upload' }, format: 'raw', limitMib });
+  const make = (limitMib = 100) =>
+    one.act({ type: 'make', id, pool: 'a', source: { type: 'upload' }, format: 'raw', limitMib });
   return { one, two, make, client: one.driver.uploads.attach(id), files: () => namesIn(join(root, 'a/images')) };
 }
 
@@ -69,7 +70,13 @@ t.test('an upload becomes a sealed image, and volumes in any pool outlive it', a
   t.same(await make(), { ok: true });
   t.match((await one.store.whole(id)).content, { bytes: DATA.length, usedMib: 2 });
   t.equal((await stat(await one.store.pathForRunner(id))).mode & 0o777, 0o440);
-  const volumes = ['a', 'b'].map((pool, at) => ({ uid: `v1-${at}`, name: 'root', pool, sizeMib: 9, fsType: 'none' as const }));
+  const volumes = ['a', 'b'].map((pool, at) => ({
+    uid: `v1-${at}`,
+    name: 'root',
+    pool,
+    sizeMib: 9,
+    fsType: 'none' as const,
+  }));
   for (const volume of volumes) {
     await t.rejects(one.store.createVolume({ ...volume, sizeMib: 3 }, id), /smaller than its image/);
     await one.store.createVolume(volume, id);
