@@ -6,6 +6,7 @@ import { ApiDouble } from '../../testing/api-double.ts';
 import { EPOCH_MS, makeHost, makeSet, makeVm, makeVolume } from '../../testing/objects.ts';
 import { listedRollout, makeRollout, makeRolloutHost } from '../../testing/rollouts.ts';
 import { runCli, startCli, until } from '../../testing/run-cli.ts';
+import { imageViewSchema } from '@n3x/core/api/image-routes';
 
 const listed = <Item>(items: Item[], index = 9) => ({ items, index, stale: false });
 
@@ -20,6 +21,12 @@ const job = (name: string, type: string, state: string) =>
     ...{ kind: 'backup', name, type, state, index: 3, hostId: 1, host: 'n1', vm: 'db', target: 'vault' },
     ...{ bytes: 0, starts: 1, createdAtMs: EPOCH_MS, modifiedIndex: 3 },
   });
+const image = (name: string, state: string, isWhole: boolean, message = '') =>
+  imageViewSchema.parse({
+    ...{ kind: 'image', name, project: 'default', id: 'i3-0', state, message, source: 'upload', content: null },
+    ...{ neededBy: [], createdAtMs: EPOCH_MS, modifiedIndex: 3 },
+    hosts: [{ host: 'n2', pool: 'default', isWhole, reachable: true, progress: null, problem: null }],
+  });
 
 /** A cluster that has objects of every kind, and no work. */
 async function idle(t: Test): Promise<ApiDouble> {
@@ -30,6 +37,7 @@ async function idle(t: Test): Promise<ApiDouble> {
     .on('listSets', () => listed([makeSet({ state: 'settled' })]))
     .on('listVolumes', () => listed([makeVolume()]))
     .on('listSnapshots', () => listed([snapshot('s1', 'ready', 'whole')]))
+    .on('listImages', () => listed([image('old', 'ready', true), image('gone', 'lost', false)]))
     .on('listBackupJobs', () => listed([job('j1', 'backup', 'done')]))
     .on('listRollouts', () => listed([listedRollout(makeRollout([], { state: 'paused' }))]));
 }
@@ -60,6 +68,7 @@ t.test('every kind of work is listed, and nothing else', async (t) => {
     ]),
   );
   api.on('listSnapshots', () => listed([snapshot('s2', 'pending', 'taking'), snapshot('s3', 'ready', 'copying')]));
+  api.on('listImages', () => listed([image('a', 'pending', false, 'converting on n2'), image('b', 'ready', false)]));
   const rows = (await ctl('list')).stdout.trimEnd().split('\n');
   t.same(
     rows.map((row) => row.split(/ {2,}/).toSpliced(3, 1).join(' | ')),
@@ -70,6 +79,8 @@ t.test('every kind of work is listed, and nothing else', async (t) => {
       'host/n2 | joining | n2',
       'backup/j2 | backup | n1 | of db',
       'backup/j3 | restore | n1 | of db, queued',
+      'image/a | adding | n2 | converting on n2',
+      'image/b | copying | n2',
       'vmset/pool | updating | - | pool-1 starts',
       'vm/a | building | n1',
       'vm/b | stopping | n1',
@@ -96,6 +107,7 @@ t.test('following tells what begins and ends, without the kinds that are refused
   await until(() => api.watchers === 1);
   t.same(String(api.seen('watch')[0]?.query['kinds']).split(',').sort(), [
     'backup',
+    'image',
     'snapshot',
     'vm',
     'vmset',

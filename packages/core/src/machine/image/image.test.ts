@@ -5,7 +5,6 @@ import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/gate.ts';
 import { imageSourceSchema } from '../../model/image.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { planRestore } from '../backup/draft.ts';
-import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { freeMib } from '../volume/room.ts';
 import { warningsOf } from '../warning/warnings.ts';
@@ -112,13 +111,8 @@ t.test('a lost image is a warning until its disk is back', async (t) => {
 
 t.test('an agent neither downloads before the servers, nor makes itself a holder', async (t) => {
   const lab = new ImageCluster();
-  lab.apply({
-    type: 'hostReport',
-    hostId: 4,
-    addresses: [],
-    settings: sampleSettings({ role: 'agent' }),
-    facts: sampleFacts(),
-  });
+  lab.pool(4, { capacityMib: 9000 });
+  lab.apply({ type: 'hostSet', name: 'n4', role: 'agent' });
   lab.add('base');
   lab.settle();
   lab.apply({ type: 'imageHeld', name: 'base', id: lab.image().id, hostId: 4, pool: 'default' });
