@@ -1,4 +1,5 @@
 import { parseAddress } from '@n3x/core/model/ip';
+import { macProblem, plainMac } from '@n3x/core/model/mac';
 import type { VmSpecInput } from '@n3x/core/model/vm';
 import type { NetworkChoice } from '@n3x/core/model/vm-address';
 import { MACVTAP_MODES, parseChoice } from './choices.ts';
@@ -14,11 +15,12 @@ export type ForwardInput = NonNullable<InlineInput['forwards']>[number];
 /** What stands behind the commas: where an address is from. */
 interface NetworkOptions extends Partial<NetworkChoice> {
   readonly routed?: true;
+  readonly mac?: string;
 }
 
-/** Reads `network=NAME`, `address=IP`, once for each version, and `routed`. Throws `UsageError`. */
+/** Reads `network=NAME`, `address=IP`, once for each version, `mac=MAC` and `routed`. Throws `UsageError`. */
 function parseOptions(flag: string, options: readonly string[]): NetworkOptions {
-  const found: { network?: string; ipv4?: string; ipv6?: string; routed?: true } = {};
+  const found: { network?: string; ipv4?: string; ipv6?: string; mac?: string; routed?: true } = {};
   const once = (field: keyof typeof found, text: string): void => {
     if (found[field] !== undefined) throw new UsageError(`${flag}: "${text}" is given twice`);
   };
@@ -32,10 +34,15 @@ function parseOptions(flag: string, options: readonly string[]): NetworkOptions 
       if (family === undefined) throw new UsageError(`${flag}: "${value}" is not an IP address`);
       once(family, family === 'ipv4' ? 'an IPv4 address' : 'an IPv6 address');
       found[family] = value;
+    } else if (key === 'mac') {
+      once('mac', 'mac=');
+      found.mac = plainMac(value);
+      const problem = macProblem(found.mac);
+      if (problem !== undefined) throw new UsageError(`${flag}: cannot use "${value}": ${problem}`);
     } else if (option === 'routed') {
       found.routed = true;
     } else {
-      throw new UsageError(`${flag}: "${option}" is not network=NAME, address=IP or routed`);
+      throw new UsageError(`${flag}: "${option}" is not network=NAME, address=IP, mac=MAC or routed`);
     }
   }
   return found;
@@ -43,7 +50,7 @@ function parseOptions(flag: string, options: readonly string[]): NetworkOptions 
 
 /**
  * Reads `user`, `tap`, `bridge:BRIDGE` or `macvtap:LINK[:MODE]`, for all but the first with options: `,network=NAME`,
- * `,address=IP`, and for tap `,routed`. `network=NAME` alone means a tap. Throws `UsageError`.
+ * `,address=IP`, and for tap `,routed`. All take `,mac=MAC`. `network=NAME` alone means a tap. Throws `UsageError`.
  */
 export function parseInterface(text: string): InterfaceInput {
   const [first = '', ...others] = text.split(',');
@@ -51,12 +58,12 @@ export function parseInterface(text: string): InterfaceInput {
   const [kind, options] = first.startsWith('network=') ? ['tap', [first, ...others]] : [first, others];
   const [type, device, mode, ...rest] = kind.split(':');
   const { routed, ...choice } = parseOptions('--net', options);
-  if (type === 'user' && options.length > 0) {
+  if (type === 'user' && options.some((one) => !one.startsWith('mac='))) {
     throw new UsageError(`--net: a user interface cannot be on a network; use tap, bridge or macvtap`);
   }
   if (routed && type !== 'tap') throw new UsageError(`--net: only a tap can be routed, not "${kind}"`);
   if (rest.length === 0) {
-    if (type === 'user' && device === undefined) return { type };
+    if (type === 'user' && device === undefined) return { type, ...(choice.mac && { mac: choice.mac }) };
     if (type === 'tap' && device === undefined) return { type, ...choice, ...(routed ? { routed } : {}) };
     if (type === 'bridge' && device && mode === undefined) return { type, bridge: device, ...choice };
     if (type === 'macvtap' && device) {
@@ -70,8 +77,8 @@ export function parseInterface(text: string): InterfaceInput {
 /** Reads `NAME[,address=IP]`: a network that a flake of the user's has addresses of. Throws `UsageError`. */
 export function parseNetworkChoice(text: string): NetworkChoice {
   const [network = '', ...options] = text.split(',');
-  const { routed, network: twice, ...addresses } = parseOptions('--network', options);
-  if (network === '' || network.includes('=') || routed || twice !== undefined) {
+  const { routed, mac, network: twice, ...addresses } = parseOptions('--network', options);
+  if (network === '' || network.includes('=') || routed || mac || twice !== undefined) {
     throw new UsageError(`--network: "${text}" is not NAME[,address=IP]`);
   }
   return { network, ...addresses };

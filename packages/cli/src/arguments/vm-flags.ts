@@ -136,7 +136,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   'Network:': [
     flag(
       '--net <interface>',
-      'interface: user, network=NAME, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, and ,routed to tap',
+      'interface: user, network=NAME, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC to any',
     )
       .sets('source', 'interfaces', all(parseInterfaces))
       .ofGuest(),

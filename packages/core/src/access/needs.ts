@@ -21,7 +21,7 @@ import { memberName } from '../model/vm-set.ts';
 import { actionName } from './actions.ts';
 import { type Reference, snapshotNeed, vmVolumeNeed, volumeNeed } from './data-needs.ts';
 import type { Need, Principal } from './decide.ts';
-import { whyPrivileged } from './privileged.ts';
+import { whyMacPrivileged, whyPrivileged } from './privileged.ts';
 
 const STEP_ROUTES = {
   networkCreate: 'createNetwork',
@@ -83,7 +83,8 @@ export function routeReference(path: string, { params, query }: RouteInput): Ref
 /** What a VM or set with this spec needs. */
 export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   const project = projectOf(name);
-  const because = whyPrivileged(spec, project, state.table('project').get(project)?.approved);
+  const because =
+    whyPrivileged(spec, project, state.table('project').get(project)?.approved) ?? whyMacPrivileged(state, spec);
   const hasUser = spec.source.kind === 'inline' && spec.source.interfaces.some(({ type }) => type === 'user');
   const taken = volumesIn(spec).filter((uid) => state.indexes.volumeOwner(uid) !== name);
   return [

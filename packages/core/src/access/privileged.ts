@@ -1,5 +1,7 @@
 /** Finds the parts of a spec that reach beyond the VM: into its host, or into other projects. */
+import type { ClusterState } from '../machine/state/state.ts';
 import { DEFAULT_READINESS, type Probe } from '../model/health.ts';
+import { carrierOf } from '../model/network.ts';
 import type { Approved } from '../model/project.ts';
 import type { VmSpec } from '../model/vm.ts';
 
@@ -49,6 +51,20 @@ function* reasons(spec: VmSpec, project: string, approved: Approved | undefined)
   yield* ofProbe(spec.readiness);
   yield* ofProbe(spec.health?.probe);
   if ((spec.priority ?? 0) > 0) yield 'Its priority lets it preempt the VMs of other projects';
+}
+
+/**
+ * One sentence if the spec chooses a MAC that a machine outside the cluster may have, such as a router. Only on a VXLAN does
+ * the cluster know all machines.
+ */
+export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
+  if (source.kind === 'flake') return undefined;
+  const mayPose = source.interfaces.some((one) => {
+    if (one.type === 'user' || one.mac === undefined) return false;
+    const network = state.table('network').get(one.network ?? '');
+    return network === undefined || carrierOf(network)?.kind !== 'vxlan';
+  });
+  return mayPose ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;
 }
 
 /** One sentence that says why the spec needs `vm.privileged`; undefined when it does not. */

@@ -107,6 +107,12 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'backupRestore', path: ['stateVersion'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['specSizes'], since: 6, before: 'omit' },
   { command: 'backupRestore', path: ['leftOut'], since: 6, before: 'omit' },
+  ...(['vmCreate', 'vmUpdate', 'vmAdopt', 'vmSetCreate', 'vmSetUpdate', 'backupRestore'] as const).map(
+    (command): FieldSince => {
+      const spec = command.startsWith('vmSet') ? 'template' : 'spec';
+      return { command, path: [spec, 'source', 'interfaces', '*', 'mac'], since: 6, before: 'refuse' };
+    },
+  ),
   { command: 'backupRestore', path: ['dataOnly'], since: 6, before: 'refuse' },
   { command: 'rolloutControl', path: ['step', 'type'], since: 6, before: 'refuse', isNew: isNewStep },
   // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { bootSchema, diskBusSchema, imageRefSchema } from './boot.ts';
 import { machineVolumes } from './boot-limits.ts';
+import { macProblem } from './mac.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from './names.ts';
 import { SSH_KEYS_MAX } from './ssh-key.ts';
 import { sshKeySchema } from './ssh-key-schema.ts';
@@ -59,9 +60,18 @@ const interfaceName = z
 /** The network that an interface is on. Without one, n3x gives it no address. */
 const onNetwork = networkChoiceSchema.partial().shape;
 
-/** A network interface (`microvm.interfaces`). The cluster allocates its MAC, tap name and addresses. */
+/** The guest's MAC, unique in the cluster. Absent: the cluster allocates one. */
+const mac = z
+  .string()
+  .superRefine((text, context) => {
+    const message = macProblem(text);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  })
+  .optional();
+
+/** A network interface (`microvm.interfaces`). The cluster allocates its tap name and addresses. */
 export const interfaceSchema = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('user') }),
+  z.strictObject({ type: z.literal('user'), mac }),
   z.strictObject({
     type: z.literal('tap'),
     ...onNetwork,
@@ -70,13 +80,15 @@ export const interfaceSchema = z.discriminatedUnion('type', [
      * tap.
      */
     routed: z.literal(true).optional(),
+    mac,
   }),
-  z.strictObject({ type: z.literal('bridge'), bridge: interfaceName, ...onNetwork }),
+  z.strictObject({ type: z.literal('bridge'), bridge: interfaceName, ...onNetwork, mac }),
   z.strictObject({
     type: z.literal('macvtap'),
     link: interfaceName,
     ...onNetwork,
     mode: z.enum(['bridge', 'private', 'vepa', 'passthru']).default('bridge'),
+    mac,
   }),
 ]);
 
@@ -150,6 +162,10 @@ export const inlineSourceSchema = z
       const message = `${what} needs a network: name the network that its address comes from`;
       context.addIssue({ code: 'custom', path: ['interfaces', position, 'network'], message });
     }
+    const macs = source.interfaces.flatMap((entry) => entry.mac ?? []);
+    if (new Set(macs).size !== macs.length) {
+      context.addIssue({ code: 'custom', path: ['interfaces'], message: 'two interfaces have the same MAC' });
+    }
     const names = source.volumes.map((volume) => volume.name);
     if (new Set(names).size !== names.length) {
       context.addIssue({ code: 'custom', path: ['volumes'], message: 'two volumes have the same name' });
@@ -180,6 +196,11 @@ export const inlineSourceSchema = z
 
 /** A guest described inline. */
 export type InlineSource = z.infer<typeof inlineSourceSchema>;
+
+/** The MACs that a source chooses instead of the cluster. */
+export function chosenMacs(source: InlineSource | { readonly kind: 'flake' }): string[] {
+  return source.kind === 'inline' ? source.interfaces.flatMap((one) => one.mac ?? []) : [];
+}
 
 /** Whether the hypervisor forwards the ports of a VM. Otherwise the host's firewall does. */
 export function forwardsItself({ interfaces }: InlineSource): boolean {

@@ -107,7 +107,7 @@ export type Power = z.infer<typeof powerSchema>;
 export const allocationSchema = z.strictObject({
   /** vsock context id, 3 and up. */
   cid: z.int().min(3),
-  /** One locally administered unicast address per interface. */
+  /** One per interface: that of the spec, or a locally administered one. */
   macs: z.array(z.string()),
   /** Interface names on the host, at most 15 characters, one per interface. */
   interfaceNames: z.array(z.string()),

@@ -6,6 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { setQuotaExcess } from '@n3x/core/machine/project/quota';
 import { setProgress } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { setMacRefusal } from '@n3x/core/machine/vm/macs';
 import { draftVm } from '@n3x/core/machine/vm/vm';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { Vm } from '@n3x/core/model/vm';
@@ -37,6 +38,8 @@ type Body = Call<'planSet'>['body'];
 
 /** The members of a set that does not exist yet. Throws the same errors as its creation. */
 function draftMembers(state: ClusterState, cluster: Cluster, { name, template, replicas, power }: Body): Vm[] {
+  const shared = setMacRefusal(name, template);
+  if (shared?.ok === false) throw new N3xError(shared.error.code, shared.error.message);
   const at = { index: state.index, atMs: Date.now() };
   return Array.from({ length: replicas }, (_, ordinal): Vm => {
     const spec = memberSpec(name, template);

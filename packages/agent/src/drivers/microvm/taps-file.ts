@@ -4,6 +4,7 @@
  */
 
 import { parseJson } from '@n3x/core/base/json';
+import { plainMac } from '@n3x/core/model/mac';
 import { type EvaluatedTap, evaluatedTapSchema } from '@n3x/core/model/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { z } from 'zod';
@@ -12,11 +13,6 @@ import type { Layout } from './layout.ts';
 
 const FILE = 'taps.json';
 const fileSchema = z.array(evaluatedTapSchema);
-
-/** A MAC as the firewall writes it. QEMU takes other forms too. */
-function plainMac(mac: string): string {
-  return mac.toLowerCase().replaceAll('-', ':');
-}
 
 /**
  * Records the taps of the build that a VM now has, if it is on a network. Rejects with a `DriverFailure` when the VM cannot be

@@ -12,9 +12,9 @@ const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as co
 const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months'] as const;
 const JOB = { until: 'the job has ended', waits: true } as const;
 const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs room for a full copy of the data.';
-const NEW_VM = `The VM gets new MAC addresses and a new machine id. Under another name it also gives up fixed addresses and host
-ports. If no host can keep one of its settings, it comes back without that, and a note says how to put it back. An
-existing VM is never changed.`;
+const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
+addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
+put it back. An existing VM is never changed.`;
 const ALL_VMS = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
 you can repeat it. --project limits it to one project.`;
 

@@ -217,11 +217,11 @@ export function hostNetworks(state: ClusterState, hostId: number): HostNetworks 
   };
 }
 
-/** Another VM with a flake of the user's that has this MAC on the same network. MACs from n3x are unique. */
+/** Another VM that has the MAC of a user's flake on the same network. All other MACs are unique. */
 function sameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
   if (vm.spec.source.kind !== 'flake') return undefined;
   for (const other of state.vms()) {
-    if (other.name === vm.name || other.status.evaluated?.taps === undefined) continue;
+    if (other.name === vm.name) continue;
     if (connected(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
   }
   return undefined;

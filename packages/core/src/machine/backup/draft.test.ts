@@ -242,6 +242,15 @@ t.test('a copy or a test takes nothing from the original', async (t) => {
   t.notMatch(JSON.stringify(vmSpecSchema.parse(testSpec(manifest.spec))), /lan|guestPort|tcp|"a"/);
 });
 
+t.test('a chosen MAC comes back, but not beside the original', async (t) => {
+  const [lab, mac] = [new Lab(), 'bc:24:11:00:00:01'];
+  const asked = guest({ interfaces: [{ type: 'user', mac }] });
+  t.same(lab.restore(asked).vm?.allocation.macs, [mac]);
+  const copy = lab.restore(asked, { name: 'copy' });
+  t.match(copy.vm?.allocation.macs, [/^02:6e:/]);
+  t.match(copy.text, `without MAC ${mac} (it gets another): another VM has it`);
+});
+
 t.test('any mix of rules comes back, and loses something only if no host fits', async (t) => {
   const pairs = fc.subarray(['app=a', 'app=b'], { minLength: 1 });
   const limit = fc.record({

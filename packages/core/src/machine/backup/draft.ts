@@ -21,6 +21,7 @@ import { type Misfit, misfits } from '../placement/fit.ts';
 import { describeMisfit, remedy } from '../placement/fit-text.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
+import { takenMacs } from '../vm/macs.ts';
 import { draftVm } from '../vm/vm.ts';
 import { freeMib } from '../volume/room.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
@@ -140,13 +141,16 @@ function isSoonFree(state: ClusterState, address: string, nowMs: number): boolea
   return network.spec.holdSeconds * 1000 - heldMs <= DEFAULT_HOLD_SECONDS * 1000;
 }
 
-/** What the VM cannot have on any host: secrets, CD-ROMs, networks and addresses. */
+/** What the VM cannot have on any host: secrets, CD-ROMs, MACs, networks and addresses. */
 function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: number): Drop[] {
   const drops = (wanted.secrets ?? [])
     .filter((secret) => state.table('secret').get(qualifiedName(projectOf(name), secret)) === undefined)
     .map((secret) => dropSecret(name, secret));
   for (const use of specImages(wanted, () => false)) {
     if (imageRefusal(state, name, [use]) !== undefined) drops.push(dropCdrom(name, use.ref));
+  }
+  for (const { mac } of takenMacs(state, name, wanted)) {
+    drops.push({ ...dropAddress(wanted, mac, 'another VM has it'), what: `MAC ${mac} (it gets another)` });
   }
   // Each round takes an address or a network from the spec.
   for (;;) {

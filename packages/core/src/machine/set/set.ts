@@ -15,6 +15,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { setMacRefusal } from '../vm/macs.ts';
 import { inPlaceRefusal } from '../vm/update.ts';
 import { keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
@@ -60,7 +61,10 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
       name,
     });
   }
-  const missing = missingSecret(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
+  const missing =
+    missingSecret(tx.state, name, template) ??
+    setMacRefusal(name, template) ??
+    imageRefusal(tx.state, name, specImages(template));
   if (missing !== undefined) return missing;
   tx.put({
     ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
@@ -149,6 +153,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   if (refusal !== undefined) return refusal;
   const missing =
     missingSecret(tx.state, set.name, template) ??
+    setMacRefusal(set.name, template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
   if (missing !== undefined) return missing;
   const number = Math.max(...set.revisions.map((one) => one.number)) + 1;

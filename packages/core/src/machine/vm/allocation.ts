@@ -3,6 +3,7 @@
  * ports are derived from one number, the slot. It is the VM's ordinal modulo 2^24; slots of existing VMs are skipped,
  * so that this still works after sixteen million VMs.
  */
+import { OWN_MAC_PREFIX } from '../../model/mac.ts';
 import type { Allocation, Forward, Interface, Vm, VmSpec } from '../../model/vm.ts';
 import { CID_BASE, vmSlot } from '../state/indexes.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -23,8 +24,8 @@ export type AllocationResult =
  * position.
  */
 function mac(slot: number, position: number): string {
-  const bytes = [0x02, 0x6e, (slot >>> 16) & 0xff, (slot >>> 8) & 0xff, slot & 0xff, position];
-  return bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
+  const bytes = [(slot >>> 16) & 0xff, (slot >>> 8) & 0xff, slot & 0xff, position];
+  return OWN_MAC_PREFIX + bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
 }
 
 function freePort(state: ClusterState, start: number, mine: ReadonlySet<number>): number | undefined {
@@ -100,7 +101,7 @@ function allocationOf(
 ): Allocation {
   return {
     cid: CID_BASE + slot,
-    macs: interfaces.map((_, position) => mac(slot, position)),
+    macs: interfaces.map((one, position) => one.mac ?? mac(slot, position)),
     interfaceNames: interfaces.map((one, position) => interfaceName(state, slot, one, position)),
     hostPorts,
   };

@@ -21,8 +21,11 @@ function checkAllocations(state: ClusterState, found: string[]): void {
   for (const vm of state.vms()) {
     const { allocation, spec } = vm;
     cids.claim(String(allocation.cid), vm.name);
-    for (const mac of allocation.macs) {
+    for (const [at, mac] of allocation.macs.entries()) {
       macs.claim(mac, vm.name);
+      const chosen = spec.source.kind === 'inline' ? spec.source.interfaces[at]?.mac : undefined;
+      if (chosen !== undefined && chosen !== mac) found.push(`${vm.name}: requested MAC ${chosen} but has ${mac}`);
+      if (chosen !== undefined) continue;
       if ((Number.parseInt(mac.slice(0, 2), 16) & 0b11) !== 0b10) found.push(`${vm.name}: ${mac} is not local unicast`);
     }
     for (const name of allocation.interfaceNames) {

@@ -23,6 +23,7 @@ import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import { reallocate } from './allocation.ts';
 import type { VmCommand, VmReport } from './commands.ts';
+import { macChangeRefusal } from './macs.ts';
 import { lastReady, type NextBuild, needsBuild, withSpec } from './revisions.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 
@@ -164,6 +165,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
+    (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
     (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
   if (refusal !== undefined) return { refusal };
   // A rollback must work without its images, and a set has checked those of its VMs.

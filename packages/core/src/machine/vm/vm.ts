@@ -25,6 +25,7 @@ import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdi
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
+import { macRefusal } from './macs.ts';
 
 /** Most differences named in a message. */
 const SHOWN_DIFFERENCES = 6;
@@ -108,7 +109,7 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Ve
     }
     seen.add(key);
   }
-  return bootRefusal(name, spec);
+  return bootRefusal(name, spec) ?? macRefusal(state, name, spec);
 }
 
 /** The result of drafting a new VM. */

@@ -1,0 +1,48 @@
+/** Rules for the MACs that a spec chooses. Those that n3x allocates have their own prefix, and cannot collide. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { chosenMacs, type Vm, type VmSpec } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
+
+/** The MACs of the spec that other VMs have. Few specs choose one, so there is no index. */
+export function takenMacs(state: ClusterState, name: string, spec: VmSpec): { mac: string; vm: string }[] {
+  const wanted = chosenMacs(spec.source);
+  if (wanted.length === 0) return [];
+  return [...state.vms()].flatMap((other) => {
+    if (other.name === name) return [];
+    const has = [...other.allocation.macs, ...(other.status.evaluated?.taps ?? []).map(({ mac }) => mac)];
+    return wanted.filter((mac) => has.includes(mac)).map((mac) => ({ mac, vm: other.name }));
+  });
+}
+
+/** Refuses a MAC that another VM has. A VM keeps its own, even if a flake has named the same since. */
+export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
+  const own = state.vm(name)?.allocation.macs ?? [];
+  const taken = takenMacs(state, name, spec)
+    .sort((a, b) => (a.vm < b.vm ? -1 : Number(a.vm > b.vm)))
+    .find(({ mac }) => !own.includes(mac));
+  if (taken === undefined) return undefined;
+  const other = projectOf(taken.vm) === projectOf(name) ? `VM ${taken.vm}` : 'a VM of another project';
+  const message = `VM ${name} cannot have the MAC ${taken.mac}, because ${other} has it: choose another, or let n3x choose`;
+  return no(ERROR_CODES.conflict, message, { name, mac: taken.mac });
+}
+
+/** The filter of a network follows a new MAC at once, and would cut off a guest that still has the old one. */
+export function macChangeRefusal({ name, spec: before, power, assignment }: Vm, spec: VmSpec): Verdict | undefined {
+  const onNetworks = ({ source }: VmSpec) =>
+    source.kind === 'flake'
+      ? []
+      : source.interfaces.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
+  if (power === 'stopped' || assignment === null || onNetworks(before).join() === onNetworks(spec).join())
+    return undefined;
+  const message = `the MAC of ${name} on a network cannot change while it runs: keep its mac=, or run \`n3xctl vm stop ${name} --wait\` first`;
+  return no(ERROR_CODES.refused, message, { name });
+}
+
+/** Refuses a MAC in the template of a set. */
+export function setMacRefusal(name: string, template: VmSpec): Verdict | undefined {
+  const [mac] = chosenMacs(template.source);
+  if (mac === undefined) return undefined;
+  return no(ERROR_CODES.invalid, `the VMs of the set ${name} cannot share the MAC ${mac}: leave it out`, { name });
+}
