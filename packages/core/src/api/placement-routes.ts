@@ -101,7 +101,8 @@ export const PLACEMENT_ROUTES = routeTable('vms', {
     method: 'POST',
     path: '/v1/vms/:name/place',
     summary: 'Place a pending VM on a given host',
-    description: 'For VMs with manual placement, and for any other pending VM. The hard placement rules apply.',
+    description:
+      'For VMs with manual placement, for any other pending VM, and for a stopped one that is to get volumes from images. The hard placement rules apply.',
     access: { action: 'operate', resource: 'vm', verb: 'place' },
     params: nameParams,
     query: changeQuerySchema,

@@ -28,6 +28,11 @@ export function startImages(vm: Vm): readonly ImageUse[] {
   return specImages(vm.spec, ({ name }) => vmVolumes(vm).some((one) => one.name === name && !one.created));
 }
 
+/** Whether a volume of the VM is yet to be made from an image. */
+export function awaitsImages(vm: Vm): boolean {
+  return startImages(vm).some(({ volume }) => volume !== undefined);
+}
+
 /** The images that a VM or set needs, now or later. A disposable VM gets new volumes on each host. */
 export function neededImages(user: Vm | VmSet): readonly ImageUse[] {
   if (user.deleting) return NONE;

@@ -4,6 +4,7 @@ import { backoffDelay } from '../../base/backoff.ts';
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
+import { awaitsImages } from '../../model/image-uses.ts';
 import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { ownPins } from '../../model/vm-pins.ts';
 import { forwardsOldPorts, wantedBuild } from '../../model/wanted-build.ts';
@@ -290,6 +291,9 @@ export function stepFor(
     const message = unmanagedText(vm.name, observed);
     return { seen: seen(vm.power === 'stopped' ? 'stopped' : 'failed', 'NotManaged', message) };
   }
+  // An import waits for the volumes of a VM that has never started, and must learn why they do not come.
+  const held = vm.power === 'stopped' && observed === undefined && awaitsImages(vm) ? hold(vm) : undefined;
+  if (held?.phase === 'failed') return { seen: seen('stopped', held.reason, held.message) };
   return vm.power === 'stopped'
     ? stepToStopped(vm, observed, backoff, clocks.nowMs)
     : stepToRunning(vm, epoch, observed, { backoff, hold, ...clocks });

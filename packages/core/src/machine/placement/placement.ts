@@ -2,6 +2,7 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host.ts';
+import { awaitsImages } from '../../model/image-uses.ts';
 import { isDisposable, type Vm, vmPriority } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
@@ -56,7 +57,8 @@ export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace
   const host = tx.state.hostByName(command.host);
   if (host === undefined) return notFound('host', command.host, '`n3xctl host list` shows those that do');
   if (vm.assignment?.hostId === host.id) return unchanged({ hostId: host.id, epoch: vm.assignment.epoch });
-  const refusal = needsNone(tx, vm);
+  // An imported VM must get its volumes without a start, because its original may still run.
+  const refusal = vm.assignment === null && awaitsImages(vm) ? undefined : needsNone(tx, vm);
   return refusal ?? assign(tx, cluster, vm, host, ' by hand', { maker: 'user' });
 }
 
