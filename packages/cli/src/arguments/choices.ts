@@ -17,6 +17,8 @@ export const HYPERVISORS = [
 ] as const;
 /** File systems of a volume. */
 export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none'] as const;
+/** Managers of VMs whose files `vm import` reads. */
+export const MANAGERS = ['proxmox', 'libvirt', 'incus'] as const;
 /** Modes of a macvtap interface. */
 export const MACVTAP_MODES = ['bridge', 'private', 'vepa', 'passthru'] as const;
 /** Roles of a host. */

@@ -34,7 +34,11 @@ export function tarHeader(name: string, bytes: number, atMs: number, { mode = 0o
 export function readTarHeader(header: Uint8Array): { name: string; bytes: number; isFile: boolean } | undefined {
   const text = (from: number, to: number): string =>
     String.fromCharCode(...header.subarray(from, to)).split('\0')[0] ?? '';
-  const bytes = Number.parseInt(text(AT.size, AT.time), 8);
+  // From 8 GiB on, GNU tar writes a binary number.
+  const bytes =
+    header[AT.size] === 0x80
+      ? header.subarray(AT.size + 1, AT.time).reduce((sum, byte) => sum * 256 + byte, 0)
+      : Number.parseInt(text(AT.size, AT.time), 8);
   if (header.length < TAR_BLOCK || Number.parseInt(text(AT.sum, AT.type), 8) !== sumOf(header) || !(bytes >= 0))
     return undefined;
   return { name: text(0, AT.mode).replace(/^\.?\//, ''), bytes, isFile: text(AT.type, AT.type + 1) === '0' };

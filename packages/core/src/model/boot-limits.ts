@@ -6,6 +6,8 @@ export const FIRMWARES = ['uefi', 'secure', 'bios'] as const;
 export const GUEST_SYSTEMS = ['linux', 'windows', 'other'] as const;
 /** Buses of disks. `scsi` is virtio-scsi. */
 export const DISK_BUSES = ['virtio', 'scsi', 'sata', 'ide'] as const;
+/** Disks that fit on the buses with few ports. */
+export const DISK_PORTS = { sata: 6, ide: 2 } as const;
 /** Models of network cards. */
 export const NIC_MODELS = ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'] as const;
 /** What a firmware can boot from. */
@@ -19,6 +21,8 @@ export const USER_DATA_MAX = 65_536;
 export const ROOT_VOLUME = 'root';
 /** The volume with the UEFI variables. It begins with a store for OVMF's flash of 4 MiB. */
 export const EFI_VOLUME = { name: 'n3x-efi', sizeMib: 1, fsType: 'none' } as const;
+/** Size of the variables in OVMF's flash of 4 MiB. QEMU maps exactly what it is given. */
+export const VARIABLES_BYTES = 540_672;
 /** The volume with the state of the TPM, in the format of swtpm's `file://` backend. */
 export const TPM_VOLUME = { name: 'n3x-tpm', sizeMib: 4, fsType: 'none' } as const;
 

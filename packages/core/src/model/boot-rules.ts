@@ -1,11 +1,9 @@
 /** Which settings go with a VM that boots its own system, and which need one. */
 import type { Boot } from './boot.ts';
-import { EFI_VOLUME, isMachineVolume, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
+import { DISK_PORTS, EFI_VOLUME, isMachineVolume, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
 import { chipsetOf } from './qemu.ts';
 import { type InlineSource, VOLUMES_MAX, type Volume } from './vm-source.ts';
 
-/** Disks that fit on the buses with few ports. */
-const PORTS = { sata: 6, ide: 2 } as const;
 /** A POSIX shell opens only the descriptors 3 to 9. */
 const MACVTAPS_MAX = 7;
 /** How the formats of user-data begin (cloud-init's "User-data formats"), and those of cloudbase-init and Talos. */
@@ -33,7 +31,7 @@ function* ofVolume(volume: Volume, boot: Boot | undefined): Generator<string> {
 
 function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generator<string> {
   const disks = volumes.filter((one) => !isMachineVolume(one));
-  for (const [bus, most] of Object.entries(PORTS)) {
+  for (const [bus, most] of Object.entries(DISK_PORTS)) {
     if (disks.filter((one) => (one.bus ?? boot.diskBus) === bus).length > most)
       yield `the bus ${bus} takes ${most} disks: put the others on virtio or scsi`;
   }

@@ -92,6 +92,9 @@ export const interfaceSchema = z.discriminatedUnion('type', [
   }),
 ]);
 
+/** Most interfaces of one VM. */
+export const INTERFACES_MAX = 8;
+
 /** A network interface. */
 export type Interface = z.infer<typeof interfaceSchema>;
 
@@ -132,7 +135,7 @@ export const inlineSourceSchema = z
     kind: z.literal('inline'),
     hypervisor: hypervisorSchema.default('qemu'),
     volumes: z.array(volumeSchema).max(VOLUMES_MAX).default([]),
-    interfaces: z.array(interfaceSchema).max(8).default([]),
+    interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).default([]),
     forwards: z.array(forwardSchema).max(32).default([]),
     modules: z.array(guestModuleSchema).max(16).default([]),
     /** Keys that may log in as root by ssh. Absent: n3x adds no ssh server to the guest. */

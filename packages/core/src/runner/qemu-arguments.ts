@@ -5,7 +5,7 @@
 import { backend, type Port } from '../guest/interfaces.ts';
 import { SECRETS_DISK } from '../guest/secrets.ts';
 import type { Boot } from '../model/boot.ts';
-import { CDROMS, EFI_VOLUME, isMachineVolume } from '../model/boot-limits.ts';
+import { CDROMS, EFI_VOLUME, isMachineVolume, VARIABLES_BYTES } from '../model/boot-limits.ts';
 import { machineIdOf } from '../model/machine-id.ts';
 import { chipsetOf } from '../model/qemu.ts';
 import type { Allocation, InlineSource, VmSpec, Volume } from '../model/vm.ts';
@@ -26,8 +26,6 @@ export type QemuOption = readonly [flag: string, value?: string];
 
 /** Files in the VM's state directory. */
 export const [SEED_DIRECTORY, CONTROL_SOCKET, TPM_SOCKET] = ['seed', 'qmp.sock', 'tpm.sock'];
-/** Size of the variables in OVMF's flash of 4 MiB. QEMU maps exactly what it is given. */
-const VARIABLES_BYTES = 540_672;
 /** Most characters in the serial number of a disk. */
 const SERIAL_MAX = 20;
 /** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them, so they keep their names. */

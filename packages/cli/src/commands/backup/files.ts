@@ -21,6 +21,7 @@ import { Interrupted } from '../../output/error-report.ts';
 import { formatBytes } from '../../output/memory.ts';
 import { startProgress } from '../../wait/progress.ts';
 import { openBeside } from '../cluster/backup.ts';
+import { ByteReader } from '../import/byte-reader.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { waitForJob } from './jobs.ts';
 
@@ -133,30 +134,13 @@ async function* chunksOf(context: Context, file: string): AsyncGenerator<Uint8Ar
   }
 }
 
-/** Reads `vm.json`, and returns all bytes that were read for it. */
-async function readHead(
-  chunks: AsyncGenerator<Uint8Array>,
-  file: string,
-): Promise<{ head: Buffer; manifest: Manifest }> {
-  let head = Buffer.alloc(0);
-  const fill = async (bytes: number): Promise<void> => {
-    while (head.length < bytes) {
-      const next = await chunks.next();
-      if (next.done === true) return;
-      head = Buffer.concat([head, next.value]);
-    }
-  };
-  await fill(TAR_BLOCK);
-  const header = readTarHeader(head.subarray(0, TAR_BLOCK));
-  if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) {
-    throw new UsageError(`${file} is not a file of \`n3xctl vm export\`: unpack it first if it is compressed`);
-  }
-  await fill(TAR_BLOCK + header.bytes);
+/** Reads `vm.json`, and leaves it in the stream. Undefined for a file that is no export. */
+async function peekManifest(reader: ByteReader, file: string): Promise<Manifest | undefined> {
+  const header = readTarHeader(await reader.peek(TAR_BLOCK));
+  if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) return undefined;
+  const head = await reader.peek(TAR_BLOCK + header.bytes);
   try {
-    return {
-      head,
-      manifest: manifestSchema.parse(JSON.parse(head.toString('utf8', TAR_BLOCK, TAR_BLOCK + header.bytes))),
-    };
+    return manifestSchema.parse(JSON.parse(head.toString('utf8', TAR_BLOCK)));
   } catch (cause) {
     throw new N3xError(
       ERROR_CODES.corrupt,
@@ -169,8 +153,15 @@ async function readHead(
 /** `vm import FILE`. */
 export async function importVm(context: Context, [file = '']: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
-  const chunks = chunksOf(context, file);
-  const { head, manifest } = await readHead(chunks, file);
+  const reader = new ByteReader(chunksOf(context, file));
+  const manifest = await peekManifest(reader, file);
+  if (manifest === undefined)
+    return await (await import('../import/import.ts')).importForeign(context, reader, file, flags);
+  if ((flags.from ?? flags.disk ?? flags.net ?? flags.newMacs ?? flags.dryRun) !== undefined) {
+    throw new UsageError(
+      `${file} is a file of \`n3xctl vm export\`: leave out --from, --disk, --net, --new-macs and --dry-run`,
+    );
+  }
   const { client, terminal } = context;
   const params = { name: vmNameIn(context.project, flags.as ?? nameInProject(manifest.name)) };
   const body = { manifest, ...newVmOf(flags) };
@@ -185,9 +176,8 @@ export async function importVm(context: Context, [file = '']: readonly string[],
       openMs: OPEN_MS,
     });
     async function* whole(): AsyncGenerator<Uint8Array> {
-      let bytes = head.length;
-      yield head;
-      for await (const chunk of chunks) {
+      let bytes = 0;
+      for await (const chunk of reader.pieces()) {
         bytes += chunk.length;
         progress.update(`import of ${params.name}: ${formatBytes(bytes)}`);
         yield chunk;

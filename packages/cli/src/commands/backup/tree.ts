@@ -1,6 +1,7 @@
 /** The verbs of backups, and the two verbs of VMs that make and read files. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { MANAGERS } from '../../arguments/choices.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 
@@ -15,6 +16,9 @@ const FULL_COPY = 'A pool without instant snapshots, as on ext4, needs room for 
 const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
 put it back. An existing VM is never changed.`;
+const FOREIGN_VM = `From another manager:
+Shut the original down first. The VM keeps its disks, MACs and firmware, and stays stopped without --start. The options
+from --from on are for these files. See "n3xctl manual import".`;
 const ALL_VMS = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
 you can repeat it. --project limits it to one project.`;
 
@@ -236,10 +240,23 @@ export function addVmFiles(add: AddVerb): void {
   created(
     add({
       name: 'import',
-      description: 'create a VM from a file of `vm export`',
-      examples: ['n3xctl vm import web.tar --as web2'],
-      notes: NEW_VM,
+      description: 'create a VM from a file of `vm export`, or of Proxmox, libvirt or Incus',
+      examples: [
+        'n3xctl vm import web.tar --as web2',
+        'n3xctl vm import 101.conf --from proxmox --disk scsi0=disk.raw --net network=lan',
+      ],
+      notes: `From \`vm export\`:\n${NEW_VM}\n\n${FOREIGN_VM}`,
       load: async () => (await import('./files.ts')).importVm,
     }).argument('<path>', 'the file, or - for standard input'),
-  );
+  )
+    .addOption(
+      new Option('--from <manager>', 'the manager that wrote the file (default: by its content)').choices(MANAGERS),
+    )
+    .addOption(repeated('--disk <key=path>', 'the file or block device for a disk of the configuration, or none'))
+    .addOption(repeated('--net <interface>', 'for each interface in turn: as in `vm create`, or none (default: user)'))
+    .option('--new-macs', 'let n3x choose the MACs')
+    .option('--dry-run', 'show the plan, and change nothing')
+    .addOption(
+      new Option('--start', 'start the VM').default(true, 'only from `vm export`').implies({ asksForStart: true }),
+    );
 }

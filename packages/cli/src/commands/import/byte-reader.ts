@@ -1,0 +1,45 @@
+/** Reads a stream in parts of given lengths. */
+
+/** A stream of bytes. Each method gives fewer than it was asked for only at the end. */
+export class ByteReader {
+  readonly #chunks: AsyncIterator<Uint8Array>;
+  #ahead: Uint8Array = new Uint8Array();
+
+  constructor(chunks: AsyncIterable<Uint8Array>) {
+    this.#chunks = chunks[Symbol.asyncIterator]();
+  }
+
+  /** The next bytes, in pieces. Default: all. */
+  async *pieces(bytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
+    for (let left = bytes; left > 0; ) {
+      if (this.#ahead.length === 0) {
+        const next = await this.#chunks.next();
+        if (next.done === true) return;
+        this.#ahead = next.value;
+      }
+      const piece = this.#ahead.subarray(0, left);
+      this.#ahead = this.#ahead.subarray(piece.length);
+      left -= piece.length;
+      yield piece;
+    }
+  }
+
+  /** The next bytes, in one buffer. */
+  async take(bytes: number): Promise<Buffer> {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of this.pieces(bytes)) pieces.push(piece);
+    return Buffer.concat(pieces);
+  }
+
+  /** The next bytes, which stay in the stream. */
+  async peek(bytes: number): Promise<Buffer> {
+    const head = await this.take(bytes);
+    this.#ahead = Buffer.concat([head, this.#ahead]);
+    return head;
+  }
+
+  /** Passes over the next bytes. Default: all. */
+  async skip(bytes?: number): Promise<void> {
+    for await (const _ of this.pieces(bytes));
+  }
+}

@@ -1,0 +1,166 @@
+/** Finds the data of a VM's parts: where `--disk` says, in its export, or where its configuration says. */
+import { realpath, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { Readable } from 'node:stream';
+import { VARIABLES_BYTES } from '@n3x/core/model/boot-limits';
+import { reasonOf } from '../../arguments/file-error.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { formatBytes } from '../../output/memory.ts';
+import { type DiskFile, isCutShort, lookAt, qcow2Of } from './disk-file.ts';
+import { type Findings, type ForeignDisk, MIB, type Part } from './foreign-vm.ts';
+import { hasPlatformKey, linearTpmState, variablesSize } from './machine-state.ts';
+import type { Original } from './read.ts';
+
+/** Most bytes of variables or of a TPM's state, with the padding of their storage. */
+const STATE_BYTES_MAX = 4 * MIB;
+const NOT_RAW = /\.(?:qcow2?|vmdk|vhdx?|vdi|gz|xz|zst|bz2)$/i;
+const IN_EXPORT = 'the export';
+
+/** The data of one part. */
+export interface Content {
+  /** Where it is, for people. */
+  readonly shown: string;
+  readonly from: string | AsyncIterable<Uint8Array>;
+  /** Whether the host must not look for a format in it: a guest can write any header to its disk. */
+  readonly isRaw: boolean;
+  /** The size for the guest. Only an estimate for a file that is neither raw nor qcow2. */
+  readonly bytes: number;
+  /** For variables: whether they have keys for Secure Boot. */
+  readonly hasKeys?: boolean;
+}
+
+interface Search extends Original {
+  readonly given: ReadonlyMap<string, string>;
+  readonly cwd: string;
+  readonly findings: Findings;
+  /** Keys by the real paths of their files. */
+  readonly used: Map<string, string>;
+}
+
+function parseDisks(texts: readonly string[], parts: readonly Part[]): Map<string, string> {
+  const [given, keys] = [new Map<string, string>(), parts.map(({ key }) => key)];
+  const twin = keys.find((key, at) => keys.indexOf(key) !== at);
+  if (twin !== undefined) throw new UsageError(`two devices have the name ${twin}: rename one in the configuration`);
+  for (const text of texts) {
+    const [key = '', path = ''] = text.split(/=(.*)/s);
+    if (path === '' || !keys.includes(key)) {
+      throw new UsageError(
+        `--disk: "${text}" is not KEY=PATH with a key that n3x imports: ${keys.join(', ') || 'none'}`,
+      );
+    }
+    if (given.has(key)) throw new UsageError(`--disk: ${key} is given twice`);
+    given.set(key, path);
+  }
+  return given;
+}
+
+async function fileOf(part: Part, { given, cwd, used, packed, vm }: Search, headBytes?: number): Promise<DiskFile> {
+  const { key, where } = part;
+  const isGiven = given.has(key);
+  const head = isGiven ? undefined : packed?.files.get(part.path ?? '');
+  if (head !== undefined) return { path: IN_EXPORT, head, bytes: head.length, isDevice: false };
+  // Nobody reads an export before importing it, so it must not choose files of this machine.
+  const named = given.get(key) ?? (packed === undefined ? part.path : undefined);
+  const wayOut = `add --disk ${key}=PATH, or --disk ${key}=none to go without`;
+  if (named === undefined) throw new UsageError(`needs its file (${where}): ${wayOut}`);
+  const look = async (path: string) => {
+    const isFolder = part === vm.tpm && (await stat(path)).isDirectory();
+    return await lookAt(isFolder ? join(path, 'tpm2-00.permall') : path, headBytes);
+  };
+  const file = await look(resolve(cwd, named)).catch((error: unknown) => {
+    throw new UsageError(`cannot be read from ${named} (${reasonOf(error)}): ${isGiven ? 'check its --disk' : wayOut}`);
+  });
+  // On another machine, the same name is another disk.
+  if (file.isDevice && !isGiven) throw new UsageError(`is a device: if this is its host, add --disk ${key}=${named}`);
+  const real = await realpath(file.path);
+  if (used.has(real)) throw new UsageError(`has the same file as ${used.get(real)}: give each its own`);
+  used.set(real, key);
+  return file;
+}
+
+function refuseObstacle({ key }: Part, obstacle: string | undefined): void {
+  if (obstacle === undefined) return;
+  throw new UsageError(
+    `${obstacle}: make a plain copy with \`qemu-img convert -O qcow2\`, and use --disk ${key}=COPY.qcow2`,
+  );
+}
+
+async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> {
+  const { given, packed, findings } = search;
+  const isGiven = given.has(disk.key);
+  if (!isGiven && packed !== undefined && packed.disk.path === disk.path) {
+    return { shown: IN_EXPORT, from: packed.disk.pieces, isRaw: true, bytes: packed.disk.bytes };
+  }
+  if (!isGiven || given.get(disk.key) === disk.path) refuseObstacle(disk, disk.obstacle);
+  const file = await fileOf(disk, search);
+  const { path, isDevice } = file;
+  // A user's copy may have another format than the original.
+  const [isCopy, saysRaw, header] = [isGiven && !isDevice, /\.raw$/i.test(path), qcow2Of(file)];
+  const isRaw = disk.format === 'raw' ? !(isCopy && NOT_RAW.test(path)) : header === undefined && (saysRaw || isDevice);
+  if (isRaw && isCopy && header !== undefined && !saysRaw) {
+    throw new UsageError(`was raw, but ${path} looks like qcow2: end its name with .qcow2 or .raw`);
+  }
+  if (file.bytes === 0 || (isRaw && isCopy && isCutShort(file)))
+    throw new UsageError(`is not a whole disk in ${path}: copy it again`);
+  if (!isRaw) refuseObstacle(disk, header?.obstacle);
+  const bytes = isRaw ? file.bytes : (header?.bytes ?? disk.bytes ?? file.bytes);
+  if (disk.bytes !== undefined && Math.abs(bytes - disk.bytes) > disk.bytes / 100) {
+    findings.notes.push(
+      `${disk.key} had ${formatBytes(disk.bytes)}, but ${path} has ${formatBytes(bytes)}: check that it is the right disk, and whole`,
+    );
+  }
+  return { shown: path, from: path, isRaw, bytes };
+}
+
+/** Undefined for a state that was never written, and for variables of another firmware. */
+async function stateContent(part: Part, search: Search): Promise<Content | undefined> {
+  const file = await fileOf(part, search, STATE_BYTES_MAX);
+  const { path, head } = file;
+  if (head.length > 0 && file.bytes <= STATE_BYTES_MAX && head.equals(Buffer.alloc(head.length))) return undefined;
+  const wrong = (what: string) =>
+    new UsageError(`has no ${what} in ${path}: name another file, or go without by --disk ${part.key}=none`);
+  const inMemory = (bytes: Buffer) => ({ shown: path, from: Readable.from([bytes]), isRaw: true, bytes: bytes.length });
+  const qcow2 = path === IN_EXPORT ? undefined : qcow2Of(file);
+  refuseObstacle(part, qcow2?.obstacle);
+  const converted =
+    qcow2 && qcow2.bytes <= STATE_BYTES_MAX ? { shown: path, from: path, isRaw: false, bytes: qcow2.bytes } : undefined;
+  if (part === search.vm.tpm) {
+    const state = linearTpmState(head);
+    if (state === undefined && converted === undefined) throw wrong('unencrypted state of swtpm');
+    return state === undefined ? converted : inMemory(state);
+  }
+  const size = converted === undefined ? variablesSize(head) : Math.min(converted.bytes, VARIABLES_BYTES);
+  if (size === undefined) throw wrong('UEFI variables');
+  const store = head.subarray(0, size);
+  if (size === VARIABLES_BYTES) return converted ?? { ...inMemory(store), hasKeys: hasPlatformKey(store) };
+  search.findings.dropped.push(`${part.key} (not for a flash of 4 MiB)`);
+  return undefined;
+}
+
+/** The contents by key. A part without one is left out, or has a problem in `findings`. Throws `UsageError` for a wrong flag. */
+export async function findContents(
+  original: Original,
+  flags: readonly string[],
+  cwd: string,
+  findings: Findings,
+): Promise<Map<string, Content>> {
+  const { disks, variables, tpm } = original.vm;
+  const parts = [...disks, variables, tpm].filter((one) => one !== undefined);
+  const search: Search = { ...original, given: parseDisks(flags, parts), cwd, findings, used: new Map() };
+  const contents = new Map<string, Content>();
+  for (const [at, part] of parts.entries()) {
+    if (search.given.get(part.key) === 'none') {
+      findings.dropped.push(`${part.key} (as asked)`);
+      continue;
+    }
+    try {
+      const disk = disks[at];
+      const content = await (disk === undefined ? stateContent(part, search) : diskContent(disk, search));
+      if (content !== undefined) contents.set(part.key, content);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      findings.problems.push(`${part.key} ${error.message}`);
+    }
+  }
+  return contents;
+}

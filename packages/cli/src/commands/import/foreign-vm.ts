@@ -1,0 +1,113 @@
+/** A VM of another manager, as the readers describe it. The defaults of that manager are filled in. */
+import type { Boot } from '@n3x/core/model/boot';
+import { UsageError } from '../../arguments/usage-error.ts';
+
+/** A disk, the UEFI variables or the state of a TPM. */
+export interface Part {
+  /** Its name in the configuration, and for `--disk`. */
+  readonly key: string;
+  /** Its path on the original host, or in an export. */
+  readonly path?: string | undefined;
+  /** How a user finds it. */
+  readonly where: string;
+}
+
+/** A disk. */
+export interface ForeignDisk extends Part {
+  /** A bus of n3x, or the manager's word for another one. */
+  readonly bus: string;
+  readonly format: string;
+  readonly bytes?: number | undefined;
+  /** Why the file at `path` is not enough, like `has a backing file`. */
+  readonly obstacle?: string | undefined;
+}
+
+/** A network card. */
+export interface ForeignNic {
+  readonly key: string;
+  readonly model: string;
+  readonly mac: string | undefined;
+  /** What it was connected to, for people. */
+  readonly link: string;
+}
+
+/** A VM of another manager. */
+export interface ForeignVm {
+  readonly name: string | undefined;
+  readonly vcpu: number;
+  readonly memoryMib: number;
+  readonly os: Boot['os'];
+  readonly hasLocalTime: boolean;
+  readonly firmware: Boot['firmware'];
+  /** Whether its firmware does Secure Boot as soon as the variables have keys. */
+  readonly obeysKeys: boolean;
+  /** QEMU's machine type. */
+  readonly machine: string;
+  readonly uuid: string | undefined;
+  /** In boot order. */
+  readonly disks: readonly ForeignDisk[];
+  readonly nics: readonly ForeignNic[];
+  /** Whether it tries the network before any disk. */
+  readonly bootsFromNet: boolean;
+  readonly variables: Part | undefined;
+  readonly tpm: Part | undefined;
+  /** Whether the configuration shows that it has used cloud-init. */
+  readonly hadCloudInit: boolean;
+  /** Whether it ran, or was suspended, when the configuration was written. */
+  readonly wasRunning: boolean;
+  /** Settings that n3x leaves out. They are without their values, which may be passwords. */
+  readonly dropped: readonly string[];
+}
+
+/** What an import has to tell. */
+export interface Findings {
+  readonly dropped: string[];
+  readonly changed: string[];
+  readonly notes: string[];
+  /** Each of these prevents the import, and has its way out. */
+  readonly problems: string[];
+}
+
+/** Bytes of a MiB. */
+export const MIB = 1_048_576;
+
+/** The error for a container. */
+export function container(): UsageError {
+  return new UsageError('it is a container, which has no kernel to boot: create a VM with --image, and copy the data');
+}
+
+/** Throws `UsageError` unless a PC can run the guest. */
+export function checkArchitecture(architecture = 'x86_64'): void {
+  if (/^(?:x86_64|amd64|i[3-6]86)$/.test(architecture)) return;
+  throw new UsageError(
+    `it is for ${architecture}, and n3x imports only x86 guests: create a new VM, and copy the data`,
+  );
+}
+
+/** A whole number above 0. Throws `UsageError`. */
+export function countOf(key: string, text: string): number {
+  if (/^\d{1,15}$/.test(text) && Number(text) > 0) return Number(text);
+  throw new UsageError(`${key} is "${text}": write a whole number above 0 there`);
+}
+
+/** Reads `a=1,b=2`. A value without a key gets `first`. */
+export function propertiesOf(text = '', first = ''): Map<string, string> {
+  const parts = text.split(',').map((one) => one.trim());
+  return new Map(
+    parts.filter(Boolean).map((part) => {
+      const [, key = first, value = part] = /^([\w-]+)=(.*)$/.exec(part) ?? [];
+      return [key, value];
+    }),
+  );
+}
+
+/** A boolean of Proxmox or Incus. */
+export function isOn(text: string | undefined): boolean {
+  return /^(?:1|on|yes|true)$/i.test(text ?? '');
+}
+
+/** An entry for `dropped` with the options of a device that are not in `known`, if there are any. */
+export function otherOptions(device: string, options: Iterable<string>, known: RegExp): string[] {
+  const others = [...options].filter((one) => !known.test(one));
+  return others.length === 0 ? [] : [`options of ${device} (${others.join(', ')})`];
+}

@@ -1,0 +1,86 @@
+/** `vm import` for a VM of Proxmox, libvirt or Incus. */
+import { parse } from 'node:path';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { vmNameSchema } from '@n3x/core/model/vm-name';
+import { vmNameIn } from '../../arguments/project-name.ts';
+import { inputName } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { formatMemory } from '../../output/memory.ts';
+import { printable, renderFields } from '../../output/table.ts';
+import type { Flags } from '../backup/flags.ts';
+import type { ByteReader } from './byte-reader.ts';
+import { findContents } from './contents.ts';
+import type { Findings, ForeignVm } from './foreign-vm.ts';
+import { nameLike, type Plan, planImport } from './plan.ts';
+import { readOriginal } from './read.ts';
+import { chooseHost, claimName, transfer } from './transfer.ts';
+
+function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }: Flags): string {
+  if (!(as ?? own) && file === '-') throw new UsageError('the configuration has no name for the VM: add --as NAME');
+  const name = vmNameIn(context.project, as ?? nameLike(own || parse(file).name, 'vm'));
+  const [issue] = vmNameSchema.safeParse(name).error?.issues ?? [];
+  if (issue !== undefined) throw new UsageError(`the VM cannot be named "${name}": ${issue.message}. Use --as NAME`);
+  return name;
+}
+
+function planText(title: string, { spec, contents }: Plan, { changed, dropped }: Findings): string {
+  const { volumes, interfaces, boot } = spec.source;
+  const rows = {
+    VM: [title],
+    Machine: [
+      `${spec.vcpu} vCPU, ${formatMemory(spec.memoryMib ?? 0)}, ${boot.machine}, firmware ${boot.firmware}, os ${boot.os}, boots from ${boot.order[0]}`,
+    ],
+    Volume: volumes.map(({ name, sizeMib, bus }) => {
+      const from = contents.get(name)?.shown;
+      return `${name}, ${formatMemory(sizeMib)}${bus ? ` on ${bus}` : ''}, ${from ? `from ${from}` : 'new'}`;
+    }),
+    Interface: interfaces.map(({ mac }) => `${boot.nic}, ${mac ?? 'with a new MAC'}`),
+    Changed: changed,
+    Dropped: dropped,
+  };
+  return renderFields(
+    Object.entries(rows).flatMap(([head, texts]) => texts.map((text) => [head, printable(text)] as const)),
+  );
+}
+
+function refuseProblems(file: string, found: readonly string[]): void {
+  if (found.length === 0) return;
+  const problems = found.map(printable);
+  const why = problems.length > 1 ? `solve these ${problems.length} problems first` : problems.join();
+  const log = problems.length > 1 ? problems.join('\n') : '';
+  throw new CommandFailure(ERROR_CODES.invalid, `cannot import ${inputName(file)}: ${why}`, {
+    log,
+    details: { problems },
+  });
+}
+
+/** `reader` has the content of `file`. Nothing is uploaded before the plan is shown, and the cluster has agreed to it. */
+export async function importForeign(context: Context, reader: ByteReader, file: string, flags: Flags): Promise<void> {
+  const original = await readOriginal(reader, file, flags.from);
+  const name = nameOf(context, original.vm, file, flags);
+  const findings: Findings = { dropped: [], changed: [], notes: [], problems: [] };
+  const contents = await findContents(original, flags.disk ?? [], context.terminal.cwd, findings);
+  const plan = planImport(original.vm, contents, flags, findings);
+  const { dropped, changed, notes, problems } = findings;
+  const differences = [...changed, ...dropped.map((one) => `n3x drops ${one}`)];
+  if (flags.strict && problems.length === 0)
+    problems.push(...differences.map((one) => `${one} (allowed without --strict)`));
+  refuseProblems(file, problems);
+  if (!context.structured && !context.quiet) context.write(planText(`${name}, from ${original.from}`, plan, findings));
+  context.warn([...(context.quiet ? differences : []), ...notes].map(printable));
+  await claimName(context, name, flags.dryRun === true);
+  const { host, notes: more } = await chooseHost(context, name, plan, flags.to);
+  context.warn(more);
+  const told = { name, from: original.from, host, dropped, changes: changed, notes: [...notes, ...more] };
+  if (flags.dryRun) {
+    const text = () => `vm ${name}: would be imported on ${host}; nothing was changed\n`;
+    return await context.show({ ...told, spec: plan.spec }, { names: [name], text });
+  }
+  const stopped = await transfer(context, name, plan, host);
+  const { vm } = flags.asksForStart ? await context.call('startVm', { params: { name } }) : { vm: stopped };
+  const next = flags.asksForStart ? 'starts' : `stays stopped; when the original is off: n3xctl vm start ${name}`;
+  const text = () => `vm ${name}: imported${vm.hostName === null ? '' : ` on ${vm.hostName}`}, and ${next}\n`;
+  await context.show({ ...told, vm }, { names: [name], text });
+}

@@ -1,0 +1,87 @@
+/** Reads the file of `incus export` in one pass, and unpacks nothing to disk. Incus writes the root disk after all else. */
+import { join } from 'node:path';
+import { readTarHeader, TAR_BLOCK, tarPadding } from '@n3x/core/base/tar';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { ByteReader } from './byte-reader.ts';
+import { container, type ForeignVm, MIB } from './foreign-vm.ts';
+import { readIncus } from './incus.ts';
+
+const OWN = 'backup/virtual-machine';
+const [INDEX, BACKUP] = ['backup/index.yaml', `${OWN}/backup.yaml`];
+const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.fd|tpm\.[^/]+\/tpm2-00\.permall)$/;
+/** Limits of what is kept in memory. */
+const [FILES_MAX, FILE_BYTES_MAX] = [16, 4 * MIB];
+/** Offsets in a tar header. */
+const [TYPE, LINK, LINK_END] = [156, 157, 257];
+
+/** The files of an export, by the paths of the VM's parts. */
+export interface Packed {
+  readonly files: ReadonlyMap<string, Buffer>;
+  /** `pieces` can be read once. It throws if the export turns out to be damaged. */
+  readonly disk: { readonly path: string; readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> };
+}
+
+function incomplete(): UsageError {
+  return new UsageError('the export ends before the end of its disk: copy it again, or repeat `incus export`');
+}
+
+async function nextEntry(reader: ByteReader) {
+  let extended = '';
+  for (;;) {
+    const block = await reader.take(TAR_BLOCK);
+    const header = readTarHeader(block);
+    if (header === undefined) throw incomplete();
+    const type = block.toString('latin1', TYPE, LINK);
+    if (type === 'x' && header.bytes <= MIB) {
+      extended = (await reader.take(header.bytes + tarPadding(header.bytes))).toString();
+      continue;
+    }
+    // From 8 GiB on, the size is in a record of pax.
+    const bytes = Number(/^\d+ size=(\d+)$/m.exec(extended)?.[1] ?? header.bytes);
+    return { ...header, bytes, link: type === '2' ? block.toString('utf8', LINK, LINK_END).split('\0')[0] : undefined };
+  }
+}
+
+async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Uint8Array> {
+  let left = bytes;
+  for await (const piece of reader.pieces(bytes)) {
+    left -= piece.length;
+    yield piece;
+  }
+  if (left > 0) throw incomplete();
+  // The checksum of the compression is at the very end.
+  await reader.skip();
+}
+
+function checkIndex(text: string): void {
+  if (/^type: container$/m.test(text)) throw container();
+  if (/^type: (?:custom|bucket)$/m.test(text)) throw new UsageError('it has a volume, and no VM: use `incus export`');
+  if (/^optimized: true$/m.test(text)) {
+    throw new UsageError('only ZFS or btrfs can read its disk: repeat `incus export` without --optimized-storage');
+  }
+}
+
+/** Reads a tar stream up to the root disk. Throws `UsageError`. */
+export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; packed: Packed }> {
+  const files = new Map<string, Buffer>();
+  const nvram = join(OWN, 'qemu.nvram');
+  let [target, entry] = [nvram, await nextEntry(reader)];
+  for (; entry.name !== `${OWN}.img` || !entry.isFile; entry = await nextEntry(reader)) {
+    const { name, bytes, isFile, link } = entry;
+    if (name === nvram && link !== undefined) target = join(OWN, link.replace(/.*\//, ''));
+    const isWanted = isFile && (name === INDEX || name === BACKUP || STATE.test(name));
+    if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await reader.take(bytes));
+    else await reader.skip(bytes);
+    await reader.skip(tarPadding(bytes));
+    if (name === INDEX) checkIndex(String(files.get(name)));
+  }
+  const variables = files.get(target);
+  if (variables !== undefined) files.set(nvram, variables);
+  // The index is as new as the export, but old ones have no configuration.
+  const index = files.get(INDEX)?.toString() ?? '';
+  const text = /^config:/m.test(index) ? index : files.get(BACKUP)?.toString();
+  if (text === undefined)
+    throw new UsageError(`it has no configuration before its disk: unpack it, and import ${BACKUP}`);
+  const disk = { path: join(OWN, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry.bytes) };
+  return { vm: readIncus(text, OWN), packed: { files, disk } };
+}

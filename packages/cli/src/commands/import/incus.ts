@@ -1,0 +1,177 @@
+/**
+ * Reads an instance of Incus: the output of `incus config show --expanded`, its backup.yaml, or the index.yaml of an export
+ * (Incus's "Instance options" and "Devices").
+ */
+import { join } from 'node:path';
+import { parseDocument } from 'yaml';
+import { z } from 'zod';
+import { UsageError } from '../../arguments/usage-error.ts';
+import {
+  checkArchitecture,
+  container,
+  countOf,
+  type ForeignDisk,
+  type ForeignNic,
+  type ForeignVm,
+  isOn,
+  MIB,
+  otherOptions,
+  type Part,
+  propertiesOf,
+} from './foreign-vm.ts';
+
+const WAY_OUT = 'use the output of `incus config show NAME --expanded`';
+/** Keys that are read here, or are only records of Incus. */
+const KNOWN = /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm))$/;
+const BUSES = new Map([
+  ['virtio-scsi', 'scsi'],
+  ['virtio-blk', 'virtio'],
+]);
+
+const settingsSchema = z.record(z.string(), z.string());
+const devicesSchema = z.record(z.string(), settingsSchema);
+const instanceSchema = z.object({
+  name: z.string().optional(),
+  type: z.string().optional(),
+  description: z.string().optional(),
+  architecture: z.string(),
+  config: settingsSchema,
+  devices: devicesSchema,
+  expanded_config: settingsSchema.optional(),
+  expanded_devices: devicesSchema.optional(),
+});
+const snapshots = z.array(z.object({ name: z.string() })).catch([]);
+/** `container` is the key for VMs too. */
+const backupSchema = z.object({ container: instanceSchema, snapshots });
+const fileSchema = z.union([
+  backupSchema,
+  z.object({ config: backupSchema }).transform(({ config }) => config),
+  instanceSchema.transform((one) => ({ container: one, snapshots: undefined })),
+]);
+
+type Settings = z.infer<typeof settingsSchema>;
+type Device = readonly [key: string, options: Settings];
+
+function parse(text: string): z.infer<typeof fileSchema> {
+  // All values of Incus are strings, with or without quotes.
+  const document = parseDocument(text, { schema: 'failsafe' });
+  const [error] = document.errors;
+  if (error !== undefined) throw new UsageError(`its YAML is invalid in line ${error.linePos?.[0].line}: ${WAY_OUT}`);
+  const { data } = fileSchema.safeParse(document.toJS());
+  if (data === undefined) throw new UsageError(`it has no instance with architecture, config and devices: ${WAY_OUT}`);
+  return data;
+}
+
+/** A number, a topology, or a list of the host's CPUs. */
+function vcpuOf(text: string, dropped: string[]): number {
+  const count = (one: string) => countOf('limits.cpu', one);
+  if (text.includes('=')) return [...propertiesOf(text).values()].reduce((all, one) => all * count(one), 1);
+  if (!/^\d+(?:[-,]\d+)+$/.test(text)) return count(text);
+  dropped.push('pinned CPUs');
+  const ranges = text.split(',').map((range) => range.split('-').map(Number));
+  return ranges.reduce((sum, [first = 0, last = first]) => sum + Math.abs(last - first) + 1, 0);
+}
+
+function memoryOf(text: string): number {
+  const [, size, prefix = 'B', binary] = /^(\d+)(?:B|([kKMGT])(i)?B)?$/.exec(text) ?? [];
+  if (size === undefined) throw new UsageError(`limits.memory is "${text}": set it to a size like 4GiB`);
+  return Math.ceil((Number(size) * (binary ? 1024 : 1000) ** 'BKMGT'.indexOf(prefix.toUpperCase())) / MIB);
+}
+
+function isRoot([, { type, path }]: Device): boolean {
+  return type === 'disk' && path === '/';
+}
+
+function priorityOf(device: Device): number {
+  return Number(device[1]['boot.priority'] ?? isRoot(device));
+}
+
+function diskOf(device: Device, own: (key: string, file: string) => Part, dropped: string[]): ForeignDisk[] {
+  const [key, options] = device;
+  const { source = '', path, pool, 'io.bus': bus = 'virtio-scsi' } = options;
+  if (source === 'cloud-init:config' || source === 'agent:config') return [];
+  if (!isRoot(device) && (path !== undefined || /\.iso$/i.test(source))) {
+    dropped.push(path === undefined ? `CD-ROM ${key} (${source})` : `shared directory ${key} (the files in ${path})`);
+    return [];
+  }
+  dropped.push(...otherOptions(key, Object.keys(options), /^(?:type|source|path|pool|size|io\.bus|boot\.priority)$/));
+  const other =
+    pool === undefined
+      ? { key, path: source, where: `it was ${source}` }
+      : { key, where: `it is backup/volume.img in the file of \`incus storage volume export ${pool} ${source}\`` };
+  return [{ ...(isRoot(device) ? own(key, 'root.img') : other), bus: BUSES.get(bus) ?? bus, format: 'raw' }];
+}
+
+function nicOf([key, options]: Device, config: Settings, dropped: string[]): ForeignNic[] {
+  const { hwaddr, network, parent, nictype = 'unknown', vlan, connected = 'true', attached = 'true' } = options;
+  if (!isOn(connected) || !isOn(attached)) {
+    dropped.push(`${key} (disconnected)`);
+    return [];
+  }
+  dropped.push(
+    ...otherOptions(key, Object.keys(options), /^(?:type|name|hwaddr|network|parent|nictype|vlan|boot\.priority)$/),
+  );
+  const model = nictype === 'physical' || nictype === 'sriov' ? nictype : 'virtio';
+  const link = `${network ?? parent ?? nictype}${vlan ? ` with VLAN ${vlan}` : ''}`;
+  return [{ key, model, mac: hwaddr ?? config[`volatile.${key}.hwaddr`], link }];
+}
+
+/** `config show` does not say the type, but each type leaves its own records. */
+function isContainer(type: string | undefined, config: Settings): boolean {
+  if (type) return type === 'container';
+  return config['image.type'] === 'squashfs' || Object.keys(config).some((key) => key.startsWith('volatile.idmap.'));
+}
+
+function systemOf(name = ''): ForeignVm['os'] {
+  return /windows/i.test(name) ? 'windows' : /^$|bsd|macos/i.test(name) ? 'other' : 'linux';
+}
+
+/** A backup.yaml is in the instance's own `directory`, with its other files. Throws `UsageError`. */
+export function readIncus(text: string, directory?: string): ForeignVm {
+  const { container: instance, snapshots } = parse(text);
+  const config = instance.expanded_config ?? instance.config;
+  const devices = Object.entries(instance.expanded_devices ?? instance.devices).sort(([a], [b]) => (a < b ? -1 : 1));
+  if (isContainer(instance.type, config)) throw container();
+  checkArchitecture(instance.architecture);
+  const cards = Object.keys(config).flatMap((key) => /^volatile\.([^.]+)\.hwaddr$/.exec(key)?.[1] ?? []);
+  const ofType = (wanted: string) => devices.filter(([, { type }]) => type === wanted);
+  if (!devices.some(isRoot) || (snapshots === undefined && cards.length > 0 && ofType('nic').length === 0)) {
+    throw new UsageError(`it lacks the devices of its profiles: ${WAY_OUT}`);
+  }
+  const [tpm] = ofType('tpm');
+  const dropped = [
+    ...(snapshots ?? []).map(({ name }) => `snapshot ${name}`),
+    ...(instance.description ? ['description'] : []),
+    ...Object.keys(config).filter((key) => !KNOWN.test(key)),
+    ...devices.flatMap(([key, { type = '' }]) =>
+      /^(?:disk|nic|none)$/.test(type) || key === tpm?.[0] ? [] : `${type} ${key}`,
+    ),
+  ];
+  const own = (key: string, file: string): Part => ({
+    key,
+    path: snapshots && directory && join(directory, file),
+    where: `it is ${file} in the instance's directory, and part of \`incus export\``,
+  });
+  const drives = ofType('disk').sort((a, b) => priorityOf(b) - priorityOf(a));
+  const disks = drives.flatMap((one) => diskOf(one, own, dropped));
+  const highest = Math.max(...drives.filter(([key]) => key === disks[0]?.key).map(priorityOf));
+  const uefi = isOn(config['security.secureboot'] || 'true') ? 'secure' : 'uefi';
+  const [os, isBios] = [systemOf(config['image.os']), isOn(config['security.csm'])];
+  return {
+    name: instance.name,
+    vcpu: vcpuOf(config['limits.cpu'] || '1', dropped),
+    memoryMib: memoryOf(config['limits.memory'] || '1GiB'),
+    ...{ os, hasLocalTime: os === 'windows', firmware: isBios ? 'bios' : uefi, obeysKeys: !isBios, machine: 'q35' },
+    uuid: config['volatile.uuid'],
+    disks,
+    nics: ofType('nic').flatMap((one) => nicOf(one, config, dropped)),
+    bootsFromNet: ofType('nic').some((nic) => priorityOf(nic) >= highest),
+    variables: isBios ? undefined : own('nvram', 'qemu.nvram'),
+    tpm: tpm && own(tpm[0], `tpm.${tpm[0]}/tpm2-00.permall`),
+    hadCloudInit:
+      config['image.variant'] === 'cloud' ||
+      Object.keys(config).some((key) => /^cloud-init\.|^user\.(?:\w+-data|network-config)$/.test(key)),
+    wasRunning: config['volatile.last_state.power'] === 'RUNNING',
+    dropped,
+  };
+}

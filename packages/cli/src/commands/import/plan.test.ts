@@ -1,0 +1,139 @@
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
+import { bootProblem } from '@n3x/core/model/boot-rules';
+import { inlineSourceSchema } from '@n3x/core/model/vm';
+import t from 'tap';
+import { ByteReader } from './byte-reader.ts';
+import { findContents } from './contents.ts';
+import type { Findings } from './foreign-vm.ts';
+import { type Choices, planImport } from './plan.ts';
+import { readOriginal } from './read.ts';
+import { emptyVariables, INCUS, incusExport, LIBVIRT, MAC, PROXMOX, UUID } from './test-files.ts';
+
+const DISK = Buffer.alloc(4096, 7);
+const TPM = Buffer.from('0201000a00000000000cabcd', 'hex');
+
+function withBytes(at: number, hex: string): Buffer {
+  const bytes = Buffer.alloc(4096);
+  bytes.write(hex, at, 'hex');
+  return bytes;
+}
+
+const read = (content: string | Buffer) => readOriginal(new ByteReader(Readable.from([Buffer.from(content)])), 'f');
+
+t.test('plans', async (t) => {
+  const linked = withBytes(0, '514649fb000000030000000000000200');
+  const cwd = t.testdir({
+    ...{
+      'a.raw': DISK,
+      'b.raw': DISK,
+      'c.raw': DISK,
+      'vars.fd': emptyVariables(),
+      'small.fd': emptyVariables(131_072),
+    },
+    ...{ 'linked.qcow2': linked, 'linked.img': linked, 'linked.raw': linked },
+    'cut.raw': withBytes(494, '0000000083000000000800000008000055aa'),
+    tpm: { 'tpm2-00.permall': TPM },
+    locked: Buffer.from(TPM).fill(1, 5, 6),
+  });
+  const plan = async (content: string | Buffer, disks = '', choices: Choices = {}) => {
+    const findings: Findings = { dropped: [], changed: [], notes: [], problems: [] };
+    const original = await read(content);
+    const found = await findContents(original, disks.split(' ').filter(Boolean), cwd, findings);
+    const { spec, contents } = planImport(original.vm, found, choices, findings);
+    const problem = bootProblem(inlineSourceSchema.parse(spec.source));
+    if (problem !== undefined) throw new Error(problem);
+    const layout = spec.source.volumes.map(({ name, bus }) => `${name}:${bus ?? contents.has(name)}`).join(' ');
+    return { ...spec, ...spec.source, ...findings, layout, contents };
+  };
+
+  const proxmox = await plan(PROXMOX, 'scsi1=a.raw sata0=b.raw efidisk0=vars.fd tpmstate0=tpm', {
+    net: ['network=lan'],
+  });
+  t.hasStrict(proxmox, {
+    ...{ vcpu: 2, memoryMib: 256, layout: 'scsi1:scsi sata0:sata n3x-efi:true n3x-tpm:true' },
+    boot: { firmware: 'secure', os: 'windows', machine: 'q35', nic: 'e1000e', uuid: UUID, cloudInit: false },
+    interfaces: [{ network: 'lan', mac: MAC }],
+  });
+  t.same(proxmox.dropped, [
+    'pending changes',
+    'snapshot before',
+    'description',
+    'cipassword',
+    'CD-ROM ide2 (local:iso/setup.iso)',
+    'options of scsi1 (iothread)',
+    'options of net0 (firewall)',
+  ]);
+  t.equal((await plan(PROXMOX)).problems.length, 4, 'all missing files are named at once');
+  t.hasStrict(await plan('scsi0: x:1\nide0: x:2\nbootdisk: scsi0\ntpmstate0: x:3', 'scsi0=a.raw ide0=b.raw'), {
+    ...{ vcpu: 1, memoryMib: 512, layout: 'scsi0:sata ide0:ide' },
+    boot: { firmware: 'bios', machine: 'i440fx', tpm: false },
+  });
+  t.equal(
+    (await plan('ide0: x:1\nide1: x:2\nide3: x:3', 'ide0=a.raw ide1=b.raw ide3=c.raw')).layout,
+    'ide0:ide ide1:ide ide3:sata',
+  );
+
+  const cards = `net0: virtio=${MAC}\nnet1: pcnet=02:6E:00:00:01:00`;
+  t.match((await plan(cards, '', { net: ['user'] })).problems, [/one --net for each/]);
+  t.match(await plan(cards, '', { net: ['none', 'user'] }), {
+    boot: { nic: 'e1000', order: ['net'] },
+    changed: [/pcnet/, /reserved/],
+  });
+  t.same((await plan(cards, '', { newMacs: true })).interfaces, [{ type: 'user' }, { type: 'user' }]);
+
+  t.match((await plan(`net0: virtio=${MAC}\nnet1: virtio=${MAC}`)).changed, [/net1 gets another MAC/]);
+
+  t.hasStrict(await plan(LIBVIRT), {
+    ...{ vcpu: 2, memoryMib: 256, layout: 'sda:sata vda:virtio n3x-efi:true', dropped: ['hostdev pci'] },
+    ...{ boot: { firmware: 'uefi', nic: 'rtl8139', uuid: UUID }, interfaces: [{ mac: MAC }] },
+  });
+  t.match(await plan(LIBVIRT, 'nvram=small.fd'), { layout: /n3x-efi:false/, dropped: [/4 MiB/] });
+  t.equal((await plan(LIBVIRT, 'vda=linked.raw')).contents.get('vda')?.isRaw, true, 'a guest may write any header');
+  const wrong = {
+    ...{ 'vda=linked.qcow2': /backing file/, 'vda=linked.img': /looks like qcow2/, 'vda=cut.raw': /not a whole disk/ },
+    ...{ 'vda=b.raw': /same file as sda/, 'vda=gone': /no such file/, 'vda=tpm': /neither/, 'nvram=c.raw': /no UEFI/ },
+  };
+  for (const [disk, why] of Object.entries(wrong)) t.match((await plan(LIBVIRT, disk)).problems, [why]);
+  await t.rejects(plan(LIBVIRT, 'vdb=a.raw'), /sda, vda, nvram/);
+
+  t.match((await plan(INCUS, 'root=a.raw nvram=none vtpm=locked')).problems, [/no unencrypted state/]);
+  t.hasStrict(await plan(incusExport(DISK, emptyVariables(), TPM)), {
+    ...{ vcpu: 2, memoryMib: 245, layout: 'root:scsi n3x-efi:true n3x-tpm:true', interfaces: [{ mac: MAC }] },
+    boot: { firmware: 'secure', os: 'linux', machine: 'q35', uuid: UUID },
+    dropped: ['shared directory home (the files in /home)'],
+  });
+});
+
+t.test('an export gives its whole disk, or fails', async (t) => {
+  const whole = incusExport(DISK, emptyVariables(4096), TPM);
+  const diskOf = async (bytes: Buffer) => buffer((await read(bytes)).packed?.disk.pieces ?? Readable.from([]));
+  for (const bytes of [whole, gzipSync(whole), zstdCompressSync(whole)]) t.ok(DISK.equals(await diskOf(bytes)));
+  await t.rejects(diskOf(whole.subarray(0, -2048)), /ends before/);
+  await t.rejects(diskOf(Buffer.concat([gzipSync(whole).subarray(0, -8), Buffer.alloc(8)])), /damaged/);
+});
+
+t.test('a file from Windows reads the same', async (t) => {
+  for (const text of [PROXMOX, LIBVIRT, INCUS]) {
+    t.same(await read(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')), await read(text));
+  }
+});
+
+t.test('what cannot work is named', async (t) => {
+  const cases = [
+    ['arch: amd64\nmemory: 512\nrootfs: x:1', /container/],
+    [LIBVIRT.replace('hvm', 'exe'), /container/],
+    [INCUS.replace('image.os', 'volatile.idmap.base'), /container/],
+    [`arch: aarch64\n${PROXMOX}`, /for aarch64/],
+    [LIBVIRT.replace('<os>', '<os><kernel>k</kernel>'), /boot loader/],
+    [LIBVIRT.slice(0, 200), /invalid in line 7/],
+    ['memory: 4G', /memory is "4G"/],
+    [INCUS.replace('256MB', '50%'), /size like/],
+    [INCUS.replace(/ {2}root.*/, ''), /--expanded/],
+    [incusExport(DISK, DISK, TPM, 'optimized: true\n'), /--optimized-storage/],
+    [zstdCompressSync('VMA\0'), /vma extract/],
+    ['hello', /is not a file of/],
+  ] as const;
+  for (const [content, why] of cases) await t.rejects(read(content), why);
+});

@@ -1,0 +1,174 @@
+/** Makes the spec for a VM of another manager, and records every difference. It does no I/O. */
+import { type Boot, bootSchema } from '@n3x/core/model/boot';
+import { DISK_BUSES, DISK_PORTS, EFI_VOLUME, NIC_MODELS, TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import { macProblem, plainMac } from '@n3x/core/model/mac';
+import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
+import { type InterfaceInput, parseInterface } from '../../arguments/network.ts';
+import type { Content } from './contents.ts';
+import { type Findings, type ForeignVm, MIB } from './foreign-vm.ts';
+
+/** What the user has chosen. */
+export interface Choices {
+  readonly net?: readonly string[];
+  readonly pool?: string;
+  readonly newMacs?: true;
+}
+
+/** A VM to create. Its volumes name no images yet. */
+export interface Plan {
+  readonly spec: VmSpecInput & {
+    source: { kind: 'inline'; volumes: Volume[]; interfaces: InterfaceInput[]; boot: Boot };
+  };
+  /** By the names of the volumes. */
+  readonly contents: ReadonlyMap<string, Content>;
+}
+
+/** The nearest name that n3x allows. `prefix` goes before one that starts with no letter. */
+export function nameLike(text: string, prefix: string): string {
+  const plain = text
+    .normalize('NFKD')
+    .replace(/\p{M}/gu, '')
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, '-')
+    .replace(/^-/, '');
+  return (/^[a-z]/.test(plain) ? plain : `${prefix}-${plain}`).slice(0, 60).replace(/-$/, '');
+}
+
+function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }: Choices, findings: Findings) {
+  const [volumes, contents]: [Volume[], Map<string, Content>] = [[], new Map()];
+  const add = (volume: Volume, content: Content | undefined): void => {
+    volumes.push({
+      ...volume,
+      sizeMib: Math.max(volume.sizeMib, Math.ceil((content?.bytes ?? 0) / MIB)),
+      ...(pool !== undefined && { pool }),
+    });
+    if (content !== undefined) contents.set(volume.name, content);
+  };
+  const free: Record<Boot['diskBus'], number> = { virtio: VOLUMES_MAX, scsi: VOLUMES_MAX, ...DISK_PORTS };
+  for (const { key, bus: was } of vm.disks.filter((one) => found.has(one.key))) {
+    // Every system has a driver for SATA, apart from the kernels of Linux for clouds.
+    const choices = [
+      ...DISK_BUSES.filter((one) => one === was),
+      vm.os === 'linux' && was !== 'ide' ? 'scsi' : 'sata',
+    ] as const;
+    const bus = choices.find((one) => free[one] > 0) ?? 'scsi';
+    free[bus] -= 1;
+    if (bus !== was)
+      findings.changed.push(
+        `${key} moves from ${was} to ${bus === 'scsi' ? 'virtio-scsi' : bus}: the guest needs that driver`,
+      );
+    const name = nameLike(key, 'disk').replace(/^n3x-/, 'disk-');
+    add(
+      { name: contents.has(name) ? `${name}-${volumes.length}` : name, sizeMib: 1, fsType: 'none', bus },
+      found.get(key),
+    );
+  }
+  if (vm.firmware !== 'bios') add(EFI_VOLUME, vm.variables && found.get(vm.variables.key));
+  if (vm.tpm !== undefined) add(TPM_VOLUME, found.get(vm.tpm.key));
+  if (vm.firmware !== 'bios' && !contents.has(EFI_VOLUME.name)) {
+    findings.changed.push(
+      'the UEFI variables are new: if the guest does not boot, choose its loader on `n3xctl vm screen`',
+    );
+  }
+  if (vm.tpm !== undefined && !contents.has(TPM_VOLUME.name))
+    findings.changed.push('the TPM is new, and has none of its keys');
+  if (volumes.length > VOLUMES_MAX) {
+    findings.problems.push(
+      `it needs ${volumes.length} volumes, and a VM has at most ${VOLUMES_MAX}: leave disks out with --disk KEY=none`,
+    );
+  }
+  return { volumes, contents };
+}
+
+function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, changed, dropped, notes }: Findings) {
+  const asked = net?.join() === 'none' ? nics.map(() => 'none') : (net ?? nics.map(() => 'user'));
+  if (asked.length < nics.length) {
+    const all = nics.map(({ key, link }) => `${key} on ${link}`).join(', ');
+    problems.push(`it has ${nics.length} interfaces (${all}): give one --net for each, in this order`);
+  }
+  const kept = nics.filter((_, at) => asked[at] !== 'none');
+  dropped.push(...nics.filter((one) => !kept.includes(one)).map(({ key }) => `${key} (as asked)`));
+  const nic = NIC_MODELS.find((one) => one === (kept[0]?.model ?? 'virtio')) ?? 'e1000';
+  const macs = new Set<string>();
+  const interfaces = asked
+    .filter((text) => text !== 'none')
+    .map((text, at): InterfaceInput => {
+      const [one, was] = [parseInterface(text), kept[at]];
+      if (was === undefined) return one;
+      notes.push(`${was.key} was on ${was.link}, and gets --net ${text}`);
+      if (was.model !== nic) changed.push(`${was.key} is a card of the model ${nic}, and was ${was.model}`);
+      if (was.mac === undefined || one.mac !== undefined || newMacs) return one;
+      const mac = plainMac(was.mac);
+      const problem = macs.has(mac) ? 'another of its cards has it' : macProblem(mac);
+macs.add(mac);
+      if (problem !== undefined) changed.push(`${was.key} gets another MAC than ${mac}: ${problem}`);
+      return problem === undefined ? { ...one, mac } : one;
+    });
+  if (interfaces.length > INTERFACES_MAX) problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
+  if (net === undefined && nics.length > 0)
+    notes.push('for a network of n3x, add --net network=NAME now: a VM cannot join one later');
+  if (interfaces.some((one) => 'network' in one && one.ipv4 === undefined)) {
+    notes.push(
+      'if the guest has a fixed address, add ,address=IP to its --net: a network lets no other address through',
+    );
+  }
+  return { interfaces, nic };
+}
+
+function machineOf(vm: ForeignVm, hasKeys: boolean | undefined, { changed, dropped, notes }: Findings) {
+  const machine = vm.machine.includes('q35') ? 'q35' : 'i440fx';
+  if (vm.machine !== 'pc' && vm.machine !== 'q35')
+    changed.push(`the machine ${vm.machine} becomes the ${machine} of its new host`);
+  let firmware = hasKeys && vm.obeysKeys && machine === 'q35' ? 'secure' : vm.firmware;
+  if (firmware === 'secure' && machine !== 'q35') {
+    changed.push('Secure Boot is off, because it needs the machine q35');
+    firmware = 'uefi';
+  }
+  if (hasKeys === undefined && vm.obeysKeys && firmware === 'uefi' && machine === 'q35') {
+    notes.push('Secure Boot is off: n3x cannot see whether the original had keys for it');
+  }
+  if (vm.hasLocalTime !== (vm.os === 'windows'))
+    changed.push(`the hardware clock has ${vm.hasLocalTime ? 'UTC' : 'local time'} now`);
+  const { data: uuid, success } = bootSchema.shape.uuid.safeParse(vm.uuid?.toLowerCase());
+  if (!success) dropped.push('uuid (invalid)');
+  return { machine, firmware, os: vm.os, tpm: vm.tpm !== undefined, ...(uuid && { uuid }) };
+}
+
+/** Plans the VM. `found` has the contents by key. Throws `UsageError` for a wrong flag. */
+export function planImport(
+  vm: ForeignVm,
+  found: ReadonlyMap<string, Content>,
+  choices: Choices,
+  findings: Findings,
+): Plan {
+  const { dropped, changed, notes, problems } = findings;
+  dropped.push(...new Set(vm.dropped));
+  const { volumes, contents } = volumesOf(vm, found, choices, findings);
+  const { interfaces, nic } = networkOf(vm, choices, findings);
+  const [diskBus, bootsFromNet] = [volumes[0]?.bus, vm.bootsFromNet && interfaces.length > 0];
+  if (diskBus === undefined && !bootsFromNet && problems.length === 0) {
+    problems.push('it has no disk, and does not boot from the network: use `n3xctl vm create --iso`');
+  }
+  if (vm.wasRunning)
+    notes.push('the original was not shut down when this file was written: a copy of a disk in use is damaged');
+  if (vm.tpm !== undefined)
+    notes.push('the TPM measures another firmware: have the recovery key of BitLocker or LUKS at hand');
+  if (vm.hadCloudInit)
+    changed.push(
+      'cloud-init gets no data: create /etc/cloud/cloud-init.disabled in the original, or it may reset host keys and network',
+    );
+  const boot = bootSchema.parse({
+    ...machineOf(vm, contents.get(EFI_VOLUME.name)?.hasKeys, findings),
+    ...{ diskBus, nic, order: bootsFromNet ? ['net', 'disk', 'cdrom'] : undefined },
+    // With a seed of n3x, cloud-init would see a new instance, and replace host keys, host name and network.
+    cloudInit: false,
+  });
+  const spec: Plan['spec'] = {
+    source: { kind: 'inline', volumes, interfaces, boot },
+    ...{ vcpu: vm.vcpu, memoryMib: vm.memoryMib, ...(vm.os === 'windows' && { stopTimeoutSeconds: 300 }) },
+    // The guest may have no login on its serial port, and stays off when it switches itself off.
+    readiness: { type: 'process' },
+    restart: { policy: 'on-failure' },
+  };
+  return { spec, contents };
+}

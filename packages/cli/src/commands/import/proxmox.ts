@@ -1,0 +1,174 @@
+/** Reads a VM of Proxmox VE: a file in /etc/pve/qemu-server, or the output of `qm config` (qm.conf(5)). */
+import { UsageError } from '../../arguments/usage-error.ts';
+import {
+  checkArchitecture,
+  container,
+  countOf,
+  type ForeignDisk,
+  type ForeignNic,
+  type ForeignVm,
+  isOn,
+  otherOptions,
+  type Part,
+  propertiesOf,
+} from './foreign-vm.ts';
+
+type Settings = ReadonlyMap<string, string>;
+
+/** In the order in which Proxmox looks for a disk. */
+const BUSES = ['ide', 'scsi', 'virtio', 'sata'];
+const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
+const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.\w+)?(?:,|$)/;
+/** Keys that are read here, that are only records of Proxmox, or whose device every VM of n3x has. */
+const KNOWN =
+  /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|digest|meta|parent|agent|tablet|rng0)$/;
+/** Settings that ask for what n3x does anyway. */
+const SAME = ['cpu host', 'numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
+
+/** The current settings. The sections after them are snapshots, and changes that the guest has not seen yet. */
+function settingsOf(text: string, dropped: string[]): Settings {
+  const settings = new Map<string, string>();
+  let isCurrent = true;
+  for (const [at, line] of text
+    .split('\n')
+    .map((one) => one.trim())
+    .entries()) {
+    const [, section] = /^\[(.*)\]$/.exec(line) ?? [];
+    if (section !== undefined) {
+      isCurrent = false;
+      if (!section.startsWith('special:'))
+        dropped.push(/^pending$/i.test(section) ? 'pending changes' : `snapshot ${section}`);
+    }
+    if (!isCurrent || line === '') continue;
+    const [, key, value = ''] = line.startsWith('#')
+      ? ['', 'description']
+      : (/^([a-z][\w.-]*):\s*(.*)$/.exec(line) ?? []);
+    if (key === undefined)
+      throw new UsageError(`line ${at + 1} is not "key: value": use the output of \`qm config ID --current\``);
+    settings.set(key, value);
+  }
+  return settings;
+}
+
+function numbered(settings: Settings, prefix: string): string[] {
+  const numberOf = (key: string) => Number(key.slice(prefix.length));
+  return [...settings.keys()]
+    .filter((key) => new RegExp(`^${prefix}\\d+$`).test(key))
+    .sort((a, b) => numberOf(a) - numberOf(b));
+}
+
+function driveOf(settings: Settings, key: string): { part: Part; volume: string; options: Settings } {
+  const options = propertiesOf(settings.get(key), 'file');
+  const volume = options.get('file') ?? options.get('volume') ?? '';
+  if (volume.startsWith('/')) return { part: { key, path: volume, where: `it was ${volume}` }, volume, options };
+  // Only the storage `local` has a fixed place. A linked clone names its base first.
+  const [, file] = /^local:(?:.*\/)?(\d+\/[^/]+)$/.exec(volume) ?? [];
+  const part = { key, path: file && `/var/lib/vz/images/${file}`, where: `\`pvesm path ${volume}\` shows where it is` };
+  return { part, volume, options };
+}
+
+function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
+  const controller = settings.get('scsihw') ?? 'lsi';
+  return BUSES.flatMap((bus) =>
+    numbered(settings, bus).flatMap((key) => {
+      const { part, volume, options } = driveOf(settings, key);
+      if (volume === 'none' || CLOUD_INIT.test(volume)) return [];
+      if (options.get('media') === 'cdrom' || volume === 'cdrom') {
+        dropped.push(`CD-ROM ${key} (${volume})`);
+        return [];
+      }
+      dropped.push(...otherOptions(key, options.keys(), /^(?:file|volume|size|format|media|discard)$/));
+      const [, size, unit] = /^(\d+(?:\.\d+)?)([KMGT])?$/.exec(options.get('size') ?? '') ?? [];
+      return {
+        ...part,
+        bus: bus === 'scsi' && !controller.startsWith('virtio-scsi') ? controller : bus,
+        format: options.get('format') ?? /\.(qcow2|vmdk)$/.exec(volume)?.[1] ?? 'raw',
+        bytes: size === undefined ? undefined : Number(size) * 1024 ** 'BKMGT'.indexOf(unit ?? 'B'),
+      };
+    }),
+  );
+}
+
+function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
+  return numbered(settings, 'net').flatMap((key) => {
+    const options = propertiesOf(settings.get(key), 'model');
+    if (isOn(options.get('link_down'))) {
+      dropped.push(`${key} (disconnected)`);
+      return [];
+    }
+    const model = options.get('model') ?? [...options.keys()].find((one) => MODEL.test(one));
+    if (model === undefined) throw new UsageError(`${key} names no model: write it like virtio=MAC,bridge=vmbr0`);
+    const mac = options.get('macaddr') ?? options.get(model);
+    options.delete(model);
+    dropped.push(...otherOptions(key, options.keys(), /^(?:model|macaddr|bridge|tag|link_down)$/));
+    const vlan = options.has('tag') ? ` with VLAN ${options.get('tag')}` : '';
+    return { key, model, mac, link: `${options.get('bridge') ?? 'user networking'}${vlan}` };
+  });
+}
+
+/** Keys of devices. The old form has letters: c for the disk in `bootdisk`, and n for the network. */
+function bootOrder(settings: Settings, disks: readonly Part[]): string[] {
+  const boot = propertiesOf(settings.get('boot'), 'legacy');
+  const letters = new Map([
+    ['c', settings.get('bootdisk') ?? disks[0]?.key],
+    ['n', numbered(settings, 'net')[0]],
+  ]);
+  return (
+    boot.get('order')?.split(/[;\s]+/) ?? [...(boot.get('legacy') ?? 'cdn')].flatMap((one) => letters.get(one) ?? [])
+  );
+}
+
+function firmwareOf(settings: Settings, dropped: string[]) {
+  const bios = settings.get('bios') ?? 'seabios';
+  if (bios !== 'ovmf' && bios !== 'seabios') throw new UsageError(`bios is "${bios}": write seabios or ovmf there`);
+  const { part, options } = driveOf(settings, 'efidisk0');
+  const fits = bios === 'ovmf' && options.get('efitype') === '4m';
+  if (settings.has(part.key) && !fits)
+    dropped.push(`efidisk0 (${bios === 'ovmf' ? 'for a flash of 2 MiB' : 'unused'})`);
+  const uefi = fits && isOn(options.get('pre-enrolled-keys')) ? 'secure' : 'uefi';
+  return { firmware: bios === 'ovmf' ? uefi : 'bios', obeysKeys: fits, variables: fits ? part : undefined } as const;
+}
+
+function tpmOf(settings: Settings, dropped: string[]): Part | undefined {
+  const { part, options } = driveOf(settings, 'tpmstate0');
+  if (options.get('version') === 'v2.0') return part;
+  if (settings.has(part.key)) dropped.push('tpmstate0 (a TPM 1.2 with its keys)');
+  return undefined;
+}
+
+/** Throws `UsageError`. */
+export function readProxmox(text: string): ForeignVm {
+  const dropped: string[] = [];
+  const settings = settingsOf(text, dropped);
+  if (settings.has('rootfs')) throw container();
+  checkArchitecture(settings.get('arch'));
+  for (const [key, value] of settings) if (!KNOWN.test(key) && !SAME.includes(`${key} ${value}`)) dropped.push(key);
+  const main = (key: string, option: string) => {
+    const options = propertiesOf(settings.get(key), option);
+    dropped.push(...otherOptions(key, options.keys(), new RegExp(`^(?:${option}|base64)$`)));
+    return options.get(option);
+  };
+  const count = (key: string) => countOf(key, settings.get(key) ?? '1');
+  const [disks, nics] = [disksOf(settings, dropped), nicsOf(settings, dropped)];
+  const order = bootOrder(settings, disks);
+  const rank = ({ key }: { key: string }) => (order.includes(key) ? order.indexOf(key) : order.length);
+  const type = settings.get('ostype') ?? 'other';
+  const os = type.startsWith('w') ? 'windows' : type.startsWith('l2') ? 'linux' : 'other';
+  return {
+    name: settings.get('name'),
+    vcpu: settings.has('vcpus') ? count('vcpus') : count(settings.has('sockets') ? 'sockets' : 'smp') * count('cores'),
+    memoryMib: countOf('memory', main('memory', 'current') ?? '512'),
+    os,
+    hasLocalTime: settings.has('localtime') ? isOn(settings.get('localtime')) : os === 'windows',
+    ...firmwareOf(settings, dropped),
+    machine: main('machine', 'type') ?? 'pc',
+    uuid: main('smbios1', 'uuid'),
+    disks: disks.toSorted((a, b) => rank(a) - rank(b)),
+    nics,
+    bootsFromNet: nics.some((nic) => rank(nic) < Math.min(order.length, ...disks.map(rank))),
+    tpm: tpmOf(settings, dropped),
+    hadCloudInit: [...settings.values()].some((value) => CLOUD_INIT.test(value)),
+    wasRunning: settings.has('vmstate'),
+    dropped,
+  };
+}

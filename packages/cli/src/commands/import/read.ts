@@ -1,0 +1,93 @@
+/** Recognises the file of another manager by its content, and loads only the reader for it. */
+import { dirname } from 'node:path';
+import { Readable } from 'node:stream';
+import { createGunzip, createZstdDecompress } from 'node:zlib';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { readTarHeader, TAR_BLOCK } from '@n3x/core/base/tar';
+import { decodeText } from '@n3x/core/base/text-file';
+import type { MANAGERS } from '../../arguments/choices.ts';
+import { inputName } from '../../arguments/text-input.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { printable } from '../../output/table.ts';
+import { ByteReader } from './byte-reader.ts';
+import { type ForeignVm, MIB } from './foreign-vm.ts';
+import type { Packed } from './incus-export.ts';
+
+type Manager = (typeof MANAGERS)[number];
+
+/** What a file has. */
+export interface Original {
+  readonly from: Manager;
+  readonly vm: ForeignVm;
+  readonly packed?: Packed;
+}
+
+const TEXT_BYTES_MAX = 4 * MIB;
+const UNKNOWN =
+  'it is not a file of `n3xctl vm export`, Proxmox, libvirt or Incus: unpack it first if it is compressed';
+const UNPACKERS = [
+  ['\x1f\x8b', createGunzip],
+  ['\x28\xb5\x2f\xfd', createZstdDecompress],
+] as const;
+/** Files that users may try, by their first bytes. */
+const OTHERS = [
+  ['VMA\0', 'it is a backup of Proxmox: unpack it with `vma extract`, and import its qemu-server.conf'],
+  ['QFI\xfb', 'it is a disk without a configuration: use `n3xctl image create`, and `n3xctl vm create --image`'],
+  ['\xfd7zXZ', 'it is packed with xz: run `xz -dc FILE | n3xctl vm import -`'],
+  ['BZh', 'it is packed with bzip2: run `bzip2 -dc FILE | n3xctl vm import -`'],
+] as const;
+
+async function unpacked(reader: ByteReader): Promise<ByteReader> {
+  const head = (await reader.peek(4)).toString('latin1');
+  const [, create] = UNPACKERS.find(([magic]) => head.startsWith(magic)) ?? [];
+  if (create === undefined) return reader;
+  const output = create({ chunkSize: MIB / 4 });
+  Readable.from(reader.pieces(), { objectMode: false })
+    .on('error', (error) => output.destroy(error))
+    .pipe(output);
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    try {
+      yield* output;
+    } catch (error) {
+      throw error instanceof N3xError
+        ? error
+        : new UsageError(`the packed file is damaged (${describeError(error)}): copy it again`);
+    }
+  }
+  return new ByteReader(pieces());
+}
+
+function managerOf(text: string): Manager | undefined {
+  if (text.trimStart().startsWith('<')) return 'libvirt';
+  if (/^[ \t]*architecture:|"architecture":/m.test(text)) return 'incus';
+  return /^[ \t]*(?:memory|cores|ostype|smbios1|bios|machine|bootdisk|(?:scsi|virtio|sata|ide|net)\d+):/m.test(text)
+    ? 'proxmox'
+    : undefined;
+}
+
+async function read(reader: ByteReader, file: string, asked: Manager | undefined): Promise<Original> {
+  const head = await reader.peek(TAR_BLOCK);
+  const [, other] = OTHERS.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
+  if (other !== undefined) throw new UsageError(other);
+  const isExport = readTarHeader(head)?.name.startsWith('backup/') === true;
+  const bytes = await reader.take(isExport ? 0 : TEXT_BYTES_MAX);
+  const text = decodeText(bytes);
+  if (!isExport && text.trim() === '') throw new UsageError('it is empty');
+  const from = isExport ? 'incus' : (managerOf(text) ?? asked);
+  if (from === undefined || bytes.length === TEXT_BYTES_MAX || text.includes('\0')) throw new UsageError(UNKNOWN);
+  if (from !== (asked ?? from)) throw new UsageError(`it looks like a file of ${from}: use --from ${from}`);
+  if (isExport) return { from, ...(await (await import('./incus-export.ts')).readExport(reader)) };
+  if (from === 'proxmox') return { from, vm: (await import('./proxmox.ts')).readProxmox(text) };
+  if (from === 'libvirt') return { from, vm: (await import('./libvirt.ts')).readLibvirt(text) };
+  return { from, vm: (await import('./incus.ts')).readIncus(text, file === '-' ? undefined : dirname(file)) };
+}
+
+/** Reads the content of `file`. Throws `UsageError` that names it. */
+export async function readOriginal(reader: ByteReader, file: string, asked?: Manager): Promise<Original> {
+  try {
+    return await read(await unpacked(reader), file, asked);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(printable(`cannot import ${inputName(file)}: ${error.message}`));
+  }
+}

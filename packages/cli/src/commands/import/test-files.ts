@@ -1,0 +1,106 @@
+/** Made-up files of other managers, for tests. */
+import { tarHeader, tarPadding } from '@n3x/core/base/tar';
+
+/** The uuid and the first MAC in all of them. */
+export const [UUID, MAC] = ['0d5c1f6e-7a42-4b1d-9c33-5e8f2a6b7c90', 'bc:24:11:0a:0b:0c'];
+
+/** Windows on Proxmox, with a snapshot and a pending change. */
+export const PROXMOX = `#Accounting
+bios: ovmf
+boot: order=scsi1;ide2;net0
+cipassword: hunter2
+cores: 2
+efidisk0: tank:vm-101-disk-0,efitype=4m,pre-enrolled-keys=1,size=1M
+ide2: local:iso/setup.iso,media=cdrom
+machine: pc-q35-8.1
+memory: 256
+name: Books.Office
+net0: e1000e=${MAC.toUpperCase()},bridge=vmbr0,firewall=1,tag=20
+ostype: win11
+sata0: tank:vm-101-disk-1,size=1M
+scsi1: tank:vm-101-disk-2,iothread=1,size=1M
+scsihw: virtio-scsi-single
+smbios1: uuid=${UUID}
+tpmstate0: tank:vm-101-disk-3,size=4M,version=v2.0
+
+[PENDING]
+cores: 8
+
+[before]
+memory: 128
+scsi5: tank:vm-101-disk-9,size=1G
+`;
+
+/** A domain of libvirt that boots from its second disk. */
+export const LIBVIRT = `<domain type='kvm'>
+  <name>mail</name>
+  <uuid>${UUID}</uuid>
+  <memory>262144</memory>
+  <vcpu current='2'>8</vcpu>
+  <os>
+    <type arch='x86_64' machine='q35'>hvm</type>
+    <loader type='pflash' secure='yes'>OVMF_CODE_4M.secboot.fd</loader>
+    <nvram template='OVMF_VARS_4M.fd'>vars.fd</nvram>
+  </os>
+  <devices>
+    <disk type='file'><source file='a.raw'/><target dev='vda'/></disk>
+    <disk type='file'><source file='b.raw'/><target dev='sda' bus='scsi'/><boot order='1'/></disk>
+    <interface type='bridge'><mac address='${MAC}'/><source bridge='br0'/></interface>
+    <hostdev type='pci'/>
+  </devices>
+</domain>
+`;
+
+/** The output of `incus config show --expanded`. */
+export const INCUS = `architecture: x86_64
+config:
+  image.os: Debian
+  limits.cpu: 0-0,3
+  limits.memory: 256MB
+  volatile.eth0.hwaddr: ${MAC}
+  volatile.uuid: ${UUID}
+devices:
+  eth0: {network: incusbr0, type: nic}
+  home: {path: /home, source: /srv/home, type: disk}
+  root: {path: /, pool: default, type: disk}
+  vtpm: {type: tpm}
+`;
+
+function entry(name: string, content: Buffer, type = '0', size = content.length): Buffer {
+  return Buffer.concat([
+    tarHeader(`backup/${name}`, size, 0, { type }),
+    content,
+    Buffer.alloc(tarPadding(content.length)),
+  ]);
+}
+
+function link(name: string, target: string): Buffer {
+  const header = entry(name, Buffer.alloc(0), '2').fill(' ', 148, 156);
+  header.write(target, 157);
+  header.write(header.reduce((sum, byte) => sum + byte, 0).toString(8), 148);
+  return header;
+}
+
+/** An export of {@link INCUS}. The size of its disk is in a record of pax, as for a large one. */
+export function incusExport(disk: Buffer, variables: Buffer, tpm: Buffer, index = ''): Buffer {
+  const instance = `name: wiki\ntype: virtual-machine\n${INCUS}`.replace(/^/gm, '    ');
+  const record = ` size=${disk.length}\n`;
+  return Buffer.concat([
+    entry('index.yaml', Buffer.from(`${index}config:\n  container:\n${instance}`)),
+    entry('virtual-machine-snapshots/old.img', Buffer.alloc(700, 1)),
+    entry('virtual-machine/OVMF_VARS.4MB.ms.fd', variables),
+    link('virtual-machine/qemu.nvram', 'OVMF_VARS.4MB.ms.fd'),
+    entry('virtual-machine/tpm.vtpm/tpm2-00.permall', tpm),
+    entry('PaxHeaders.0/virtual-machine.img', Buffer.from(`${record.length + 2}${record}`), 'x'),
+    entry('virtual-machine.img', disk, '0', 0),
+    Buffer.alloc(1024),
+  ]);
+}
+
+/** The header of a store of UEFI variables, and nothing in it. */
+export function emptyVariables(bytes = 540_672): Buffer {
+  const store = Buffer.alloc(bytes);
+  store.writeUInt32LE(bytes, 32);
+  store.write('_FVH', 40);
+  return store;
+}

@@ -1,0 +1,165 @@
+/**
+ * Brings a planned VM into the cluster. Its disks go up as images, which are deleted when the volumes exist. The names of
+ * the images tell their VM and their attempt, so the next attempt finds what a killed n3xctl has left.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import type { VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { localName, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { Deadline } from '../../client/deadline.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { CommandFailure, Interrupted } from '../../output/error-report.ts';
+import { follow } from '../../wait/poll.ts';
+import { waitForVm } from '../../wait/vm-wait.ts';
+import { uploadImage } from '../image/upload.ts';
+import { MIB } from './foreign-vm.ts';
+import type { Plan } from './plan.ts';
+
+/** In ms: the time for creating the volumes, and how long their host may keep failing. */
+const [VOLUMES_MS, TROUBLE_MS] = [24 * 3_600_000, 60_000];
+
+function prefixOf(name: string): string {
+  return `import-${createHash('sha256').update(name).digest('hex').slice(0, 10)}-`;
+}
+
+async function findVm(context: Context, name: string, deadline: Deadline): Promise<VmView | undefined> {
+  try {
+    return await context.call('getVm', { deadline, params: { name } });
+  } catch (error) {
+    if (error instanceof N3xError && error.code === ERROR_CODES.notFound) return undefined;
+    throw error;
+  }
+}
+
+/** Whether a VM still waits for such an image, and nobody has started or changed it. */
+function isUnfinished({ generation, power, spec: { source }, volumes = [] }: VmView, prefix: string): boolean {
+  if (generation > 1 || power !== 'stopped' || source.kind !== 'inline') return false;
+  return source.volumes.some(({ image }, at) => image?.startsWith(prefix) && volumes[at]?.created === false);
+}
+
+/** Deletes the images with this prefix, and a VM that is unfinished without them. It has its own time, even after `--timeout`. */
+async function sweep(context: Context, name: string, prefix: string): Promise<void> {
+  const deadline = new Deadline(REQUEST_TIMEOUT_MS);
+  const vm = await findVm(context, name, deadline);
+  if (vm !== undefined && isUnfinished(vm, prefix)) await context.call('deleteVm', { deadline, params: { name } });
+  const { items } = await context.call('listImages', { deadline, query: { project: projectOf(name) } });
+  const own = items.filter((one) => localName(one.name).startsWith(prefix) && one.neededBy.length === 0);
+  await Promise.all(
+    own.map(({ name, id }) => context.call('deleteImage', { deadline, params: { name }, query: { id } })),
+  );
+}
+
+/** Removes what earlier attempts have left, unless this is a dry run. Rejects if a VM has the name. */
+export async function claimName(context: Context, name: string, isDryRun: boolean): Promise<void> {
+  if (!isDryRun) await sweep(context, name, prefixOf(name));
+  const vm = await findVm(context, name, context.requestDeadline());
+  if (vm === undefined) return;
+  if (!vm.deleting || isDryRun) {
+    throw new N3xError(ERROR_CODES.conflict, `VM ${name} exists: choose another name with --as, or delete it first`);
+  }
+  await waitForVm(context, { goal: 'gone', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
+}
+
+/** Asks the cluster whether it takes the VM, and on which host. Rejects if none has room without preempting a VM. */
+export async function chooseHost(
+  context: Context,
+  name: string,
+  { spec }: Plan,
+  to: string | undefined,
+): Promise<{ host: string; notes: string[] }> {
+  const ask = async (factor: number) => {
+    const volumes = spec.source.volumes.map((one) => ({ ...one, sizeMib: one.sizeMib * factor }));
+    const asked = { ...spec, source: { ...spec.source, volumes }, placement: { host: to } };
+    const {
+      choice,
+      displaces,
+      summary,
+      notes = [],
+    } = await context.call('planVm', { body: { name, spec: asked, power: 'stopped' } });
+    if (choice !== null && displaces.length === 0) return { host: choice, notes };
+    throw new CommandFailure(ERROR_CODES.refused, `no host takes VM ${name} now: ${summary}`, {
+      hint: 'change the configuration, or choose a host and a pool with --to and --pool',
+    });
+  };
+  const { host, notes } = await ask(1).catch((error: unknown) => {
+    if (!(error instanceof N3xError) || error.details?.['mac'] === undefined) throw error;
+    throw new CommandFailure(error.code, error.message, { hint: 'for a second copy, add --new-macs' });
+  });
+  return await ask(2).catch((error: unknown) => {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.refused) throw error;
+    return {
+      host,
+      notes: [...notes, 'the data counts twice during the import: with full disks, pool or quota will be too small'],
+    };
+  });
+}
+
+function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView> {
+  const deadline = context.deadline(VOLUMES_MS);
+  let [trouble, patience] = ['', new Deadline(TROUBLE_MS)];
+  const standing = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
+  return follow(context, deadline, standing, async () => {
+    const vm = await findVm(context, name, context.requestDeadline());
+    if (vm?.uid !== uid || vm.deleting)
+      throw new N3xError(ERROR_CODES.conflict, `VM ${name} was deleted during its import`);
+    if (vm.volumes?.every(({ created }) => created)) return vm;
+    trouble =
+      vm.phase === 'lost' || vm.hostName === null
+        ? 'its host is away'
+        : vm.phase === 'building'
+          ? ''
+          : vm.status.message;
+    if (trouble === '') patience = new Deadline(TROUBLE_MS);
+    if (patience.passed) throw new N3xError(ERROR_CODES.storage, `VM ${name} does not get its volumes: ${trouble}`);
+    return undefined;
+  });
+}
+
+async function create(context: Context, name: string, { spec, contents }: Plan, host: string, prefix: string) {
+  const volumes = [...spec.source.volumes];
+  for (const [at, volume] of volumes.entries()) {
+    const content = contents.get(volume.name);
+    if (content === undefined) continue;
+    const image = `${prefix}${at}`;
+    const made = await uploadImage(context, {
+      ...{ name: qualifiedName(projectOf(name), image), from: content.from, host, pool: volume.pool ?? DEFAULT_POOL },
+      // The configuration knows better than a guess from the files on a disk.
+      ...{ system: 'x86_64-linux', spares: false, ...(content.isRaw && { format: 'raw' }) },
+    }).catch((error: unknown) => {
+      if (!(error instanceof N3xError)) throw error;
+      throw new N3xError(error.code, `cannot import ${volume.name} from ${content.shown}: ${error.message}`, {
+        cause: error,
+      });
+    });
+    const sizeMib = Math.ceil((made.content?.bytes ?? content.bytes) / MIB);
+    volumes[at] = { ...volume, image, sizeMib: volume.bus === undefined ? Math.max(volume.sizeMib, sizeMib) : sizeMib };
+  }
+  context.terminal.interrupted.throwIfAborted();
+  const { vm } = await context.call('createVm', {
+    body: { name, spec: { ...spec, source: { ...spec.source, volumes } }, power: 'stopped' },
+  });
+  if (contents.size === 0) return vm;
+  // The scheduler gives a stopped VM no host, and only a host creates volumes.
+  await context.call('placeVm', { params: { name }, body: { host } });
+  return await waitForVolumes(context, vm);
+}
+
+/** Creates the stopped VM with its volumes on `host`. It leaves no image, and after a failure no unfinished VM. */
+export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<VmView> {
+  const prefix = `${prefixOf(name)}${randomBytes(3).toString('hex')}-`;
+  try {
+    return await create(context, name, plan, host, prefix);
+  } catch (error) {
+    if (context.terminal.interrupted.aborted) throw new Interrupted('stopped the import', 'you can repeat it');
+    if (!(error instanceof N3xError)) throw error;
+    throw new CommandFailure(error.code, error.message, {
+      hint: 'the original is unchanged, and you can repeat the import',
+      cause: error,
+    });
+  } finally {
+    await sweep(context, name, prefix).catch(() =>
+      context.note(`note: images named ${prefix}* may remain: the same command deletes them`),
+    );
+  }
+}

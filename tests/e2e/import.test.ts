@@ -1,0 +1,106 @@
+/** VMs of other managers on one real daemon, with real qemu-img and swtpm. No guest boots. */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, globSync } from 'node:fs';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { emptyVariables, incusExport, MAC, PROXMOX } from '@n3x/cli/commands/import/test-files';
+import { runCli } from '@n3x/cli/testing/run-cli';
+import t from 'tap';
+import { Cluster, outputOf, run, until } from './cluster.ts';
+
+const WAIT_MS = 90_000;
+/** It begins like a packed file, which a host must not unpack. */
+const DISK = Buffer.concat([gzipSync(''), Buffer.alloc(1024), randomBytes(1_048_576)], 1_048_576);
+const READ_CLOCK = Buffer.from('80010000000a00000181', 'hex');
+
+const cluster = await Cluster.create(1);
+t.teardown(() => cluster.destroy());
+await cluster.form();
+await cluster.takesVms();
+const host = cluster.host(0);
+const path = (name: string) => join(cluster.directory, name);
+const ctl = (line: string) => runCli([...line.split(' '), '--socket', host.socket], { cwd: cluster.directory });
+const ok = (line: string) => outputOf(line, ctl(line));
+const objects = async () => `${await ok('vm list -q')}${await ok('image list -q')}`;
+
+/** Starts a TPM, and asks how often it was started. */
+async function startsOf(state: string): Promise<number> {
+  const socket = path('tpm.sock');
+  await rm(socket, { force: true });
+  const child = spawn('swtpm', [
+    'socket',
+    '--tpm2',
+    '--tpmstate',
+    state,
+    '--server',
+    `type=unixio,path=${socket}`,
+    '--flags',
+    'not-need-init,startup-clear',
+  ]);
+  const ended = once(child, 'exit');
+  try {
+    await until('swtpm listens', WAIT_MS, async () => existsSync(socket));
+    await using stream = connect(socket);
+    stream.write(READ_CLOCK);
+    const [answer] = await once(stream, 'data');
+    return answer.readUInt32BE(26);
+  } finally {
+    child.kill();
+    await ended;
+  }
+}
+
+async function fileOf(vm: string, volume: string): Promise<string> {
+  const { uid } = JSON.parse(await ok(`volume show ${vm}.${volume} -o json`));
+  return globSync(join(host.directory, '**/*.img')).find((one) => one.includes(uid)) ?? uid;
+}
+
+await mkdir(path('tpm'));
+const starts = await startsOf(`dir=${path('tpm')}`);
+const packed = gzipSync(incusExport(DISK, emptyVariables(), await readFile(path('tpm/tpm2-00.permall'))));
+const files = {
+  '101.conf': PROXMOX,
+  'a.raw': DISK,
+  'vars.fd': emptyVariables(),
+  'bad.vmdk': 'text',
+  'wiki.tar.gz': packed,
+  'cut.tar.gz': packed.subarray(0, -1000),
+};
+for (const [name, content] of Object.entries(files)) await writeFile(path(name), content);
+await outputOf('qemu-img', run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', path('a.raw'), path('b.qcow2')]));
+const IMPORT =
+  'vm import 101.conf --from proxmox --disk scsi1=a.raw --disk efidisk0=vars.fd --disk tpmstate0=tpm --disk sata0';
+
+t.test('a dry run and a failed import leave nothing', async (t) => {
+  t.match(await ok(`${IMPORT}=b.qcow2 --dry-run`), /Dropped: +snapshot before.*would be imported on n1/s);
+  t.match(await ctl(`${IMPORT}=b.qcow2 --strict`), { code: 2, stderr: /drops snapshot before/ });
+  t.match((await ctl(`${IMPORT}=b.qcow2 --pool gone`)).stderr, /no host takes VM/);
+  t.match(await ctl(`${IMPORT}=bad.vmdk`), { code: 1, stderr: /cannot import sata0 from .*not an image/ });
+  t.match(await ctl('vm import cut.tar.gz'), { code: 2, stderr: /damaged/ });
+  t.equal(await objects(), '');
+});
+
+t.test('a VM of Proxmox arrives stopped, with its disks, variables, TPM and MAC', async (t) => {
+  t.match(await ok(`${IMPORT}=b.qcow2`), /vm books-office: imported on n1, and stays stopped/);
+  t.match(await host.vm('books-office'), { power: 'stopped', allocation: { macs: [MAC] } });
+  for (const [name, content] of Object.entries({ scsi1: DISK, sata0: DISK, 'n3x-efi': emptyVariables() })) {
+    t.ok((await readFile(await fileOf('books-office', name))).subarray(0, content.length).equals(content), name);
+  }
+  t.equal(await startsOf(`backend-uri=file://${await fileOf('books-office', 'n3x-tpm')}`), starts + 1);
+  t.equal(await objects(), 'books-office\n');
+  t.match(await ctl(`${IMPORT}=b.qcow2`), { code: 4, stderr: /exists/ });
+});
+
+t.test('an export of Incus replaces what a killed attempt has left', async (t) => {
+  const left = 'import-12a435ec84-000000-0';
+  await ok(`image create ${left} b.qcow2`);
+  await ok(`vm create wiki --image ${left} --disk 256M --no-start --no-ssh`);
+  t.match(await ctl('vm import wiki.tar.gz'), { code: 4, stderr: /books-office has it.*--new-macs/s });
+  await ok('vm import wiki.tar.gz --new-macs');
+  t.ok((await readFile(await fileOf('wiki', 'root'))).equals(DISK));
+  t.equal(await objects(), 'books-office\nwiki\n');
+});
