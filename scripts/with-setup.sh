@@ -76,6 +76,13 @@ have bwrap || need 'bubblewrap' bubblewrap
 have xz || need 'xz' xz-utils
 have zstd || need 'zstd' zstd
 have bzip2 || need 'bzip2' bzip2
+# The tools of examples/tiny-image.
+have mkfs.vfat || [ -x /usr/sbin/mkfs.vfat ] || need 'dosfstools' dosfstools
+have sfdisk || [ -x /usr/sbin/sfdisk ] || need 'sfdisk' fdisk
+have mcopy || need 'mtools' mtools
+have xorriso || need 'xorriso' xorriso
+! have apt-get || [ -d /usr/lib/systemd/boot/efi ] || need 'systemd-boot' systemd-boot-efi
+case " $* " in *' --suite nightly '*) ! have apt-get || [ -x /usr/sbin/debootstrap ] || need 'debootstrap' debootstrap ;; esac
 # Only tests and benchmarks need hosts of their own, which only root can run.
 if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container

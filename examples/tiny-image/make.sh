@@ -43,9 +43,7 @@ make_esp() {
   install "$kernel" esp/linux
   (cd system && find . | "$busybox" cpio -o -H newc -R 0:0 2>/dev/null) >esp/initrd
   mkdir -p esp/loader/entries
-  # The check of the timer fails when an emulator has to wait for the processor.
-  printf 'linux /linux\ninitrd /initrd\noptions %s\n' \
-    'console=ttyS0,115200 quiet no_timer_check cryptomgr.notests mitigations=off' >esp/loader/entries/tiny.conf
+  sh "$here/boot-entry.sh" >esp/loader/entries/tiny.conf
   mib=$(($(du -sm --apparent-size esp | cut -f 1) + 1))
   mkfs.vfat -C "$1" $((mib * 1024)) >/dev/null
   mcopy -s -i "$1" esp/* ::
