@@ -18,6 +18,13 @@
   btrfs-progs,
   e2fsprogs,
   xfsprogs,
+  bubblewrap,
+  dosfstools,
+  mtools,
+  swtpm,
+  util-linux,
+  xorriso,
+  zstd,
 }:
 let
   inherit (linuxPackages_latest) kernel;
@@ -39,6 +46,13 @@ mkShell {
     btrfs-progs
     e2fsprogs
     xfsprogs
+    bubblewrap
+    dosfstools
+    mtools
+    swtpm
+    util-linux
+    xorriso
+    zstd
   ];
   # Read by examples/tiny-guest. Busybox is not on PATH, where its applets would hide the usual tools.
   N3X_GUEST_KERNEL = "${kernel}/${image}";

@@ -14,6 +14,8 @@ export const NIC_MODELS = ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'] as
 export const BOOT_DEVICES = ['disk', 'cdrom', 'net'] as const;
 /** Number of CD-ROM drives. */
 export const CDROMS = 2;
+/** Reasons in the status of a running VM whose drives do not have the images of its spec. */
+export const [CHANGING_CDROM, CDROM_FAILED] = ['ChangingCdrom', 'CdromFailed'];
 /** Most characters of user-data. */
 export const USER_DATA_MAX = 65_536;
 

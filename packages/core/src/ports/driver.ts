@@ -63,6 +63,9 @@ export interface DriverVm {
   readonly volumes?: readonly AttachedVolume[];
 }
 
+/** The id of the image in each CD-ROM drive; null for an empty one. */
+export type Cdroms = readonly (string | null)[];
+
 /** One action on one VM. Each VM has at most one in progress. */
 export type DriverAction =
   /**
@@ -75,7 +78,15 @@ export type DriverAction =
    * Start the `current` runner. Done once its process runs; readiness is observed separately. `again`: this is a
    * restart after the process has ended, so its time is added to `managed.again`. Any other start clears that list.
    */
-  | { readonly type: 'start'; readonly vm: DriverVm; readonly restarts: number; readonly again?: true }
+  | {
+      readonly type: 'start';
+      readonly vm: DriverVm;
+      readonly restarts: number;
+      readonly again?: true;
+      readonly cdroms?: Cdroms;
+    }
+  /** Change the CD-ROMs of its process, if it has one. The images are on this host. */
+  | { readonly type: 'insert'; readonly name: string; readonly uid: string; readonly cdroms: Cdroms }
   /**
    * Ask the guest to shut down, wait up to `timeoutSeconds`, then kill it. Done once nothing of it runs. This clears
    * the last exit, and never thaws a frozen guest. `unhealthy`: it is stopped because it is unhealthy, which becomes
@@ -154,6 +165,8 @@ export interface ObservedVm {
   readonly evaluated?: Evaluated;
   /** Inputs of `currentRunner`, if known. */
   readonly built?: Built;
+  /** What n3x has last put into its drives. The guest may have opened them since. */
+  readonly cdroms?: Cdroms;
   /** Why its build has not begun, when that is for lack of memory. One line. */
   readonly buildWaits?: string;
   /** How the process last exited on its own since the last start. */

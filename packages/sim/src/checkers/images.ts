@@ -110,6 +110,14 @@ export class ImageRules {
       specImages(spec).every(
         ({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB,
       );
+    for (const vm of [...state.vms()].filter(couldRun)) {
+      const found = living.find(({ id }) => id === vm.assignment?.hostId)?.driver.vms.get(vm.name);
+      const wanted = specImages(vm.spec, () => false).map(
+        ({ ref }) => state.table('image').get(imageNameFor(vm.name, ref))?.id,
+      );
+      if (found?.process !== undefined && (found.cdroms ?? []).join('') !== wanted.join(''))
+        return `VM ${vm.name} runs with other CD-ROMs than its spec has`;
+    }
     const held = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
     return held && `VM ${held.name} says that it cannot have its images, but it can`;
   }

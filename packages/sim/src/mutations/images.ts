@@ -20,6 +20,12 @@ export const IMAGE_MUTATIONS: readonly Mutation[] = [
     'return undefined;',
   ),
   bug(
+    'cdrom-stays',
+    'a CD-ROM is never taken out of a running VM',
+    'id === (found.cdroms?.[at] ?? null)',
+    'id === null || id === found.cdroms?.[at]',
+  ),
+  bug(
     'image-cut-off',
     'a volume is made from an image that has turned out larger',
     '&& mismatchOf(image, use) === undefined ? image.id',

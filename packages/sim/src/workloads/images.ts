@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { QemuFacts } from '@n3x/core/model/qemu';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
 import { ImageRules } from '../checkers/images.ts';
 import type { Trace } from '../trace/trace.ts';
 import { IMAGE_MIB, SimulatedImages } from '../world/simulated-images.ts';
@@ -18,7 +18,7 @@ const DISKS = ['base', 'single', 'upload'];
 const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2'];
 const VMS = 5;
 
-type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmDelete' }>;
+type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' }>;
 
 function aboutImage(state: ClusterState, random: Random, name: string, on: number): Asked {
   if (state.table('image').get(name) !== undefined && random.below(3) === 0) return { type: 'imageDelete', name };
@@ -27,11 +27,19 @@ function aboutImage(state: ClusterState, random: Random, name: string, on: numbe
   return { type: 'imageCreate', name, request: { source, ...(['single', 'iso'].includes(name) && { spares: false }) } };
 }
 
+/** Takes the CD-ROM of a running VM out, or puts one in. */
+function otherCdrom({ name, spec, status }: Vm): Asked[] {
+  if (status.phase !== 'running' || spec.source.kind !== 'inline' || spec.source.boot === undefined) return [];
+  const boot = { ...spec.source.boot, cdroms: spec.source.boot.cdroms.length === 0 ? ['iso'] : [] };
+  return [{ type: 'vmUpdate', name, spec: { ...spec, source: { ...spec.source, boot } }, rebuild: false }];
+}
+
 /** One VM is too small for its image, one is disposable, and two have a CD-ROM. */
 function aboutVm(state: ClusterState, random: Random, pick: Pick): Asked[] {
   const number = random.below(VMS);
   const name = `own-${number}`;
-  if (state.vm(name) !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : [];
+  const vm = state.vm(name);
+  if (vm !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : otherCdrom(vm);
   const image = pick([...DISKS, 'debian/13']);
   const volumes = [{ name: 'root', fsType: 'none', sizeMib: number === 0 ? IMAGE_MIB - 1 : IMAGE_MIB, image }];
   const boot = { firmware: 'bios', cdroms: number > 2 ? ['iso'] : [] };

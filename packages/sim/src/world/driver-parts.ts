@@ -1,6 +1,6 @@
 /** What a simulated driver is made of, and what it tells. */
 import type { AttachedVolume } from '@n3x/core/model/volume';
-import type { DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { VmCourse } from './observer.ts';
 
 /** The virtual time that a driver needs. */
@@ -25,6 +25,21 @@ export interface DriverProfile {
   readonly illPermille: number;
   /** Times of single VMs by name, in place of the general ones. */
   readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
+}
+
+/** The least and the most time in ms that an action takes. */
+export function durationOf(profile: DriverProfile, action: DriverAction): readonly [number, number] {
+  switch (action.type) {
+    case 'build':
+      return profile.paces?.get(action.vm.name)?.buildMs ?? profile.buildMs;
+    case 'start':
+    case 'insert':
+      return [10, 100];
+    case 'stop':
+      return profile.stopMs;
+    case 'remove':
+      return [5, 50];
+  }
 }
 
 /** A temporary problem of a driver. */

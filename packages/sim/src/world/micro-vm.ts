@@ -1,5 +1,5 @@
 /** A microVM on the disk of a simulated host, and its observed form. */
-import type { LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { Cdroms, LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import type { Tenant } from './tenant.ts';
 
 /** A microVM. */
@@ -23,6 +23,7 @@ export interface MicroVm {
   /** Since when its guest is or was ill, on the host's clock; undefined for a process whose guest was well so far. */
   illSinceMs: number | undefined;
   bootedRunner: string;
+  cdroms?: Cdroms | undefined;
   process: { readonly pid: number; readonly startedAtMs: number } | undefined;
   ready: boolean;
   /** Whether its process was started under a lease. */
@@ -61,6 +62,7 @@ export function observedOf(vm: MicroVm): ObservedVm {
     currentRunner: runner,
     ...(process === undefined ? {} : { process, bootedRunner }),
     ready,
+    ...(vm.cdroms && { cdroms: vm.cdroms }),
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),

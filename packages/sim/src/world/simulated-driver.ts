@@ -25,6 +25,7 @@ import {
   type DriverProfile,
   type DriverTime,
   type DriverTrouble,
+  durationOf,
 } from './driver-parts.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
@@ -329,7 +330,7 @@ export class SimulatedDriver {
     const power = this.#power;
     const starts = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
     if (action.type === 'build') this.#builds.add(token);
-    const usualMs = this.#slowed(this.#duration(action));
+    const usualMs = this.#slowed(this.#between(durationOf(this.#profile, action)));
     this.#time.after(hangs ? this.#profile.hangMs : usualMs, () => {
       if (power !== this.#power || (this.#isShuttingDown && action.type === 'start')) return;
       if (action.type === 'build' && incarnation === this.#incarnation && !this.#builds.delete(token)) return;
@@ -355,19 +356,6 @@ export class SimulatedDriver {
     });
   }
 
-  #duration(action: DriverAction): number {
-    switch (action.type) {
-      case 'build':
-        return this.#between(this.#profile.paces?.get(action.vm.name)?.buildMs ?? this.#profile.buildMs);
-      case 'start':
-        return this.#between([10, 100]);
-      case 'stop':
-        return this.#between(this.#profile.stopMs);
-      case 'remove':
-        return this.#between([5, 50]);
-    }
-  }
-
   #do(action: DriverAction): DriverOutcome {
     const needsRoom = action.type === 'build' || action.type === 'start';
     if (needsRoom && this.#troubles.includes('full-driver')) return refusal('DiskFull', 'the simulated disk is full');
@@ -376,6 +364,9 @@ export class SimulatedDriver {
         return this.#build(action.vm);
       case 'start':
         return this.#start(action);
+      case 'insert':
+        Object.assign(this.#own(action.name, action.uid) ?? {}, { cdroms: action.cdroms });
+        return { ok: true };
       case 'stop': {
         const vm = this.#own(action.name, action.uid);
         if (vm === undefined) return { ok: true };
@@ -430,7 +421,7 @@ export class SimulatedDriver {
     });
   }
 
-  #start({ vm: wanted, restarts, again }: Extract<DriverAction, { type: 'start' }>): DriverOutcome {
+  #start({ vm: wanted, restarts, again, cdroms }: Extract<DriverAction, { type: 'start' }>): DriverOutcome {
     const { name, uid, fenced, epoch, volumes } = wanted;
     const vm = this.#own(name, uid);
     if (vm === undefined) return refusal('NotBuilt', `${name} has no runner`);
@@ -439,6 +430,7 @@ export class SimulatedDriver {
     if (volumes?.some(({ mirror }) => mirror !== undefined && !this.#machine.disks.mirrors?.isOpen(mirror, epoch)))
       return refusal('VolumeMissing', `a mirror of ${name} is not open for epoch ${epoch}`);
     vm.fenced = fenced;
+    vm.cdroms = cdroms;
     this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
     vm.illSinceMs = undefined;

@@ -80,11 +80,11 @@ const CONTROLS: ReadonlyMap<string, Control> = new Map([
 ]);
 
 /** Throws `Unsupported` unless n3x can pause the guest's hypervisor. */
-export function refuseWithoutPause(guest: RunningGuest): void {
+export function refuseWithoutPause(guest: Omit<RunningGuest, 'note'>): void {
   controlOf(guest);
 }
 
-function controlOf({ name, hypervisor }: RunningGuest): Control {
+function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): Control {
   const control = CONTROLS.get(hypervisor);
   if (control !== undefined) return control;
   const message = `n3x cannot pause ${hypervisor}, so the volumes of ${name} have no common moment: stop it first, or take snapshots of single volumes`;
@@ -92,7 +92,9 @@ function controlOf({ name, hypervisor }: RunningGuest): Control {
 }
 
 /** A ready connection to a guest's control socket, and whether the guest runs. Rejects with a `DriverFailure`. */
-async function connectControl(guest: RunningGuest): Promise<{ conversation: Conversation; runs: boolean }> {
+async function connectControl(
+  guest: Omit<RunningGuest, 'note'>,
+): Promise<{ conversation: Conversation; runs: boolean }> {
   const control = controlOf(guest);
   const deadline = performance.now() + CONNECT_MS;
   for (;;) {
@@ -116,7 +118,10 @@ async function connectControl(guest: RunningGuest): Promise<{ conversation: Conv
 }
 
 /** Runs `work` with a connection to a guest's control socket, and closes that. No other client is served meanwhile. */
-export async function withControl<T>(guest: RunningGuest, work: (control: Conversation) => Promise<T>): Promise<T> {
+export async function withControl<T>(
+  guest: Omit<RunningGuest, 'note'>,
+  work: (control: Conversation) => Promise<T>,
+): Promise<T> {
   const { conversation } = await connectControl(guest);
   try {
     return await work(conversation);

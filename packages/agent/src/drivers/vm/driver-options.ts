@@ -52,7 +52,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   /** Recognises the disk of `stateDir`. */
   readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
   /** Prepares volumes for a start. */
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'store' | 'snapshots' | 'images'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'imagePath' | 'store' | 'snapshots' | 'images'>;
   readonly secrets?: SecretDisks;
   /** Called when an action is done. */
   readonly onDone: (token: number, outcome: DriverOutcome) => void;

@@ -8,6 +8,7 @@ import { exists } from '../../base/files.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { readBuilt } from '../microvm/built-file.ts';
+import { readCdroms } from '../microvm/cdroms-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards } from '../microvm/runner.ts';
@@ -191,6 +192,7 @@ export class Observer {
       ...(evaluated === undefined ? {} : { evaluated: evaluatedOf(evaluated, taps) }),
       ...(noted === undefined || noted.built.runner !== currentRunner ? {} : { built: noted.built }),
       ...(process === undefined && (await hasLostLease(layout, name)) ? { leaseLost: true } : {}),
+      ...(noted?.built.machineType === undefined ? {} : { cdroms: await readCdroms(layout, name) }),
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
       ...(killed === undefined ? {} : { killed }),

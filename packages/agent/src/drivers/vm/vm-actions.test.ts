@@ -35,7 +35,7 @@ t.test(
       ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },
       ...{ system: nixSystem(), nixpkgs: '', microvm: '' },
       frozen: new FrozenVms(() => fence),
-      volumes: { attach: async () => undefined },
+      volumes: { imagePath: async (id) => id, attach: async () => undefined },
       checkStateDirectory: async () => undefined,
       builder: { make: () => Promise.reject(new Error('nothing is built')) },
       buildersGone: Promise.resolve(),

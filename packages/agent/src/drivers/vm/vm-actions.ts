@@ -1,4 +1,4 @@
-/** The driver's actions on one VM: build, start, stop, remove. Each may be repeated. */
+/** The driver's actions on one VM: build, start, insert, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
 import type { NixSystem } from '@n3x/core/model/names';
@@ -29,7 +29,7 @@ export const ADDRESSES = 'addresses.json';
 
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
-  readonly volumes: Pick<VolumeDriver, 'attach'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'imagePath'>;
   readonly secrets?: SecretDisks | undefined;
   /** The switch of the present membership. */
   readonly fence: FenceDirectory;
@@ -66,7 +66,9 @@ export class VmActions {
       case 'build':
         return await this.#build(action.vm, signal);
       case 'start':
-        return await this.#start(action.vm, action.restarts, action.again === true, firings);
+        return await this.#start(action, firings);
+      case 'insert':
+        return await this.#insert(action);
       case 'stop':
         return await this.#stop(action);
       case 'remove':
@@ -163,7 +165,15 @@ export class VmActions {
       .digest('hex');
   }
 
-  async #start(vm: DriverVm, restarts: number, again: boolean, firings: number): Promise<void> {
+  async #insert({ name, uid, cdroms }: Extract<DriverAction, { type: 'insert' }>): Promise<void> {
+    const marker = await this.#context.layout.managed(name, uid);
+    const running = await this.#context.supervisorOf(marker).inspect(name, marker);
+    const { changeCdroms } = await import('./boot/cdroms.ts');
+    if (running !== undefined) await changeCdroms(this.#context, name, running.pid, cdroms);
+  }
+
+  async #start(action: Extract<DriverAction, { type: 'start' }>, firings: number): Promise<void> {
+    const { vm, restarts, again = false, cdroms = [] } = action;
     const { layout, supervisorOf } = this.#context;
     const marker = await layout.managed(vm.name, vm.uid);
     if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
@@ -184,6 +194,7 @@ export class VmActions {
     await attachSecrets(this.#context, vm);
     const boot = bootOf(vm.spec.source);
     if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);
+    if (boot !== undefined) await (await import('./boot/cdroms.ts')).loadCdroms(this.#context, vm.name, cdroms);
     // Check and claim in one step, so that two simultaneous starts see each other.
     await this.#claims.run('host', async () => {
       await refuseCollisions(layout, vm.name, runner);

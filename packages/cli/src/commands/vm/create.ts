@@ -6,7 +6,7 @@ import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { callerKeys } from '../../arguments/ssh-keys.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { asBefore } from '../../arguments/vm-defaults.ts';
-import { namingFlags, type VmCreateFlags, vmRequest } from '../../arguments/vm-request.ts';
+import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../arguments/vm-request.ts';
 import { smallDiskNotes } from '../../arguments/volume.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
@@ -36,7 +36,14 @@ export async function create(context: Context, args: readonly string[], options:
     const query = { consistency: 'linearizable' } as const;
     return context.call('getVolume', { params: { ref }, query });
   };
-  const request = await vmRequest(name, options, context.pathBase, findVolume, () => callerKeys(env));
+  const images = (options.image ?? options.iso) === undefined ? undefined : await import('./image-flags.ts');
+  const [flags, files] = images?.namedImages(context, options) ?? [options, new Map()];
+  const request = await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env));
+  if (files.size > 0) {
+    if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
+    await images?.uploadFiles(context, name, await checkedSpec(request.spec), files);
+  }
+  if (options.disk === undefined) await images?.fitDisk(context, request);
   const { source } = request.spec;
   if (source.kind === 'inline') tellNotes(context, smallDiskNotes(source.volumes ?? []));
   await namingFlags(request, () => send(context, request, options));

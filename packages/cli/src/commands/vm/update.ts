@@ -99,7 +99,18 @@ async function change(
 export async function update(context: Context, args: readonly string[], options: VmUpdateOptions): Promise<void> {
   const name = args[0] ?? '';
   const base = context.pathBase;
-  const make = (before: VmView['spec']): unknown => changedSpec(before, name, options, base);
+  const images = options.iso === undefined ? undefined : await import('./image-flags.ts');
+  const [flags, files] = images?.namedImages(context, options) ?? [options, new Map()];
+  const make = (before: VmView['spec']): unknown => changedSpec(before, name, flags, base);
+  if (files.size > 0) {
+    const found = await findEither(context, name, context.requestDeadline());
+    await images?.uploadFiles(
+      context,
+      name,
+      await checkedSpec(make('vm' in found ? found.vm.spec : found.set.template)),
+      files,
+    );
+  }
   const { rebuild, wait } = options;
   await change(context, { name, rebuild: rebuild === true, waits: wait === true, flags: options, make }, ATTEMPTS);
 }

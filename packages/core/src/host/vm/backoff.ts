@@ -42,6 +42,8 @@ export function purposeOf(action: DriverAction): string {
       return `${action.vm.uid}/${action.vm.generation}/${action.vm.epoch}`;
     case 'start':
       return `${action.vm.uid}/${action.vm.generation}/${action.restarts}`;
+    case 'insert':
+      return `${action.uid}/${action.cdroms.join()}`;
     case 'stop':
     case 'remove':
       return action.uid;

@@ -94,6 +94,8 @@ export class ModelDriver {
         delete vm.lastExit;
         delete vm.leaseLost;
         return { ok: true };
+      case 'insert':
+        throw new Error('no VM of this model has a CD-ROM');
       case 'stop':
         if (vm?.managed?.uid === action.uid) {
           delete vm.process;

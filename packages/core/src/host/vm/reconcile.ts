@@ -31,6 +31,7 @@ import { networkHold } from '../networks/host-networks.ts';
 import { snapshotHold } from '../snapshots/reconcile.ts';
 import { type VolumeView, volumeHold } from '../volumes/gate.ts';
 import type { BackoffView } from './backoff.ts';
+import { withCdroms } from './cdroms.ts';
 import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
 import { awaitsReturn, mayThaw, SEEN_FROZEN } from './lease-lost.ts';
@@ -235,8 +236,9 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const waitsFrozen = found?.frozen === true && !foreign && found.managed?.epoch === epoch;
     if (waitsFrozen && input.lease.problem === null) report(vm, epoch, SEEN_FROZEN);
     else if (underWay !== undefined) {
-      // An action on an earlier VM with this name says nothing about this one.
-      if (uidOf(underWay) === vm.uid) report(vm, epoch, seenWhile(vm, underWay, found, backoff));
+      // An action on an earlier VM with this name says nothing about this one, and a CD-ROM changes no phase.
+      if (uidOf(underWay) === vm.uid && underWay.type !== 'insert')
+        report(vm, epoch, seenWhile(vm, underWay, found, backoff));
     } else if (backoff.stale(vm.name)) {
       // The observation is older than the end of the VM's last action.
     } else if (foreign) {
@@ -258,7 +260,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       const isUntold = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
       if (step?.action !== undefined && !(isUntold && step.action.type === 'remove')) actions.push(step.action);
     } else {
-      const step = stepFor(vm, epoch, found, backoff, input, hold);
+      const step = withCdroms(input, vm, found, stepFor(vm, epoch, found, backoff, input, hold));
       const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
       if (inUse !== undefined) ports.push(inUse);
       // The VM will start with other ports, so do not report a failure to the user.

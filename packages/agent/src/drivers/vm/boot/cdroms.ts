@@ -1,0 +1,55 @@
+/** Puts images into the CD-ROM drives of a VM (qemu-qmp-ref(7), `blockdev-change-medium` and `eject`). */
+import { describeError } from '@n3x/core/base/errors';
+import type { Cdroms } from '@n3x/core/ports/driver';
+import { cdromNames } from '@n3x/core/runner/qemu-arguments';
+import { rm, symlink } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { withControl } from '../../guests/guest-pause.ts';
+import { readCdroms, writeCdroms } from '../../microvm/cdroms-file.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import type { VolumeDriver } from '../../storage/volume-driver.ts';
+
+const ANSWER_MS = 30_000;
+/** The record of a drive during its change. It is no id, so a change that n3xd did not finish is made again. */
+const UNKNOWN = '';
+
+interface Host {
+  readonly layout: Layout;
+  readonly volumes: Pick<VolumeDriver, 'imagePath'>;
+}
+
+async function link({ layout, volumes }: Host, name: string, drive: number, image: string | null): Promise<void> {
+  const path = layout.path(name, cdromNames(drive).link);
+  await rm(path, { force: true });
+  if (image !== null) await symlink(await volumes.imagePath(image), path);
+}
+
+/** For a VM that is about to start. */
+export async function loadCdroms(host: Host, name: string, cdroms: Cdroms): Promise<void> {
+  for (const [drive, image] of cdroms.entries()) await link(host, name, drive, image);
+  await writeCdroms(host.layout, name, cdroms);
+}
+
+/** For a running VM, even if its guest has locked the tray. Rejects with a `DriverFailure` or a system error. */
+export async function changeCdroms(host: Host, name: string, pid: number, cdroms: Cdroms): Promise<void> {
+  const before = await readCdroms(host.layout, name);
+  const stays = (drive: number): boolean => cdroms[drive] === (before[drive] ?? null);
+  await writeCdroms(
+    host.layout,
+    name,
+    cdroms.map((image, drive) => (stays(drive) ? image : UNKNOWN)),
+  );
+  for (const [drive, image] of cdroms.entries()) {
+    if (stays(drive)) continue;
+    await link(host, name, drive, image);
+    const { id, link: filename } = cdromNames(drive);
+    await withControl({ name, pid, hypervisor: 'qemu' }, (control) =>
+      image === null
+        ? control.execute('eject', ANSWER_MS, { id, force: true })
+        : control.execute('blockdev-change-medium', ANSWER_MS, { id, filename, format: 'raw', force: true }),
+    ).catch((error: unknown) => {
+      throw new DriverFailure('HostError', `QEMU did not change a CD-ROM of ${name}: ${describeError(error)}`, true);
+    });
+  }
+  await writeCdroms(host.layout, name, cdroms);
+}

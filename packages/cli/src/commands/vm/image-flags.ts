@@ -1,0 +1,98 @@
+/** `--image` and `--iso` also take files. Those become images first. */
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync } from 'node:fs';
+import { basename, resolve } from 'node:path';
+import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { localImageName } from '@n3x/core/model/image-names';
+import { DEFAULT_DISK_MIB } from '../../arguments/boot.ts';
+import { reasonOf } from '../../arguments/file-error.ts';
+import { nameInProject } from '../../arguments/project-name.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { VmFlags } from '../../arguments/vm-request.ts';
+import type { Context } from '../../context.ts';
+import { uploadImage } from '../image/upload.ts';
+
+/** The name of an image, or an entry of the catalogue. Everything else is a path. */
+const NO_PATH = /^[^./]*$|^[a-z][a-z0-9-]*\/\d[\d.]*$/;
+/** With the longest project, a name has room for this many characters. */
+const NAME_MAX = 31;
+
+/** `Win11_24H2.iso` becomes `win11-24h2-iso`. */
+function nameOfFile(path: string): string {
+  const words =
+    basename(path)
+      .toLowerCase()
+      .match(/[a-z0-9]+/g) ?? [];
+  return words
+    .join('-')
+    .replace(/^(?![a-z])/, 'image-')
+    .slice(0, NAME_MAX)
+    .replace(/-$/, '');
+}
+
+/** The flags with names in the place of files, and the path for each such name. Throws `UsageError`. */
+export function namedImages<Flags extends VmFlags>({ terminal }: Context, flags: Flags): [Flags, Map<string, string>] {
+  const files = new Map<string, string>();
+  const named = (flag: string, text: string): string => {
+    if (text.includes('://')) throw new UsageError(`${flag} takes no URL: first run \`n3xctl image create NAME URL\``);
+    if (NO_PATH.test(text)) return text;
+    const [path, name] = [resolve(terminal.cwd, text), nameOfFile(text)];
+    if (!existsSync(path))
+      throw new UsageError(`${flag}: there is no file ${text}: name a file, or one of \`n3xctl image list\``);
+    if ((files.get(name) ?? path) !== path)
+      throw new UsageError(`${flag}: two files would become the image ${name}: rename one`);
+    files.set(name, path);
+    return name;
+  };
+  const { image, iso } = flags;
+  return [
+    {
+      ...flags,
+      ...(image && { image: named('--image', image) }),
+      ...(iso && { iso: iso.map((one) => named('--iso', one)) }),
+    },
+    files,
+  ];
+}
+
+function besideVm(vm: string, image: string): string {
+  return vm.slice(0, vm.length - nameInProject(vm).length) + image;
+}
+
+/** Adds files to the project of a VM, unless its spec is wrong. With its digest, a file is sent only once. */
+export async function uploadFiles(
+  context: Context,
+  vm: string,
+  { source }: VmView['spec'],
+  files: ReadonlyMap<string, string>,
+): Promise<void> {
+  const { bootProblem } = await import('@n3x/core/model/boot-rules');
+  const problem = source.kind === 'inline' ? bootProblem(source) : undefined;
+  if (problem !== undefined) throw new UsageError(`VM ${vm}: ${problem}`);
+  for (const [image, from] of files) {
+    const [hash, name] = [createHash('sha256'), besideVm(vm, image)];
+    try {
+      for await (const piece of createReadStream(from, { signal: context.terminal.interrupted })) hash.update(piece);
+    } catch (error) {
+      throw new UsageError(`cannot read ${from}: ${reasonOf(error)}`);
+    }
+    await uploadImage(context, { name, from, sha256: hash.digest('hex') });
+    context.note(`note: ${basename(from)} is the image ${name}`);
+  }
+}
+
+/** Enlarges a disk of the default size, if its image needs more. */
+export async function fitDisk(context: Context, { name: vm, spec: { source } }: VmCreateRequest): Promise<void> {
+  const disk = source.kind === 'inline' ? source.volumes?.[0] : undefined;
+  if (disk?.image === undefined || disk.sizeMib !== DEFAULT_DISK_MIB) return;
+  const params = { name: besideVm(vm, localImageName(disk.image)) };
+  const found = await context
+    .call('getImage', { params, query: { consistency: 'linearizable' } })
+    .catch((error: unknown) => {
+      // The request for the VM adds it from the catalogue, or names the way out.
+      if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+      return undefined;
+    });
+  disk.sizeMib = Math.max(disk.sizeMib, Math.ceil((found?.content?.bytes ?? 0) / 1_048_576));
+}
