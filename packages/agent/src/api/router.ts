@@ -3,7 +3,7 @@
 import type { Readable } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
 import { type OperationId, ROUTES, type RouteBody, type RouteParams, type RouteQuery } from '@n3x/core/api/routes';
-import { CONSOLE_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
+import { CONSOLE_UPGRADE, SCREEN_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
 import { IMPORT_UPGRADE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
@@ -77,6 +77,7 @@ type StreamId =
   | 'openImageUpload'
   | 'openVmImport'
   | 'openVmConsole'
+  | 'openVmScreen'
   | 'openVmTunnel'
   | 'watch';
 type JsonId = Exclude<OperationId, StreamId | 'getOpenApi'>;
@@ -142,6 +143,7 @@ export function registerRoutes(app: FastifyInstance, context: RouterContext): vo
   registerStream(app, context, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import'));
   registerStream(app, context, 'watch', (call) => watch(call, context));
   registerStream(app, context, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console'));
+  registerStream(app, context, 'openVmScreen', async () => refusePlain('a screen', SCREEN_UPGRADE, 'vm screen'));
   registerStream(app, context, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel'));
   const { path } = ROUTES.getOpenApi;
   let document: Promise<string> | null = null;

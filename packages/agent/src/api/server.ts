@@ -17,7 +17,7 @@ import { type BUDGETS, Budgets } from './budgets.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { BODY_BYTES_MAX, errorAnswer, rawErrorAnswer } from './calls/problems.ts';
 import { errorFor } from './calls/unknown-object.ts';
-import { CONSOLE } from './handlers/console.ts';
+import { CONSOLE, SCREEN } from './handlers/console.ts';
 import { UPLOAD } from './handlers/images.ts';
 import { TUNNEL } from './handlers/tunnel.ts';
 import { answerUpgrade, upgradeOf } from './handlers/upgrade.ts';
@@ -34,7 +34,7 @@ const LINGER_MS = 1_000;
 const STREAM_LISTENERS_MAX = 20;
 const MAIN_SOCKET: Entrance = { via: 'socket' };
 /** Protocols that a connection can upgrade to. */
-const UPGRADES = [CONSOLE, TUNNEL, IMPORT, UPLOAD];
+const UPGRADES = [CONSOLE, SCREEN, TUNNEL, IMPORT, UPLOAD];
 /** Time limit in ms for a request to arrive completely. */
 const REQUEST_ARRIVAL_MS = 30_000;
 

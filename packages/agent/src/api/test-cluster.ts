@@ -45,6 +45,7 @@ const facts = {
   vcpu: 8,
   memoryMib: 8192,
   features: ['nix'],
+  qemu: { oldest: '6.0', newest: '9.2', firmwares: ['uefi' as const], tpm: false },
   kernel: '6.1',
   n3xVersion: '0.1.0',
   commandFormats: [...COMMAND_FORMATS] as [number, number],
@@ -146,6 +147,8 @@ export class TestHost implements ApiBackend {
     echo.write('login: ');
     return { output: echo, input: echo };
   };
+  vmScreen: ApiBackend['vmScreen'] = (name) =>
+    Promise.reject(new N3xError('N3X_UNREACHABLE', `VM ${name} is not running`));
   ports: ApiBackend['vmPort'] = async (vm, port) => {
     const [near, far] = tunnelPair();
     far.write(`${port} of ${vm.name}\n`);

@@ -349,3 +349,20 @@ t.test('a close ends consoles, logs and tunnels', async (t) => {
   near.resume();
   t.ok(far.destroyed, 'and no new tunnel is taken');
 });
+
+t.test('a screen ends when its VM leaves, and the first host refuses VMs without one', async (t) => {
+  const { one, two, cluster } = await twoHosts(t);
+  await call(one.socket, 'POST', '/v1/vms', { name: 'win', spec: { source: { kind: 'inline', boot: {} } } });
+  const ask = (name: string) => askUpgrade(one.socket, `${name}/screen`, 'n3x-screen', 'RFB');
+  t.match(await readUntil(ask('win'), /never/), /N3X_UNREACHABLE.*VM win is not running/);
+  cluster.assign('win', 2);
+  const qemu = new PassThrough();
+  two.host.vmScreen = async () => qemu;
+  const socket = ask('win');
+  t.match(await readUntil(socket, /RFB/), /upgrade: n3x-screen\r\n\r\nRFB$/);
+  remove(cluster, 'win', 2);
+  t.equal(await readUntil(socket, /never/), '');
+  t.ok(qemu.destroyed);
+  one.host.tunnels = () => Promise.reject(new Error('an older host does not know the route'));
+  t.match(await readUntil(ask('web'), /never/), /N3X_REFUSED.*VM web has no screen/);
+});

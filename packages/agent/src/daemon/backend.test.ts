@@ -43,5 +43,6 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
   const { signal } = new AbortController();
   const missing = { code: 'N3X_NOT_FOUND', message: 'VM web is not on host n1 yet', details: { kind: 'log' } };
   await t.rejects(backend.vmLog('web', { kind: 'console', lines: 5, follow: false, signal }), missing);
+  await t.rejects(backend.vmScreen('web'), missing);
   await t.rejects(backend.vmConsole('web', signal), missing);
 });

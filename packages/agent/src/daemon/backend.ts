@@ -214,6 +214,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#onHost(name, this.#daemon.driver.openConsole(name, signal));
   }
 
+  async vmScreen(name: string): Promise<Duplex> {
+    return this.#onHost(name, this.#daemon.driver.openScreen(name));
+  }
+
   poolUsage(): ReturnType<ApiBackend['poolUsage']> {
     return this.#pools.measure(this.#daemon.config.pools);
   }

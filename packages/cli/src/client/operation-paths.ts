@@ -89,6 +89,7 @@ export const OPERATIONS = {
   annotateVm: { method: 'POST', path: '/v1/vms/:name/annotations' },
   getVmLogs: { method: 'GET', path: '/v1/vms/:name/logs' },
   openVmConsole: { method: 'GET', path: '/v1/vms/:name/console' },
+  openVmScreen: { method: 'GET', path: '/v1/vms/:name/screen' },
   openVmTunnel: { method: 'GET', path: '/v1/vms/:name/tunnel' },
   explainVm: { method: 'GET', path: '/v1/vms/:name/placement' },
   planVm: { method: 'POST', path: '/v1/vms/plan' },

@@ -8,6 +8,7 @@ import {
   GUEST_STARTED_HEADER,
   operationPath,
   REQUEST_ID_HEADER,
+  SCREEN_UPGRADE,
   TIMEOUT_HEADER,
   TUNNEL_UPGRADE,
 } from './operations.ts';
@@ -19,6 +20,7 @@ t.test('operations and headers are those of the API', async (t) => {
   t.equal(TIMEOUT_HEADER, schemas.TIMEOUT_HEADER);
   t.equal(CONSOLE_UPGRADE, schemas.CONSOLE_UPGRADE);
   t.equal(CONSOLE_INPUT_HEADER, schemas.CONSOLE_INPUT_HEADER);
+  t.equal(SCREEN_UPGRADE, schemas.SCREEN_UPGRADE);
   t.equal(TUNNEL_UPGRADE, schemas.TUNNEL_UPGRADE);
   t.equal(GUEST_STARTED_HEADER, schemas.GUEST_STARTED_HEADER);
 });

@@ -14,6 +14,7 @@ import {
   listSchema,
   logsQuerySchema,
   readQuerySchema,
+  SCREEN_UPGRADE,
   TUNNEL_UPGRADE,
   tunnelQuerySchema,
   vmChangeResponseSchema,
@@ -163,6 +164,18 @@ export const VM_ROUTES = routeTable('vms', {
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },
     errors: [...ON_HOST, 'N3X_STORAGE'],
+  },
+  openVmScreen: {
+    method: 'GET',
+    path: '/v1/vms/:name/screen',
+    summary: 'Open the screen of a VM that boots its own system',
+    description:
+      'Needs the headers `Connection: Upgrade` and `Upgrade: n3x-screen`. After the answer 101 the connection carries ' +
+      'the protocol of VNC (RFC 6143), without a password.',
+    access: { action: 'operate', resource: 'vm', verb: 'console' },
+    params: vmParams,
+    answer: { type: 'upgrade', protocol: SCREEN_UPGRADE },
+    errors: [...ON_HOST, 'N3X_REFUSED', 'N3X_STORAGE'],
   },
   openVmTunnel: {
     method: 'GET',

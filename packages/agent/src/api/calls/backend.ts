@@ -148,6 +148,8 @@ export interface ApiBackend extends AccessHost {
   vmLog(name: string, options: LogOptions): Promise<Readable>;
   /** Console of a VM on this host. `input` is null when the console is read-only. */
   vmConsole(name: string, signal: AbortSignal): Promise<{ output: Readable; input: Writable | null }>;
+  /** A connection to the VNC server of a VM on this host. */
+  vmScreen(name: string): Promise<Duplex>;
   /** A connection to a TCP port of a guest on this host, and the start time of the guest (wall clock, ms). */
   vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }>;
   /** The keys with which this member opens secrets. */

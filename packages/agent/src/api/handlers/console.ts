@@ -1,12 +1,24 @@
-/** The console of a VM: the guest's output, and an input for typing. All who have it open share both. */
+/** The console and the screen of a VM. All who have one open share its output and its input. */
+import { addAbortSignal, type Readable } from 'node:stream';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER } from '@n3x/core/api/schemas';
+import { N3xError } from '@n3x/core/base/errors';
+import { requireScreen } from '@n3x/core/model/screen';
 import type { GuestUpgrade } from './upgrade.ts';
 
 /** Most names in the header. */
 const NAMES_MAX = 8;
 
-/** The open consoles of this host's VMs. The budgets of streams bound it. */
-const attached = new Set<{ readonly uid: string; readonly principal: string }>();
+/** The open consoles and screens of this host's VMs. The budgets of streams bound it. */
+const attached = new Set<{ readonly subject: string; readonly principal: string }>();
+
+/** Counts a user until `output` closes. Returns the header that names the others. */
+function share(subject: string, principal: string, output: Readable): Record<string, string> {
+  const others = new Set([...attached].filter((one) => one.subject === subject).map((one) => one.principal));
+  const own = { subject, principal };
+  if (!output.destroyed) attached.add(own);
+  output.once('close', () => attached.delete(own));
+  return others.size === 0 ? {} : { [CONSOLE_OTHERS_HEADER]: [...others].slice(0, NAMES_MAX).join(', ') };
+}
 
 /** `GET /v1/vms/:name/console` */
 export const CONSOLE: GuestUpgrade = {
@@ -15,14 +27,27 @@ export const CONSOLE: GuestUpgrade = {
   halfOpen: false,
   open: async (backend, { name, uid }, _, signal, principal) => {
     const { output, input } = await backend.vmConsole(name, signal);
-    const others = new Set([...attached].filter((one) => one.uid === uid).map((one) => one.principal));
-    const own = { uid, principal };
-    if (!output.destroyed) attached.add(own);
-    output.once('close', () => attached.delete(own));
     const headers = {
       ...(input === null ? { [CONSOLE_INPUT_HEADER]: 'none' } : {}),
-      ...(others.size === 0 ? {} : { [CONSOLE_OTHERS_HEADER]: [...others].slice(0, NAMES_MAX).join(', ') }),
+      ...share(`console ${uid}`, principal, output),
     };
     return { output, input, headers };
+  },
+};
+
+/** `GET /v1/vms/:name/screen` */
+export const SCREEN: GuestUpgrade = {
+  operation: 'openVmScreen',
+  what: 'the screen',
+  halfOpen: false,
+  check: (vm) => {
+    requireScreen(vm);
+    const { name, assignment } = vm;
+    if (assignment !== null) return;
+    throw new N3xError('N3X_UNREACHABLE', `VM ${name} is not running: it has no host`, { details: { name } });
+  },
+  open: async (backend, { name, uid }, _, signal, principal) => {
+    const stream = addAbortSignal(signal, await backend.vmScreen(name));
+    return { output: stream, input: stream, headers: share(`screen ${uid}`, principal, stream) };
   },
 };

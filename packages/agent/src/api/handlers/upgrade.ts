@@ -1,6 +1,6 @@
 /**
- * Requests with an HTTP `Upgrade`. Afterwards the connection carries raw bytes in both directions: consoles and tunnels
- * to guests.
+ * Requests with an HTTP `Upgrade`. Afterwards the connection carries raw bytes in both directions: consoles, screens and
+ * tunnels to guests.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -35,11 +35,13 @@ export interface GuestStreams {
 
 /** A kind of connection that a VM offers on its host. */
 export interface GuestUpgrade {
-  readonly operation: 'openVmConsole' | 'openVmTunnel' | 'openVmImport';
+  readonly operation: 'openVmConsole' | 'openVmScreen' | 'openVmTunnel' | 'openVmImport';
   /** Its name in error messages. */
   readonly what: string;
   /** Whether one direction may end before the other. */
   readonly halfOpen: boolean;
+  /** Throws if the VM does not offer it. The first host checks that, because the VM's host may be too old to know. */
+  check?(vm: Vm): void;
   /** Opens it on this host, which runs the VM. It ends with the signal, which also fires when the VM leaves the host. */
   open(
     backend: ApiBackend,
@@ -73,6 +75,7 @@ type Upgrade = GuestUpgrade | HostUpgrade;
 function targetOf(kind: Upgrade, backend: ApiBackend, state: ClusterState, name: string, isForwarded: boolean): Target {
   if ('locate' in kind) return kind.locate(backend, state, name, isForwarded);
   const vm = knownVm(state, name);
+  kind.check?.(vm);
   const place = placeOf(state, vm, backend.local().hostId, isForwarded);
   return {
     place,
@@ -205,7 +208,7 @@ function join(socket: Duplex, output: Readable, input: Writable | null, halfOpen
   }
   if (!halfOpen) socket.once('end', endAll);
   socket.once('close', endAll);
-  if (socket.destroyed) endAll();
+  if (socket.destroyed || output.destroyed) endAll();
 }
 
 function decode(text: string): string {

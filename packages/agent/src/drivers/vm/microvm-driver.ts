@@ -404,16 +404,23 @@ export class MicrovmDriver implements DriverPort {
     vm: Pick<DriverVm, 'name' | 'spec' | 'allocation'>,
     port: number,
   ): Promise<{ stream: Duplex; startedAtMs: number }> {
-    const { name } = vm;
+    const { pid, startedAtMs, booted } = await this.#running(vm.name);
+    const context = { vm, directory: this.#layout.directory(vm.name), pid, runner: await readRunner(booted) };
+    return { stream: await openGuestPort(context, port), startedAtMs };
+  }
+
+  /** A connection to a VM's VNC server. Rejects with `N3X_UNREACHABLE` when the VM is not running. */
+  async openScreen(name: string): Promise<Duplex> {
+    const { pid } = await this.#running(name);
+    return await (await import('./console/screen.ts')).connectScreen(name, this.#layout.directory(name), pid);
+  }
+
+  async #running(name: string): Promise<{ pid: number; startedAtMs: number; booted: string }> {
     const marker = await this.#marker(name);
     const running = await this.#supervisorOf(marker).inspect(name, marker);
     const booted = await this.#layout.readLink(name, 'booted');
-    if (running === undefined || booted === undefined) {
-      throw new N3xError('N3X_UNREACHABLE', `VM ${name} is not running`, { details: { name } });
-    }
-    const { pid, startedAtMs } = running;
-    const context = { vm, directory: this.#layout.directory(name), pid, runner: await readRunner(booted) };
-    return { stream: await openGuestPort(context, port), startedAtMs };
+    if (running !== undefined && booted !== undefined) return { ...running, booted };
+    throw new N3xError('N3X_UNREACHABLE', `VM ${name} is not running`, { details: { name } });
   }
 
   /**
