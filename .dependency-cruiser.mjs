@@ -110,9 +110,9 @@ export default {
         dependencyTypesNot: ['type-only'],
         pathNot: [
           '^packages/web/',
-          'node_modules/(preact|uplot|@xterm)/',
-          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
-          '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|standby-text|work))\\.ts$',
+          'node_modules/(preact|uplot|@xterm|@novnc)/',
+          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
+          '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|machine-text|standby-text|work))\\.ts$',
         ],
       },
     ),

@@ -35,7 +35,7 @@ export interface Visit {
 export async function visit(
   browser: Browser,
   socket: string,
-  { key = '', flags = [] }: { key?: string; flags?: string[] } = {},
+  { key = '', flags = [], verb = ['ui'] }: { key?: string; flags?: string[]; verb?: string[] } = {},
 ): Promise<Visit> {
   const ui = new Session('env', [
     `N3X_TOKEN=${key}`,
@@ -43,7 +43,7 @@ export async function visit(
     N3XCTL,
     '--socket',
     socket,
-    'ui',
+    ...verb,
     '--no-open',
     ...flags,
   ]);

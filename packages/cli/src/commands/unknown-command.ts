@@ -17,6 +17,7 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map<string, readonl
   ...['exec', 'shell', 'login'].map((word) => [word, ['ssh']] as const),
   ...['stop', 'cancel'].map((word) => [word, ['abort']] as const),
   ['attach', ['console', 'attach']],
+  ...['vnc', 'display', 'viewer'].map((word) => [word, ['screen']] as const),
   ['unlock', ['release']],
   ...['node', 'nodes', 'server', 'servers', 'machine'].map((word) => [word, ['host']] as const),
   ...['guest', 'guests', 'domain', 'instance', 'instances'].map((word) => [word, ['vm']] as const),

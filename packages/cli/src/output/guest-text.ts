@@ -61,18 +61,6 @@ export function sourceText(source: VmView['spec']['source']): string {
   return image === undefined ? 'own system' : `image ${image}`;
 }
 
-/** The fields of `vm show` for a VM that boots its own system. */
-export function machineFields({ identity }: VmView, boot: NonNullable<InlineSource['boot']>): [string, string][] {
-  const firmware = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' }[boot.firmware];
-  const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;
-  return [
-    ['Machine', `${identity?.machineType ?? boot.machine} for ${boot.os}, ${firmware}, ${devices}`],
-    ['Boot order', boot.order.join(', ')],
-    ['CD-ROMs', boot.cdroms.map((image) => image ?? 'empty').join(', ') || 'none'],
-    ['cloud-init', boot.cloudInit ? `on${boot.userData === undefined ? '' : ', with user-data'}` : 'off'],
-  ];
-}
-
 /** Changes of a VM that its guest will not notice. */
 export function unnoticedChanges(
   name: string,

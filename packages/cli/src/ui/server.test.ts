@@ -135,6 +135,17 @@ t.test('--read-only', async (t) => {
   t.equal(guest.input.readableLength, 0, 'the guest got no input');
 });
 
+t.test('--read-only keeps keys from a screen', async (t) => {
+  const { one, vm } = await guarded(t);
+  vm('win', { source: { kind: 'inline', boot: {} } }, 1);
+  one.host.vmScreen = async () => new PassThrough();
+  const { attach } = await started(t, { N3X_SOCKET: one.socket }, '--read-only');
+  const { socket, shows } = attach('win/screen');
+  await shows(/input/);
+  socket.send(Buffer.from('RFB 003.008\n\x01\x01\x04one key\x03a picture'));
+  t.equal(await shows(/picture/), '{"input":false}RFB 003.008\n\x01\x01\x03a picture');
+});
+
 for (const via of ['socket', 'ssh']) {
   t.test(`the page costs n3xd nothing while nobody looks: ${via}`, async (t) => {
     const { cluster, one, vm } = await guarded(t);

@@ -5,13 +5,13 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { extname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { ROUTES } from '@n3x/core/api/routes';
-import { CONSOLE_UPGRADE, HTTP_STATUS } from '@n3x/core/api/schemas';
+import { HTTP_STATUS } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { WebSocketServer } from 'ws';
 import { isRecord } from '../client/answers.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { joinConsole } from './console.ts';
+import { CONSOLES, joinConsole, type VmConsole } from './console.ts';
 import { failureOf } from './failure.ts';
 import { forward, readBody } from './forward.ts';
 import { manualFile, type PageFiles } from './page-files.ts';
@@ -116,12 +116,13 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
   else send(response, 200, TYPES[extname(asset)] ?? 'text/plain', text);
 }
 
-/** The VM whose console an upgrade asks for. A browser cannot set headers here, so the token is a subprotocol. */
-function consoleOf(sessions: Sessions, request: IncomingMessage): string {
+/** The console that an upgrade asks for. A browser cannot set headers here, so the token is a subprotocol. */
+function consoleOf(sessions: Sessions, request: IncomingMessage): VmConsole {
   const segments = segmentsOf(urlOf(request).pathname);
   sessions.require(request.headers['sec-websocket-protocol']?.split(',')[1]?.trim());
-  if (routesAt('GET', segments).includes(ROUTES.openVmConsole)) return segments[3] ?? '';
-  throw new N3xError('N3X_NOT_FOUND', 'only consoles have a WebSocket');
+  const kind = CONSOLES.find(({ operation }) => routesAt('GET', segments).includes(ROUTES[operation]));
+  if (kind !== undefined) return { ...kind, name: segments[3] ?? '' };
+  throw new N3xError('N3X_NOT_FOUND', 'only consoles and screens have a WebSocket');
 }
 
 /** Listens on 127.0.0.1. Rejects with the system's error if it cannot. */
@@ -137,14 +138,14 @@ export async function serve(options: UiOptions): Promise<UiServer> {
   const consoles = new WebSocketServer({
     noServer: true,
     maxPayload: FRAME_BYTES_MAX,
-    handleProtocols: () => CONSOLE_UPGRADE,
+    handleProtocols: (offered) => CONSOLES.find(({ protocol }) => offered.has(protocol))?.protocol ?? false,
   });
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     socket.on('error', () => socket.destroy());
     try {
-      const name = consoleOf(options.sessions, request);
+      const asked = consoleOf(options.sessions, request);
       consoles.handleUpgrade(request, socket, head, (page) => {
-        void joinConsole(page, options.client, name, options.about.readOnly);
+        void joinConsole(page, options.client, asked, options.about.readOnly);
       });
     } catch (error) {
       const status = HTTP_STATUS[failureOf(error).code];

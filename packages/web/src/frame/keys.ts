@@ -15,7 +15,7 @@ const HELP = [
   ['Enter', 'Open the row'],
   ['x', 'Select the row'],
   ['Esc', 'Close a dialog, or leave a filter'],
-  ['Ctrl-]', 'Leave the console'],
+  ['Ctrl-]', 'Leave the console or the screen'],
   ['?', 'Show this help'],
 ];
 
@@ -37,6 +37,7 @@ export function openHelp(): void {
         h('input', { type: 'checkbox', defaultChecked: !localStorage.getItem(OFF), onChange }),
         'Use single keys',
       ),
+      h('a', { href: '/assets/licenses.txt', target: '_blank' }, 'Licenses'),
       button('Close', closeDialog),
     ),
   );
@@ -65,7 +66,7 @@ const KEYS: Readonly<Record<string, () => void>> = {
 };
 
 function commandFor({ key, target, ctrlKey, metaKey, altKey }: KeyboardEvent): (() => void) | undefined {
-  if (!(target instanceof HTMLElement) || target.closest('dialog, .console') || altKey) return undefined;
+  if (!(target instanceof HTMLElement) || target.closest('dialog, .console, .display') || altKey) return undefined;
   if (ctrlKey || metaKey) return key === 'k' ? openFinder : undefined;
   if (!target.matches('[type=search]')) return localStorage.getItem(OFF) ? undefined : KEYS[key];
   if (key === 'Escape') return () => target.blur();

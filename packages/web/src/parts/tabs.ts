@@ -7,6 +7,8 @@ import type { View } from './elements.ts';
 export interface Tab<T> {
   readonly title: string;
   readonly command: string;
+  /** Whether it gets a link only while it is chosen. */
+  readonly hidden?: boolean;
   draw(object: T): View;
 }
 
@@ -14,12 +16,14 @@ export interface Tab<T> {
 export function useTabs<T>(tabs: readonly [Tab<T>, ...Tab<T>[]]): [Tab<T>, View] {
   const [name] = useParameter('tab');
   const chosen = tabs.find(({ title }) => title.toLowerCase() === name) ?? tabs[0];
-  const links = tabs.map((tab) =>
-    h(
-      'a',
-      { href: `${location.pathname}?tab=${tab.title.toLowerCase()}`, 'aria-current': tab === chosen && 'page' },
-      tab.title,
-    ),
-  );
+  const links = tabs
+    .filter((tab) => !tab.hidden || tab === chosen)
+    .map((tab) =>
+      h(
+        'a',
+        { href: `${location.pathname}?tab=${tab.title.toLowerCase()}`, 'aria-current': tab === chosen && 'page' },
+        tab.title,
+      ),
+    );
   return [chosen, h('nav', { class: 'tabs', 'aria-label': 'Tabs' }, links)];
 }

@@ -1,14 +1,15 @@
 /** `vm port-forward`. n3xctl holds the local ports itself, so they stay open while the VM restarts or moves. */
 import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
 import type { VmView } from '@n3x/core/api/schemas';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parsePort } from '../../arguments/network.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { codeOf } from '../../client/dialer.ts';
+import { splice } from '../../client/splice.ts';
 import type { Context } from '../../context.ts';
 import { printable } from '../../output/table.ts';
+import { throwIfForbidden } from '../permission.ts';
 import { untilStopped } from '../until-stopped.ts';
 import { GuestPorts, isFinal } from './guest-ports.ts';
 import { type LoginOptions, runningVm } from './login.ts';
@@ -58,15 +59,6 @@ async function listen(server: Server, address: string, { localPort, guestPort }:
   return typeof bound === 'object' && bound !== null ? bound.port : localPort;
 }
 
-/** Carries bytes both ways. Each direction ends separately, and a closed side first lets the other finish writing. */
-function splice(socket: Socket, guest: Duplex): void {
-  guest.on('error', () => guest.destroy());
-  guest.once('close', () => socket.destroySoon());
-  socket.once('close', () => (socket.readableEnded && guest.readableEnded) || guest.destroy());
-  if (socket.destroyed) guest.destroy();
-  else socket.pipe(guest).pipe(socket);
-}
-
 /** Logs in if that is wanted and possible. Returns the way. */
 async function chooseWay(
   context: Context,
@@ -112,7 +104,7 @@ export async function portForward(
   const address = options.address === 'localhost' ? '127.0.0.1' : options.address;
   if (isIP(address) === 0) throw new UsageError(`--address: "${address}" is not an IP address, such as ::1 or 0.0.0.0`);
   const vm = await runningVm(context, name);
-  await throwIfForbidden(context, name);
+  await throwIfForbidden(context, { action: 'vm.tunnel', name });
   const note = noter(context);
   const ports = new GuestPorts(context, name, {
     ...options,
@@ -167,12 +159,4 @@ export async function portForward(
     for (const socket of sockets) socket.destroy();
     ports.close();
   }
-}
-
-/** Without this check, a missing permission would show only at the first connection. */
-async function throwIfForbidden(context: Context, name: string): Promise<void> {
-  if (!context.client.hasKey) return;
-  const query = { action: 'vm.tunnel', name };
-  const { allowed, message } = await context.call('can', { query });
-  if (!allowed) throw new N3xError(ERROR_CODES.forbidden, message);
 }

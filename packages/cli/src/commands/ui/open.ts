@@ -49,10 +49,14 @@ async function listen(context: Context, flags: UiFlags, sessions: Sessions): Pro
   }
 }
 
-/** Prints links on standard output, and advice on standard error. */
+/** `ui [PAGE]` */
 export async function open(context: Context, [page = '']: readonly string[], flags: UiFlags): Promise<void> {
+  await openAt(context, pagePath(page, context.project), flags);
+}
+
+/** Serves the page. Prints links to `path` on standard output, and advice on standard error. */
+export async function openAt(context: Context, path: string, flags: UiFlags): Promise<void> {
   const { env, stdin, interrupted } = context.terminal;
-  const path = pagePath(page, context.project);
   if (context.options.stale === true) throw new UsageError('--stale has no effect on the page: leave it out');
   const sessions = new Sessions();
   const { port, close } = await listen(context, flags, sessions);

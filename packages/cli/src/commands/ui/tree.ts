@@ -1,22 +1,39 @@
-/** The verb `ui`. */
-import type { Command } from 'commander';
+/** The verbs that open the web page: `ui` and `vm screen`. */
+import { type Command, Option } from 'commander';
 import type { Terminal } from '../../output/terminal.ts';
-import { verbsOf } from '../verb.ts';
+import { type AddVerb, verbsOf } from '../verb.ts';
 import { PAGES } from './pages.ts';
 
-/** Adds the verb. */
+/** Adds `ui`. */
 export function addUi(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
-  add({
+  const ui = add({
     name: 'ui',
     description: 'open the web page of the cluster in your browser',
     examples: ['n3xctl ui', 'n3xctl ui vms/web', 'n3xctl ui --read-only --no-open --port 8420'],
     notes: `It serves the page on 127.0.0.1 until Ctrl-C. The page has your permissions.
 Each link works once. Enter prints a new one. BROWSER chooses the browser.`,
     load: async () => (await import('./open.ts')).open,
-  })
-    .argument('[page]', `${PAGES.join(', ')}, vms/NAME, hosts/NAME or rollouts/NAME`)
+  }).argument('[page]', `${PAGES.join(', ')}, vms/NAME, hosts/NAME or rollouts/NAME`);
+  withPageFlags(ui);
+}
+
+/** Adds `vm screen`, without its argument. */
+export function addScreen(add: AddVerb): Command {
+  const screen = add({
+    name: 'screen',
+    description: 'open the screen of a VM that boots its own system, in your browser',
+    examples: ['n3xctl vm screen win', 'n3xctl vm screen win --listen win.sock'],
+    notes: `It serves the page like "n3xctl ui", until Ctrl-C. The page waits for a stopped VM.`,
+    load: async () => (await import('./screen.ts')).screen,
+  });
+  const listen = new Option('--listen <path>', 'serve your own VNC viewer on a private Unix socket instead');
+  return withPageFlags(screen).addOption(listen.conflicts(['port', 'open', 'readOnly']));
+}
+
+function withPageFlags(verb: Command): Command {
+  return verb
     .option('--port <n>', 'the port on 127.0.0.1 (default: a free one)')
     .option('--no-open', 'only print the link')
-    .option('--read-only', 'refuse changes, console input, values of secrets and backups');
+    .option('--read-only', 'refuse changes, input to guests, values of secrets and backups');
 }

@@ -9,6 +9,7 @@ import { addVmFiles } from '../backup/tree.ts';
 import { addLogins } from '../guest/tree.ts';
 import { atOption } from '../moment.ts';
 import { acceptFlag } from '../spellings.ts';
+import { addScreen } from '../ui/tree.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
 import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withVmFlags } from './spec-flags.ts';
@@ -124,6 +125,7 @@ function addAccess(add: AddVerb): void {
     examples: ['n3xctl vm console web'],
     load: async () => (await import('./console.ts')).attach,
   }).argument(...VM);
+  addScreen(add).argument(...VM);
   add({
     name: 'logs',
     description: 'print the console log of a VM, or the log of its last build',

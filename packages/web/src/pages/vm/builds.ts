@@ -21,7 +21,7 @@ function changes({ spec, restores, message, runner }: RevisionView, before: Revi
       box('', h('code', null, `${one.path}: `, h('del', null, shown(one.old)), ' → ', h('ins', null, shown(one.new)))),
     ),
     box('', message),
-    dim(code(runner)),
+    (spec.source.kind === 'flake' || spec.source.boot === undefined) && dim(code(runner)),
   ];
 }
 

@@ -5,6 +5,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { allocatedTexts } from '@n3x/core/model/allocated-texts';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import { hasScreen } from '@n3x/core/model/screen';
 import { h } from 'preact';
 import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';
@@ -25,9 +26,11 @@ import { volumeSize } from '../volumes.ts';
 import { vmActions } from './actions.ts';
 import { Builds } from './builds.ts';
 import { ifHostDies } from './if-host-dies.ts';
+import { sourceFields } from './machine.ts';
 import { Placement } from './placement.ts';
 
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
+const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (await import('./screen/view.ts')).Screen);
 
 const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
@@ -94,10 +97,7 @@ function overview(vm: VmView): View {
         null,
         fields({
           Size: `${count(vcpu, 'vCPU')}, ${roughSizeMib(memoryMib)} of memory`,
-          Source:
-            spec.source.kind === 'flake'
-              ? code(`${spec.source.ref}#${spec.source.attribute}`)
-              : `inline, ${spec.source.hypervisor}`,
+          ...sourceFields(vm),
           'If its host dies': ifHostDies(vm),
           Labels: tags(spec.labels),
         }),
@@ -121,7 +121,7 @@ function overview(vm: VmView): View {
             { head: 'Name', cell: (one) => one.name },
             { head: 'Host', cell: (one) => objectLink('host', one.place?.host) },
             { head: 'Pool', cell: (one) => one.pool },
-            { head: 'File system', cell: (one) => one.fsType },
+            { head: 'File system', cell: ({ fsType }) => (fsType === 'none' ? dim('raw') : fsType) },
             { head: 'Space', cell: volumeSize },
           ],
         }),
@@ -136,9 +136,15 @@ function consoleTab(vm: VmView): View {
   return [box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : none), usage(vm)];
 }
 
+function screenTab(vm: VmView): View {
+  const none = empty('This VM has no screen', 'Nix builds its guest. Use its console.');
+  return box('card', hasScreen(vm.spec) ? h(Screen, { vm, runs: hasProcess(vm) }) : none);
+}
+
 /** The page. */
 export function VmPage({ name }: { name: string }): View {
   const reading = useRead('getVm', { params: { name }, query: LOCAL }, [`vm/${name}`, 'host', 'clock']);
+  const { data } = reading;
   const [log, setLog] = useParameter('log');
   const kind = log === 'build' ? log : 'console';
   const logs = ({ hostName, phase }: VmView) => {
@@ -157,6 +163,7 @@ export function VmPage({ name }: { name: string }): View {
   };
   const [tab, tabs] = useTabs<VmView>([
     { title: 'Overview', command: ctl('vm show', name), draw: overview },
+    { title: 'Screen', command: ctl('vm screen', name), draw: screenTab, hidden: !(data && hasScreen(data.spec)) },
     { title: 'Console', command: ctl('vm console', name), draw: consoleTab },
     {
       title: 'Logs',
@@ -166,7 +173,6 @@ export function VmPage({ name }: { name: string }): View {
     { title: 'Placement', command: ctl('vm explain', name), draw: (vm) => h(Placement, { vm }) },
     { title: 'Builds', command: ctl('vm history', name), draw: (vm) => h(Builds, { vm }) },
   ]);
-  const { data } = reading;
   return page(
     {
       title: name,

@@ -1,11 +1,9 @@
 /** The console of a VM. This module brings xterm.js, so load it on demand. */
-import { CONSOLE_UPGRADE, operationPath } from '@n3x/cli/client/operations';
-import type { ErrorBody } from '@n3x/core/base/errors';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { h } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { session } from '../../api/session.ts';
+import { guestSocket } from '../../api/guest-socket.ts';
 import { badge, box, button, dim, type Tone, type View } from '../../parts/elements.ts';
 
 /** Most bytes in one frame. A paste may be longer. */
@@ -24,14 +22,8 @@ document.createElement = new Proxy(document.createElement, {
 type State = readonly [Tone, string, string];
 
 function attach(terminal: Terminal, name: string, show: (state: State) => void): () => void {
-  const url = `ws://${location.host}${operationPath('openVmConsole', { name })}`;
-  const socket = new WebSocket(url, [CONSOLE_UPGRADE, session.token]);
   let reason = 'The connection has ended.';
-  socket.binaryType = 'arraybuffer';
-  socket.onclose = () => show(['bad', 'closed', reason]);
-  socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
-    if (typeof data !== 'string') return terminal.write(new Uint8Array(data));
-    const { input, others, error }: { input?: boolean; others?: string; error?: ErrorBody } = JSON.parse(data);
+  const socket = guestSocket('openVmConsole', name, ({ input, others, error }) => {
     terminal.options.disableStdin = input !== true;
     if (error !== undefined) reason = error.message;
     else if (input && others) show(['busy', 'shared', `You share this console with: ${others}. Ctrl-] leaves it.`]);
@@ -42,7 +34,9 @@ function attach(terminal: Terminal, name: string, show: (state: State) => void):
         'read-only',
         'This console takes no input. Log in with n3xctl vm ssh. Ctrl-] leaves the console.',
       ]);
-  };
+  });
+  socket.onclose = () => show(['bad', 'closed', reason]);
+  socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => terminal.write(new Uint8Array(data));
   const typing = terminal.onData((text) => {
     if (socket.readyState !== WebSocket.OPEN) return;
     const typed = new TextEncoder().encode(text);

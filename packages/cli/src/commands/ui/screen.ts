@@ -1,0 +1,24 @@
+/** `vm screen NAME`: the screen in the web page, or on a socket for a VNC viewer. */
+import { requireScreen } from '@n3x/core/model/screen';
+import type { Context } from '../../context.ts';
+import { throwIfForbidden } from '../permission.ts';
+import { openAt, type UiFlags } from './open.ts';
+import { serveViewers } from './viewer-socket.ts';
+
+/** Flags of `vm screen`. */
+export interface ScreenFlags extends UiFlags {
+  readonly listen?: string;
+}
+
+/** Runs until the user interrupts. A stopped VM is no error, because an installer may want a key right at its start. */
+export async function screen(context: Context, [name = '']: readonly string[], flags: ScreenFlags): Promise<void> {
+  // Like the console, the screen needs no quorum.
+  const vm = await context.call('getVm', { params: { name }, query: { consistency: 'stale' } });
+  requireScreen(vm);
+  await throwIfForbidden(context, { action: 'vm.console', name });
+  if (vm.phase === 'stopped' || vm.phase === 'failed' || vm.power === 'stopped') {
+    context.tell(`vm ${name} is not running: its screen appears after "n3xctl vm start ${name}"`);
+  }
+  if (flags.listen === undefined) await openAt(context, `/vms/${encodeURIComponent(name)}?tab=screen`, flags);
+  else await serveViewers(context, name, flags.listen);
+}

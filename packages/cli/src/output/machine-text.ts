@@ -1,0 +1,15 @@
+/** The machine of a VM in words. The web page shows them too. */
+import type { VmView } from '@n3x/core/api/schemas';
+import type { Boot } from '@n3x/core/model/boot';
+
+/** The fields of `vm show` for a VM that boots its own system. */
+export function machineFields({ identity }: VmView, boot: Boot): [string, string][] {
+  const firmware = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' }[boot.firmware];
+  const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;
+  return [
+    ['Machine', `${identity?.machineType ?? boot.machine} for ${boot.os}, ${firmware}, ${devices}`],
+    ['Boot order', boot.order.join(', ')],
+    ['CD-ROMs', boot.cdroms.map((image) => image ?? 'empty').join(', ') || 'none'],
+    ['cloud-init', boot.cloudInit ? `on${boot.userData === undefined ? '' : ', with user-data'}` : 'off'],
+  ];
+}

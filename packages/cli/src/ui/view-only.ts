@@ -1,0 +1,53 @@
+/** A read-only screen. A VNC viewer must ask for each picture, so only a part of its messages can be dropped. */
+
+/** Version 3.8, no password, and a shared screen: the other choice would disconnect all other viewers. */
+const HANDSHAKE = Buffer.from('RFB 003.008\n\x01\x01');
+/** The messages of a client (RFC 6143, 7.5). */
+const [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST, KEY, POINTER, CLIPBOARD] = [0, 2, 3, 4, 5, 6];
+const PASSED = [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST];
+const MESSAGE_BYTES_MAX = 1024;
+
+/** Length of the first message, or of its head while that is incomplete. Infinite for an unknown message. */
+function lengthOf(bytes: Buffer): number {
+  switch (bytes[0]) {
+    case PIXEL_FORMAT:
+      return 20;
+    case ENCODINGS:
+      return bytes.length < 4 ? 4 : 4 + 4 * bytes.readUInt16BE(2);
+    case UPDATE_REQUEST:
+      return 10;
+    case KEY:
+      return 8;
+    case POINTER:
+      return 6;
+    case CLIPBOARD:
+      // The extended clipboard has negative lengths.
+      return bytes.length < 8 ? 8 : 8 + Math.abs(bytes.readInt32BE(4));
+    default:
+      return Number.POSITIVE_INFINITY;
+  }
+}
+
+/**
+ * A filter for one connection. It takes the viewer's bytes, and returns those that the VM may get. Undefined means
+ * that it cannot follow the viewer, and that the connection must end.
+ */
+export function viewOnly(): (bytes: Buffer) => Buffer | undefined {
+  let expected = HANDSHAKE;
+  let rest = Buffer.alloc(0);
+  return (bytes) => {
+    const greeting = bytes.subarray(0, expected.length);
+    if (!greeting.equals(expected.subarray(0, greeting.length))) return undefined;
+    expected = expected.subarray(greeting.length);
+    rest = Buffer.concat([rest, bytes.subarray(greeting.length)]);
+    const passed = [greeting];
+    while (rest.length > 0) {
+      const length = lengthOf(rest);
+      if (length > MESSAGE_BYTES_MAX) return undefined;
+      if (length > rest.length) break;
+      if (PASSED.includes(rest.readUInt8(0))) passed.push(rest.subarray(0, length));
+      rest = rest.subarray(length);
+    }
+    return Buffer.concat(passed);
+  };
+}

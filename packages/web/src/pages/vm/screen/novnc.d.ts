@@ -1,0 +1,20 @@
+/** The part of noVNC that the page uses (docs/API.md in its package, which has no types). */
+declare module '@novnc/novnc' {
+  /** One connection, drawn into `target`. It ends when its socket closes. */
+  export default class RFB extends EventTarget {
+    constructor(target: HTMLElement, socket: WebSocket);
+    background: string;
+    scaleViewport: boolean;
+    showDotCursor: boolean;
+    viewOnly: boolean;
+    focus(options?: FocusOptions): void;
+    sendCtrlAltDel(): void;
+    /** Without `down`, it presses and releases the key. */
+    sendKey(keysym: number, code: string, down?: boolean): void;
+  }
+}
+
+interface Navigator {
+  /** Only Chromium has it. In full screen, the lock gives the page keys like Escape and Ctrl-W. */
+  readonly keyboard?: { lock(): Promise<void> };
+}

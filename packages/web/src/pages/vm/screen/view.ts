@@ -1,0 +1,85 @@
+/** The screen of a VM. This module brings noVNC, so load it on demand. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { h } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { session } from '../../../api/session.ts';
+import { useCell } from '../../../live/cell.ts';
+import { epoch } from '../../../live/connection.ts';
+import { announce } from '../../../parts/dialog.ts';
+import { badge, box, button, dim, type Tone, type View } from '../../../parts/elements.ts';
+import { type LinkState, linkScreen, type ScreenLink } from './screen-link.ts';
+import { Typist } from './typist.ts';
+
+function describe({ phase, input, others, error }: LinkState, vm: VmView): [Tone, string, string] {
+  if (phase === 'waiting') return ['quiet', phase, `The screen appears when ${vm.name} starts.`];
+  if (phase === 'connecting') return ['busy', phase, error?.message ?? ''];
+  if (phase === 'closed') return ['bad', phase, error?.message ?? 'The connection has ended.'];
+  if (!input) return ['quiet', 'read-only', 'This screen takes no input.'];
+  if (others) return ['busy', 'shared', `You share this screen with: ${others}. Ctrl-] leaves it.`];
+  return ['good', phase, 'Ctrl-] leaves the screen.'];
+}
+
+async function toggleFullScreen(element: HTMLElement | null): Promise<void> {
+  if (document.fullscreenElement !== null) return await document.exitFullscreen();
+  await element?.requestFullscreen();
+  // Without the lock, the browser only keeps a few keys to itself.
+  await Promise.allSettled([navigator.keyboard?.lock()]);
+}
+
+/** The screen with its controls. `runs` tells whether the VM has a process. */
+export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
+  const [whole, picture] = [useRef<HTMLDivElement>(null), useRef<HTMLDivElement>(null)];
+  const link = useRef<ScreenLink>(null);
+  const [state, setState] = useState<LinkState>({ phase: 'connecting' });
+  const { screen } = state;
+  useEffect(() => {
+    link.current = picture.current && linkScreen(picture.current, vm.name, setState);
+    return link.current?.close;
+  }, [vm.name]);
+  const connect = () => link.current?.expect(runs);
+  useEffect(connect, [vm.name, runs, vm.hostName, vm.status.pid, useCell(epoch)]);
+  useLayoutEffect(() => {
+    // Keys for a field or a dialog must not suddenly go to the guest.
+    if (!document.activeElement?.closest('input, dialog')) screen?.focus({ preventScroll: true });
+  }, [screen]);
+  // The guest gets Tab and Escape, so the keyboard needs another way out, and a way back.
+  const onKeyDownCapture = (event: KeyboardEvent) => {
+    if (!event.ctrlKey || event.altKey || event.key !== ']') return;
+    event.stopPropagation();
+    whole.current?.querySelector<HTMLElement>('.toolbar > button:last-child')?.focus();
+  };
+  // noVNC releases held keys only when the window loses the focus. The guest would keep Ctrl pressed.
+  const onBlurCapture = () => dispatchEvent(new Event('blur'));
+  const onFocus = () => screen?.focus();
+  const interrupt = () => {
+    screen?.sendCtrlAltDel();
+    onFocus();
+  };
+  const enlarge = () =>
+    toggleFullScreen(whole.current).then(onFocus, (error) => announce('bad', 'No full screen', [String(error)]));
+  const [tone, word, hint] = describe(state, vm);
+  return h(
+    'div',
+    { class: 'display', ref: whole },
+    box(
+      'toolbar',
+      h('div', { class: 'actions', role: 'status' }, badge(tone, word), dim(hint)),
+      state.phase === 'closed' && button('Connect again', connect),
+      !session.readOnly && [
+        h(Typist, { screen }),
+        h('button', { type: 'button', disabled: screen === undefined, onClick: interrupt }, 'Ctrl-Alt-Del'),
+      ],
+      button('Full screen', enlarge),
+    ),
+    h('div', {
+      class: 'picture',
+      ref: picture,
+      role: 'application',
+      'aria-label': `Screen of ${vm.name}`,
+      tabIndex: state.input ? 0 : -1,
+      onFocus,
+      onBlurCapture,
+      onKeyDownCapture,
+    }),
+  );
+}

@@ -1,0 +1,132 @@
+/** `n3xctl vm screen` in Chromium, against a real daemon and QEMU. The guest echoes its keys to the serial port. */
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import t from 'tap';
+import { barriers, launch, PATIENCE_MS, show, visit } from '../web/browser.ts';
+import { Cluster, until } from './cluster.ts';
+
+const SECTOR = Buffer.alloc(512);
+SECTOR.set([
+  ...[0xba, 0xf8, 0x03], // mov dx, COM1
+  ...[0xb0, 0x3e], // mov al, '>'
+  0xee, // again: out dx, al
+  ...[0xb4, 0x0e, 0xbb, 0x07, 0x00, 0xcd, 0x10], // the BIOS prints al
+  ...[0xb4, 0x00, 0xcd, 0x16], // the BIOS waits for a key
+  ...[0xeb, 0xf2], // jmp again
+]);
+SECTOR.set([0x55, 0xaa], 510);
+const ASCII = String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at));
+
+t.setTimeout(300_000);
+const browser = await launch();
+t.teardown(() => browser.close());
+const cluster = await Cluster.formed(1);
+t.teardown(() => cluster.destroy());
+const n1 = cluster.host(0);
+const ctl = (line: string) => n1.json(line.split(' '));
+const fileOf = (name: string) => join(n1.stateDirectory, 'echo', name);
+
+const verb = ['vm', 'screen', 'echo'];
+
+async function stoppedGuest() {
+  await ctl(
+    'vm create echo --boot disk --firmware bios --disk 256M --memory 64M --ready process --stop-timeout 1s --no-ssh --wait',
+  );
+  await ctl('vm stop echo --wait');
+  await writeFile(fileOf('root.img'), SECTOR, { flag: 'r+' });
+  return await visit(browser, n1.socket, { verb });
+}
+
+// A failure outside of a test runs no teardown.
+const { page, ui, errors } = await stoppedGuest().catch(async (error) => {
+  await cluster.destroy();
+  throw error;
+});
+const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+const is = (hasText: string, on = page) => on.locator('.display .badge', { hasText }).waitFor();
+const received = (end: string) =>
+  until(`the guest prints ${end}`, PATIENCE_MS, async () =>
+    (await readFile(fileOf('console.log'), 'latin1')).endsWith(end),
+  );
+/** Waits for the grey letters of the text mode. */
+const drawn = (on: Page) =>
+  until('the screen shows text', PATIENCE_MS, () =>
+    on.evaluate<boolean>(
+      `document.querySelector('canvas[width="720"]')?.getContext('2d').getImageData(0, 0, 720, 16).data.includes(168) === true`,
+    ),
+  );
+
+await t.test('the page waits for the start, and the guest gets keys without a click', async (t) => {
+  t.match(ui.complained, 'vm echo is not running');
+  await is('waiting');
+  await press('Start');
+  await is('connected');
+  await received('>');
+  await page.keyboard.type('jk/x', { delay: 50 });
+  await received('>jk/x');
+  await drawn(page);
+  t.same(await barriers(page), []);
+});
+
+await t.test("no key leads to QEMU's monitor, and Ctrl-] leaves no key pressed", async (t) => {
+  await page.keyboard.press('Control+Alt+2');
+  await page.keyboard.press('Control+]');
+  t.equal(await page.locator(':focus').textContent(), 'Full screen');
+  for (const key of ['Tab', 'a']) await page.keyboard.press(key);
+  await received('a');
+});
+
+await t.test('a text arrives whole, or not at all', async (t) => {
+  for (const text of ['grün', ASCII]) {
+    await page.getByLabel('Text to type').fill(text);
+    await press('Type');
+    t.equal(await page.locator('input:invalid').count(), text === ASCII ? 0 : 1);
+  }
+  await received(`a${ASCII}`);
+  await press('Ctrl-Alt-Del');
+  await received('~>');
+});
+
+await t.test('full screen outlasts a restart of the VM, and one of n3xd', async (t) => {
+  await press('Full screen');
+  const restartDaemon = () => n1.kill('SIGKILL').then(() => n1.start());
+  for (const [restart, before] of [
+    [() => ctl('vm restart echo --wait'), '>'],
+    [restartDaemon, '>b'],
+  ] as const) {
+    await restart();
+    await is('connected');
+    await received(before);
+    await page.keyboard.press('b');
+    await received(`${before}b`);
+  }
+  t.equal(await page.locator('.display:fullscreen').count(), 1);
+  await press('Full screen');
+});
+
+await t.test('a read-only page and a viewer share the screen', async (t) => {
+  const other = await visit(browser, n1.socket, { verb, flags: ['--read-only'] });
+  t.teardown(other.close);
+  await is('read-only', other.page);
+  await drawn(other.page);
+  const path = join(cluster.directory, 'viewer.sock');
+  const listening = n1.session([...verb, '--listen', path]);
+  t.teardown(() => listening.kill());
+  await listening.prints(/viewer\.sock\n/);
+  t.equal(String(await once(connect(path), 'data')), 'RFB 003.008\n');
+  listening.interrupt();
+  t.equal(await listening.ended(), 130);
+  await t.rejects(readFile(path), { code: 'ENOENT' });
+});
+
+await t.test('the machine, the licenses, and no errors', async (t) => {
+  await show(page, '/vms/echo');
+  await page.getByText('Boot order').waitFor();
+  t.match(await page.locator('.columns').textContent(), /pc-q35-.*, BIOS.*CD-ROMs/);
+  const licenses = await fetch(new URL('/assets/licenses.txt', page.url()));
+  t.match(await licenses.text(), 'Mozilla Public License Version 2.0');
+  t.same(errors, []);
+});
