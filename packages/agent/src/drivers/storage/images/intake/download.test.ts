@@ -84,7 +84,8 @@ t.test('a whole file is not fetched again', async (t) => {
 t.test('silence, a busy server and the signal end an attempt', async (t) => {
   const at = await site(t, hanging());
   const cancel = new AbortController();
-  await t.rejects(at.get({ signal: cancel.signal, onProgress: () => cancel.abort() }), { reason: 'Cancelled' });
+  const cancelled = at.get({ signal: cancel.signal, onProgress: () => cancel.abort() });
+  await t.rejects(cancelled, { reason: 'Cancelled', message: /was cancelled/ });
   for (at.answer of [hanging(), () => undefined]) {
     await t.rejects(at.get({ stallMs: 200 }), { retriable: true, message: /has sent nothing/ });
   }
@@ -126,7 +127,7 @@ t.test("a vendor's list gives the checksum", async (t) => {
   const lists = [OLD, OLD, OLD, NEW, NEW].map((bytes) => `${hex(bytes, 'sha512')}  a b.img\n`);
   const at = await site(t, ({ url }, response) => response.end(url === '/SUMS' ? lists.shift() : NEW));
   const get = () => at.get({ checksum: { sumsUrl: `${at.origin}/SUMS` } });
-  await t.rejects(get(), { reason: 'ChecksumMismatch', retriable: false });
+  await t.rejects(get(), { reason: 'ChecksumMismatch', retriable: false, message: /has the sha512/ });
   await t.rejects(get(), { message: /has replaced the image/, retriable: true });
   t.same(await get(), whole(NEW));
   await t.rejects(get(), { message: /no line for a b.img/, retriable: false });
