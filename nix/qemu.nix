@@ -40,7 +40,6 @@ in
       # Unpack images, and confine their conversion.
       pkgs.bubblewrap
       pkgs.bzip2
-      pkgs.gzip
       pkgs.xz
       pkgs.zstd
     ]

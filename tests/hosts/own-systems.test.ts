@@ -23,16 +23,16 @@ const prints = (name: string, words: RegExp) =>
   );
 const boots = (name: string, count: number) =>
   prints(name, new RegExp(`boot ${count} of this disk.*n3x-guest-ready`, 's'));
-await sh(`sh ${PACKAGE}/lib/n3x/examples/tiny-image/make.sh /root/tiny; ssh-keygen -q -t ed25519 -N '' -f /root/key`);
+await sh(`sh ${PACKAGE}/lib/n3x/examples/tiny-image/make.sh /srv/tiny; ssh-keygen -q -t ed25519 -N '' -f /srv/key`);
 
 await t.test('an installer writes the disk, and reboots use up no restart', async (t) => {
   await ctl(
-    'vm create own --iso /root/tiny/installer.iso --disk 256M --memory 256M --tpm --ssh-key /root/key.pub --wait',
+    'vm create own --iso /srv/tiny/installer.iso --disk 256M --memory 256M --tpm --ssh-key /srv/key.pub --wait',
   );
   const { pid } = (await vmOf('own')).status;
   await boots('own', 1);
-  t.equal(await ctl('vm exec own -i /root/key -- hostname'), 'own\n');
-  await ctl(`vm exec own -i /root/key -- sh -c 'printf "\\7\\0\\0\\0mine" >${VARIABLE}'`);
+  t.equal(await ctl('vm exec own -i /srv/key -- hostname'), 'own\n');
+  await ctl(`vm exec own -i /srv/key -- sh -c 'printf "\\7\\0\\0\\0mine" >${VARIABLE}'`);
   for (let count = 1; count <= REBOOTS; count += 1) {
     await sh(`echo 'reboot -f' >${STATE_DIRECTORY}/own/console.in`);
     await boots('own', count + 1);
@@ -46,18 +46,18 @@ await t.test('CD-ROMs go out and in while it runs', async (t) => {
   t.equal(await opened(), 1);
   await ctl('vm update own --iso none --wait');
   t.equal(await opened(), 0);
-  await ctl('vm update own --iso installer-iso --iso /root/tiny/installer.iso --wait');
+  await ctl('vm update own --iso installer-iso --iso /srv/tiny/installer.iso --wait');
   t.equal(await opened(), 2);
 });
 
 await t.test('an export of the running VM has its UEFI variable, and is the same machine', async (t) => {
-  const facts = (name: string) => ctl(`vm exec ${name} -i /root/key -- cat /sys/class/dmi/id/product_uuid ${VARIABLE}`);
+  const facts = (name: string) => ctl(`vm exec ${name} -i /srv/key -- cat /sys/class/dmi/id/product_uuid ${VARIABLE}`);
   const before = await facts('own');
-  await ctl('vm export own /root/own.tar');
+  await ctl('vm export own /srv/own.tar');
   await ctl('vm stop own --wait');
   t.equal((await vmOf('own')).status.killed, undefined, 'the power button has ended it');
   t.match(await host.ctl(['volume', 'detach', 'own/n3x-tpm']), { code: 2, stderr: /--no-tpm/ });
-  await ctl('vm import /root/own.tar --as twin');
+  await ctl('vm import /srv/own.tar --as twin');
   await boots('twin', REBOOTS + 2);
   t.equal(await facts('twin'), before);
   await sh(`echo 'poweroff -f' >${STATE_DIRECTORY}/twin/console.in`);
@@ -69,6 +69,6 @@ await t.test('a guest boots by iPXE', async (t) => {
   await ctl('vm create node --boot net --firmware bios --disk 256M --memory 64M --net tap --stop-timeout 1s --wait');
   const [tap] = (await vmOf('node')).allocation.interfaceNames;
   await sh(`ip address add 10.99.0.1/24 dev ${tap}
-    systemd-run dnsmasq -k -u root -p 0 -i ${tap} -z -l /run/leases -F 10.99.0.9,10.99.0.99 --enable-tftp --tftp-root=/root/tiny -M netboot.0`);
+    systemd-run dnsmasq -k -u root -p 0 -i ${tap} -z -l /run/leases -F 10.99.0.9,10.99.0.99 --enable-tftp --tftp-root=/srv/tiny -M netboot.0`);
   await t.resolves(prints('node', /booted from the network/));
 });

@@ -26,7 +26,7 @@ await lab.form();
 const n1 = lab.host('n1');
 const ctl = (line: string) => n1.must(['n3xctl', ...line.split(' '), '--timeout', '20m'], { timeoutMs });
 const inside = (script: string, vm = 'deb') =>
-  n1.must(['n3xctl', 'vm', 'exec', vm, '-i', '/root/key', '--timeout', '20m', '--', 'sh', '-ec', script], {
+  n1.must(['n3xctl', 'vm', 'exec', vm, '-i', '/srv/key', '--timeout', '20m', '--', 'sh', '-ec', script], {
     timeoutMs,
   });
 const vmWhen = (what: string, fits: (vm: VmView) => boolean) =>
@@ -34,12 +34,12 @@ const vmWhen = (what: string, fits: (vm: VmView) => boolean) =>
 let facts = '';
 
 await t.test('it goes from an image to a login, and its root fills the disk', async (t) => {
-  await n1.write({ 'root/init.yaml': '#cloud-config\nruncmd: ["echo ran >>/runs"]\n' });
-  await n1.must(['sh', '-ec', 'ssh-keygen -q -t ed25519 -N "" -f /root/key; echo sesame | n3xctl secret set word']);
+  await n1.write({ 'srv/init.yaml': '#cloud-config\nruncmd: ["echo ran >>/runs"]\n' });
+  await n1.must(['sh', '-ec', 'ssh-keygen -q -t ed25519 -N "" -f /srv/key; echo sesame | n3xctl secret set word']);
   await ctl('network create lan --ipv4 10.77.0.0/24 --vxlan auto');
   await ctl('cluster set lease-ttl=20s');
   const guest = `--image ${PACKAGE}/lib/n3x/${CACHE}/disk.raw --disk 2G --tpm --volume data:32M:/data --net network=lan`;
-  const seed = '--user-data /root/init.yaml --ssh-key /root/key.pub --secret word';
+  const seed = '--user-data /srv/init.yaml --ssh-key /srv/key.pub --secret word';
   await ctl(
     `vm create deb ${guest} ${seed} --max-loss 1h --ready console:login: --ready-timeout 20m --stop-timeout 10m --wait`,
   );
@@ -71,8 +71,8 @@ await t.test('it moves, and fails over from its replica', async (t) => {
 await t.test('it is restored under another name, with another address', async (t) => {
   const home = lab.host((await n1.ask<VmView>('/v1/vms/deb')).hostName ?? '');
   const there = (line: string) => home.must(['n3xctl', ...line.split(' '), '--timeout', '20m'], { timeoutMs });
-  await home.must(['sh', '-c', 'umask 077; echo password >/root/vault']);
-  await there('backup target create vault /var/lib/vault --key-file /root/vault');
+  await home.must(['sh', '-c', 'umask 077; echo password >/srv/vault']);
+  await there('backup target create vault /var/lib/vault --key-file /srv/vault');
   await there('backup create deb');
   await ctl('vm stop deb --wait');
   await there(`backup restore deb --as twin --to ${home.name}`);
