@@ -2,8 +2,9 @@
  * `npm start`: runs three n3xd on this machine as one cluster with one microVM, until Ctrl-C. With `--once`, it ends as
  * soon as the guest has booted. In both cases it ends everything that it started, and removes its files.
  */
+import { execFile } from 'node:child_process';
 import { join, relative, resolve } from 'node:path';
-import { parseArgs, stripVTControlCharacters } from 'node:util';
+import { parseArgs, promisify, stripVTControlCharacters } from 'node:util';
 import { DevCluster } from './dev-cluster/cluster.ts';
 import { type Place, StartError, takePlace } from './dev-cluster/place.ts';
 import { freePorts } from './dev-cluster/ports.ts';
@@ -24,6 +25,7 @@ const hello = (hostPort: number, publicKey: string) => [
 const USAGE = `Usage: npm start [-- OPTIONS]
 
   --once        end as soon as the guest has booted
+  --image       also boot a VM from a disk image, with UEFI and a screen
   --pool DIR    keep the volumes in a new folder in DIR. On XFS or btrfs, running VMs get snapshots and replicas
   --help        show this text`;
 
@@ -50,7 +52,7 @@ function show(args: readonly string[], printed: string): void {
 }
 
 /** Starts everything. Returns the command for logging into the guest. */
-async function bringUp(cluster: DevCluster, place: Place): Promise<string> {
+async function bringUp(cluster: DevCluster, place: Place, withImage: boolean): Promise<string> {
   const { control } = cluster;
   const ctl = async (socket: string, args: readonly string[]) =>
     show(args, await control.must(socket, args, ended.signal));
@@ -92,6 +94,15 @@ async function bringUp(cluster: DevCluster, place: Place): Promise<string> {
   say('logging into the guest');
   const login = ['vm', 'ssh', 'hello', '-i', key];
   await ctl(first.socket, [...login, '--', 'uname', '-srm']);
+  if (withImage) {
+    say('making a small disk image, and booting the VM own from it');
+    const images = relative(process.cwd(), join(place.root, 'images'));
+    await promisify(execFile)('sh', [join(CLONE, 'examples/tiny-image/make.sh'), images], { signal: ended.signal });
+    const guest = ['--image', join(images, 'disk.raw'), '--disk', '1G', '--memory', '256M', '--ssh-key', `${key}.pub`];
+    const wait = ['--ready', 'console:n3x-guest-ready', '--wait', '--timeout', BOOT_TIMEOUT];
+    await ctl(first.socket, ['vm', 'create', 'own', ...guest, ...wait]);
+    console.log('Its screen: npx n3xctl vm screen own');
+  }
   return login.join(' ');
 }
 
@@ -128,7 +139,12 @@ function untilEnded(): Promise<void> {
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
-    options: { once: { type: 'boolean', default: false }, pool: { type: 'string' }, help: { type: 'boolean' } },
+    options: {
+      once: { type: 'boolean', default: false },
+      image: { type: 'boolean', default: false },
+      pool: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   });
   if (values.help === true) {
     console.log(USAGE);
@@ -140,7 +156,7 @@ async function main(): Promise<number> {
   const cluster = new DevCluster(place, ended.signal);
   let reason: string | undefined;
   try {
-    const login = await bringUp(cluster, place);
+    const login = await bringUp(cluster, place, values.image);
     if (!values.once) {
       sayWhatNext(login);
       await untilEnded();
