@@ -63,6 +63,7 @@ await t.test('an export of the running VM has its UEFI variable, and is the same
   await sh(`echo 'poweroff -f' >${STATE_DIRECTORY}/twin/console.in`);
   await until('it stays off', timeoutMs, async () => (await vmOf('twin')).phase === 'stopped');
   t.equal((await host.run(['pgrep', 'swtpm'])).code, 1);
+  await ctl('vm delete own twin --yes --wait');
 });
 
 await t.test('a guest boots by iPXE', async (t) => {
