@@ -32,7 +32,7 @@ export function addImages(program: Command, terminal: Terminal): void {
   add({
     name: 'list',
     description: 'list the images of a project, or the catalogue',
-    examples: ['n3xctl image list', 'n3xctl image list --catalogue'],
+    examples: ['n3xctl image list', 'n3xctl image list -A -o wide'],
     load: async () => (await import('./verbs.ts')).list,
   })
     .option('-A, --all-projects', 'list the images of all projects')
