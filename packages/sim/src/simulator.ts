@@ -154,7 +154,8 @@ class Run {
     if (options.workload.standby) this.#parts.push(new StandbyParts(world, this.#random.fork('standby')));
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
-    if (options.workload.images) this.#parts.push(new ImageParts(world, this.#random.fork('images')));
+    if (options.workload.images)
+      this.#parts.push(new ImageParts(world, this.#random.fork('images'), !options.workload.casualties));
     const { mirrors } = options.workload;
     if (mirrors) this.#parts.push(new MirrorParts(world, view.state, this.#random, mirrors, trustsLeases));
     this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;

@@ -54,9 +54,12 @@ export class ImageParts implements Parts {
   readonly #images: SimulatedImages;
   readonly #world: () => World;
   readonly #random: Random;
+  /** A VM with volumes never settles on a dead host that nobody removes. */
+  readonly #hasVms: boolean;
   #users: Asker<Asked> | undefined;
 
-  constructor(world: () => World, random: Random) {
+  constructor(world: () => World, random: Random, hasVms: boolean) {
+    this.#hasVms = hasVms;
     this.#world = world;
     this.#random = random.fork('users');
     this.#images = new SimulatedImages(world, random.fork('disks'));
@@ -82,7 +85,7 @@ export class ImageParts implements Parts {
     this.#users = new Asker(this.#world(), random, trace, {
       ...{ name: 'images', pauseMs: 200 },
       choose: (state, through, pick) =>
-        random.below(2) === 0
+        !this.#hasVms || random.below(2) === 0
           ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)]
           : aboutVm(state, random, pick),
       text: ({ type, name }) => `asks for ${type} of ${name}`,

@@ -468,7 +468,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, next: vmRead },
   },
   'image-losses': {
-    ...{ name: 'image-losses', summary: 'like images, while machines fail permanently' },
+    ...{ name: 'image-losses', summary: 'images without VMs, while machines fail permanently' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, images: true, voters: 3, casualties: true, next: vmRead },
   },
 };

@@ -1,3 +1,4 @@
+import { imageViewSchema } from '@n3x/core/api/image-routes';
 import { snapshotViewSchema } from '@n3x/core/api/snapshot-routes';
 import { jobViewSchema } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -6,7 +7,6 @@ import { ApiDouble } from '../../testing/api-double.ts';
 import { EPOCH_MS, makeHost, makeSet, makeVm, makeVolume } from '../../testing/objects.ts';
 import { listedRollout, makeRollout, makeRolloutHost } from '../../testing/rollouts.ts';
 import { runCli, startCli, until } from '../../testing/run-cli.ts';
-import { imageViewSchema } from '@n3x/core/api/image-routes';
 
 const listed = <Item>(items: Item[], index = 9) => ({ items, index, stale: false });
 
