@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, globSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -56,7 +56,7 @@ async function startsOf(state: string): Promise<number> {
 
 async function fileOf(vm: string, volume: string): Promise<string> {
   const { uid } = JSON.parse(await ok(`volume show ${vm}.${volume} -o json`));
-  return globSync(join(host.directory, '**/*.img')).find((one) => one.includes(uid)) ?? uid;
+  return join(host.stateDirectory, '.volumes', uid, 'volume.img');
 }
 
 await mkdir(path('tpm'));
@@ -100,7 +100,9 @@ t.test('an export of Incus replaces what a killed attempt has left', async (t) =
   await ok(`image create ${left} b.qcow2`);
   await ok(`vm create wiki --image ${left} --disk 256M --no-start --no-ssh`);
   t.match(await ctl('vm import wiki.tar.gz'), { code: 4, stderr: /books-office has it.*--new-macs/s });
-  await ok('vm import wiki.tar.gz --new-macs');
+  // swtpm has written this file by now, as it does on Proxmox.
+  await ok(`vm import wiki.tar.gz --new-macs --disk vtpm=${await fileOf('books-office', 'n3x-tpm')}`);
+  t.equal(await startsOf(`backend-uri=file://${await fileOf('wiki', 'n3x-tpm')}`), starts + 2);
   t.ok((await readFile(await fileOf('wiki', 'root'))).equals(DISK));
   t.equal(await objects(), 'books-office\nwiki\n');
 });

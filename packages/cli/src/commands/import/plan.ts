@@ -100,11 +100,12 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
       if (was.mac === undefined || one.mac !== undefined || newMacs) return one;
       const mac = plainMac(was.mac);
       const problem = macs.has(mac) ? 'another of its cards has it' : macProblem(mac);
-macs.add(mac);
+      macs.add(mac);
       if (problem !== undefined) changed.push(`${was.key} gets another MAC than ${mac}: ${problem}`);
       return problem === undefined ? { ...one, mac } : one;
     });
-  if (interfaces.length > INTERFACES_MAX) problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
+  if (interfaces.length > INTERFACES_MAX)
+    problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
   if (net === undefined && nics.length > 0)
     notes.push('for a network of n3x, add --net network=NAME now: a VM cannot join one later');
   if (interfaces.some((one) => 'network' in one && one.ipv4 === undefined)) {

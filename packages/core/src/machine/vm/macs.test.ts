@@ -12,6 +12,7 @@ const USER = specOf({ type: 'user', mac: MAC });
 
 function lab(): SampleCluster {
   const cluster = new SampleCluster();
+  cluster.join('n2', { facts: { trunk: { name: 'eth0', state: 'up', mtu: 1500, vlans: [] } } });
   for (const [at, [name, link]] of Object.entries({ inner: { vxlan: 42 }, outer: { vlan: 7 } }).entries()) {
     const spec = networkSpecSchema.parse({ ipv4: { subnet: `10.${at}.0.0/24`, gateway: `10.${at}.0.1` }, link });
     cluster.apply({ type: 'networkCreate', name, spec });
