@@ -16,7 +16,8 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import { IMAGE_MIB, type SimulatedImages } from '../world/simulated-images.ts';
 import type { World } from '../world/world.ts';
 
-const RULE = 'image-content';
+/** Name of the rule. */
+export const IMAGE_CONTENT = 'image-content';
 
 /** The rules about images. */
 export class ImageRules {
@@ -36,7 +37,8 @@ export class ImageRules {
       for (const { ref } of action.type === 'start' ? specImages(action.vm.spec, () => false) : []) {
         const image = host.loop?.state.table('image').get(ref);
         if (image === undefined) continue;
-        if (!this.#has(host, image)) throw new Violation(RULE, `${host.name} starts a VM without its CD-ROM ${ref}`);
+        if (!this.#has(host, image))
+          throw new Violation(IMAGE_CONTENT, `${host.name} starts a VM without its CD-ROM ${ref}`);
         this.counts.startsWithCdrom += 1;
       }
       driver.perform(token, action);
@@ -64,7 +66,10 @@ export class ImageRules {
     if (vm === undefined || ref === undefined) return;
     const image = state?.table('image').get(imageNameFor(vm.name, ref));
     if (image === undefined || image.id !== id || !this.#has(host, image) || volume.sizeMib < IMAGE_MIB) {
-      throw new Violation(RULE, `${host.name} creates ${volume.name} of ${vm.name} without all of its image ${ref}`);
+      throw new Violation(
+        IMAGE_CONTENT,
+        `${host.name} creates ${volume.name} of ${vm.name} without all of its image ${ref}`,
+      );
     }
     this.counts.volumesFromImages += 1;
   }
@@ -78,7 +83,7 @@ export class ImageRules {
         const host = this.#world().hostById(hostId);
         if (!isWhole || !host || before.copies.some((one) => one.hostId === hostId && one.isWhole)) continue;
         if (!this.#has(host, object))
-          throw new Violation(RULE, `${host.name} counts as a holder of ${object.name}, but is none`);
+          throw new Violation(IMAGE_CONTENT, `${host.name} counts as a holder of ${object.name}, but is none`);
         this.counts[before.content === undefined ? 'imagesMade' : 'imagesCopied'] += 1;
       }
     }

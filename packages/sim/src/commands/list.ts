@@ -17,6 +17,7 @@ import { FULL_DISK } from '../checkers/full-disk.ts';
 import { CLUSTER_ADDRESS, GUEST_NETWORKS } from '../checkers/guest-networks.ts';
 import { GUEST_ADDRESS, GUEST_REACH } from '../checkers/guest-reach.ts';
 import { GUEST_TIME } from '../checkers/guest-time.ts';
+import { IMAGE_CONTENT } from '../checkers/images.ts';
 import { LINEARIZABILITY } from '../checkers/linearizability.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
@@ -144,6 +145,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [QUEUE_BOUNDS]: 'no queue grows without bound',
   [SET_AVAILABLE]: 'an update of a set never takes down more VMs than allowed',
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
+  [IMAGE_CONTENT]: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
   [STAYS_PROTECTED]: 'a protected VM and its data stay until a user lifts the protection',
