@@ -36,7 +36,7 @@ let facts = '';
 await t.test('it goes from an image to a login, and its root fills the disk', async (t) => {
   await n1.write({ 'srv/init.yaml': '#cloud-config\nruncmd: ["echo ran >>/runs"]\n' });
   await n1.must(['sh', '-ec', 'ssh-keygen -q -t ed25519 -N "" -f /srv/key; echo sesame | n3xctl secret set word']);
-  await ctl('network create lan --ipv4 10.77.0.0/24 --vxlan auto');
+  await ctl('network create lan --ipv4 10.88.0.0/24 --vxlan auto');
   await ctl('cluster set lease-ttl=20s');
   const guest = `--image ${PACKAGE}/lib/n3x/${CACHE}/disk.raw --disk 2G --tpm --volume data:32M:/data --net network=lan`;
   const seed = '--user-data /srv/init.yaml --ssh-key /srv/key.pub --secret word';
@@ -48,7 +48,7 @@ await t.test('it goes from an image to a login, and its root fills the disk', as
     mountpoint /data; echo noted >/data/note; sync`);
   t.match(
     await inside('hostname; df -h --output=size /; ip address show eth0'),
-    /^deb\n.*1\.[89]G.*mtu 14\d\d.*10\.77\.0\./s,
+    /^deb\n.*2\.0G.*mtu 14\d\d.*10\.88\.0\./s,
   );
   facts = await inside(FACTS);
   t.match(facts, /\nran\nnoted\nsesame\n?uefitpm$/);
