@@ -34,6 +34,7 @@ case $verb in
   cat) echo "ConditionPathExists=/state/%i/current/bin/microvm-run" ;;
   start) rm -f stopped; if [ -e late ]; then : >queued; elif [ ! -e fail ] && [ ! -e never ]; then begin; fi ;;
   daemon-reload) : ;;
+  is-system-running) if [ -e stopping ]; then echo stopping; exit 1; else echo running; fi ;;
   stop)
     case $unit in
       microvm@*) : >stopped; alive && [ -e gentle ] && kill "$(cat pid)"; : ;;
@@ -234,6 +235,28 @@ t.test('systemd does not restart a process that ends on its own, and its end is 
   await supervisor.forget('web');
   const calls = await readFile(join(directory, 'calls'), 'utf8');
   t.equal(calls.split('\n').filter((line) => line === 'daemon-reload').length, 2, 'reloaded only after a change');
+});
+
+t.test('a guest that misses the request of its unit is asked again', async (t) => {
+  const { supervisor, runner, pid, directory, layout } = await setUp(t);
+  await supervisor.start('web', runner, cause(0));
+  const program = join(directory, 'second-time');
+  await writeFile(program, '#!/bin/sh\n[ ! -e asked ] || : >off\n: >asked\ncat\n', { mode: 0o755 });
+  const env = { ...process.env, MAINPID: String(await pid()) };
+  t.has(await exec([...UNIT_STOP, program], { timeoutMs: 120_000, cwd: layout.directory('web'), env }), { code: 0 });
+  t.notOk(await isAlive(await pid()));
+});
+
+t.test('no restart policy counts an end during a shutdown of the host', async (t) => {
+  const { supervisor, marker, runner, pid, directory } = await setUp(t);
+  await supervisor.start('web', runner, cause(0));
+  await writeFile(join(directory, 'stopping'), '');
+  process.kill(await pid(), 'SIGKILL');
+  await eventually(async () => {
+    await supervisor.inspect('web', await marker());
+    return (await marker()).run === null;
+  });
+  t.equal((await marker()).lastExit, undefined);
 });
 
 t.test('a process that systemd restarted anyway is followed', async (t) => {

@@ -14,6 +14,7 @@ import { readBootId, readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';
 import { RUNTIME_UNITS } from '../../fence/fence-directory.ts';
+import { isShuttingDown } from '../../host/host-shutdown.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
 import {
@@ -212,8 +213,8 @@ export class SystemdSupervisor implements Supervisor {
     }
     // While systemd waits to restart the unit's process, the run has not ended.
     if (marker.run !== null && isOver(unit)) {
-      // A VM that a power loss of the host ended did not end on its own.
-      const isLost = marker.run.bootId !== (await readBootId());
+      // A VM that a power loss or a shutdown of the host ended did not end on its own.
+      const isLost = marker.run.bootId !== (await readBootId()) || (await isShuttingDown(this.#exec, async () => true));
       await this.#over(name, isLost ? undefined : exitOf(unit));
     }
     return undefined;
