@@ -15,6 +15,19 @@ const ARGUMENTS = {
   vfat: { quiet: [], label: '-n' },
 };
 
+/**
+ * A guest may be older than its host, so these options turn off what Linux 5.14 and e2fsprogs 1.46 lack. An older mkfs
+ * refuses the name of a feature that it does not have, so the newest feature comes first, and is left out first.
+ */
+const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
+  ext4: [['-O', '^orphan_file']],
+  xfs: [
+    ['-i', 'exchange=0', '-n', 'parent=0'],
+    ['-i', 'nrext64=0'],
+  ],
+  btrfs: [['-O', '^block-group-tree']],
+};
+
 /** Creates a file system in an image. Rejects with `DriverFailure` `FileSystemFailed` or `DiskFull`. */
 export async function makeFileSystem(exec: Exec, image: string, fsType: FileSystem, name: string): Promise<void> {
   if (fsType === 'none') return;
@@ -23,7 +36,10 @@ export async function makeFileSystem(exec: Exec, image: string, fsType: FileSyst
   const text = fileSystemLabel(name, fsType);
   const named = text === undefined ? [] : [label, text];
   const env = toolEnvironment();
-  const result = await exec([tool, ...quiet, ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
+  const features = [...(FOR_OLD_GUESTS[fsType] ?? [])];
+  const run = () => exec([tool, ...quiet, ...features.flat(), ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
+  let result = await run();
+  while (result.code === 1 && features.shift() !== undefined) result = await run();
   if (result.spawnError !== undefined) {
     const message = `cannot run ${tool} (${result.spawnError}): install it on this host, in the PATH of n3xd`;
     throw new DriverFailure('FileSystemFailed', message, true);
