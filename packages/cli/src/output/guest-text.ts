@@ -77,5 +77,9 @@ export function unnoticedChanges(
     notes.push(
       `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${name} --volume n3x-efi\``,
     );
+  if (before.boot.firmware === 'secure' && after.boot.firmware === 'uefi')
+    notes.push(
+      "the keys of Secure Boot stay in the UEFI variables: if it is still on, turn it off in the firmware's menu",
+    );
   return notes;
 }

@@ -65,7 +65,7 @@ export function qemuProblem(
   boot: Boot,
   identity: BootIdentity | undefined,
 ): QemuProblem | undefined {
-  if (qemu === undefined) return missing('QEMU for x86_64 guests', 'QEMU and socat');
+  if (qemu === undefined) return missing('QEMU on x86_64', 'QEMU and socat');
   if (!qemu.firmwares.includes(boot.firmware))
     return missing(boot.firmware === 'secure' ? 'firmware for Secure Boot' : 'UEFI firmware', 'OVMF');
   if (boot.tpm && !qemu.tpm) return missing('swtpm', 'swtpm');

@@ -28,7 +28,7 @@ export type QemuOption = readonly [flag: string, value?: string];
 export const [SEED_DIRECTORY, CONTROL_SOCKET, TPM_SOCKET] = ['seed', 'qmp.sock', 'tpm.sock'];
 /** Most characters in the serial number of a disk. */
 const SERIAL_MAX = 20;
-/** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them, so they keep their names. */
+/** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them on i440fx. */
 const SLOTS = {
   vga: 2,
   usb: 3,
@@ -121,6 +121,8 @@ function* firmware({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
   if (kind !== 'bios') {
     yield ['-drive', 'if=pflash,unit=0,format=raw,readonly=on,file=$firmware'];
     yield ['-drive', `if=pflash,unit=1,format=raw,size=${VARIABLES_BYTES},file=${EFI_VOLUME.name}.img`];
+    // With that protocol, older boot loaders crash (tianocore/edk2, issue 10918).
+    yield ['-fw_cfg', 'name=opt/org.tianocore/UninstallMemAttrProtocol,string=y'];
   }
   // Only the firmware may write its keys.
   if (kind === 'secure') yield ['-global', 'driver=cfi.pflash01,property=secure,value=on'];

@@ -18,9 +18,11 @@ const SETTINGS = {
 };
 
 const FIND_DISK = `disk() { lsblk -dnpo NAME,SERIAL | while read -r path serial; do [ "$serial" != "$1" ] || echo "$path"; done; }`;
+/** Data for a volume must not end up on the root disk. */
+const BLOCK = `block() { mount -t tmpfs -o ro n3x-failed "$1"; echo "n3x: cannot mount the volume for $1" >/dev/console; }`;
 
 /** A script that runs early in every boot, so that it also finds a volume that was added later. */
-function bootHook({ source, spec }: Seeded): string[] {
+function bootHook({ source, spec, allocation }: Seeded): string[] {
   const mounted = disksOf(source).flatMap(({ mountPoint, ...disk }) => (mountPoint ? { ...disk, mountPoint } : []));
   // A mount point has no quotes.
   const lines = mounted
@@ -30,8 +32,13 @@ function bootHook({ source, spec }: Seeded): string[] {
       const grow = { xfs: `xfs_growfs ${path}`, btrfs: `btrfs filesystem resize max ${path}`, vfat: 'true' };
       const growth = fsType === 'xfs' || fsType === 'btrfs' || fsType === 'vfat' ? grow[fsType] : `resize2fs ${disk}`;
       const mount = `mount ${fsType === 'xfs' ? '-o nouuid ' : ''}${disk} ${path}`;
-      return `mountpoint -q ${path} || { mkdir -p ${path} && ${mount} && ${growth}; }`;
+      return `mountpoint -q ${path} || if mkdir -p ${path} && ${mount}; then ${growth}; else block ${path}; fi`;
     });
+  // Of the programs that cloud-init configures, only netplan gets `on-link`.
+  for (const { position, routes } of guestNetworks(source, allocation)) {
+    for (const { to, via } of routes.filter(({ isOnLink }) => isOnLink))
+      lines.push(`command -v netplan >/dev/null || ip route replace ${to} via ${via} dev eth${position} onlink`);
+  }
   if (spec.secrets !== undefined) {
     const path = '/run/n3x/secrets';
     const unpack = `tar -xf "$(disk ${SECRETS_SERIAL})" -C ${path} && rm ${path}/${SECRETS_MARK}`;
@@ -39,7 +46,7 @@ function bootHook({ source, spec }: Seeded): string[] {
       `mountpoint -q ${path} || { mkdir -p ${path} && mount -t ramfs -o mode=0700 ramfs ${path} && ${unpack}; }`,
     );
   }
-  return lines.length === 0 ? [] : [['#!/bin/sh', FIND_DISK, ...lines, ''].join('\n')];
+  return lines.length === 0 ? [] : [['#!/bin/sh', FIND_DISK, BLOCK, ...lines, ''].join('\n')];
 }
 
 /** In version 2 of cloud-init's format. An interface without an address from n3x uses DHCP. */
