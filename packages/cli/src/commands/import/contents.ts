@@ -2,6 +2,7 @@
 import { realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { VARIABLES_BYTES } from '@n3x/core/model/boot-limits';
 import { reasonOf } from '../../arguments/file-error.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -25,6 +26,8 @@ export interface Content {
   readonly isRaw: boolean;
   /** The size for the guest. Only an estimate for a file that is neither raw nor qcow2. */
   readonly bytes: number;
+  /** For a disk in a file: when that was last written, in ms. */
+  readonly modifiedMs?: number | undefined;
   /** For variables: whether they have keys for Secure Boot. */
   readonly hasKeys?: boolean;
 }
@@ -96,9 +99,13 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
   const { path, isDevice } = file;
   // A user's copy may have another format than the original.
   const [isCopy, saysRaw, header] = [isGiven && !isDevice, /\.raw$/i.test(path), qcow2Of(file)];
-  const isRaw = disk.format === 'raw' ? !(isCopy && NOT_RAW.test(path)) : header === undefined && (saysRaw || isDevice);
-  if (isRaw && isCopy && header !== undefined && !saysRaw) {
-    throw new UsageError(`was raw, but ${path} looks like qcow2: end its name with .qcow2 or .raw`);
+  const isRaw =
+    disk.format === 'raw' ? !(isGiven && NOT_RAW.test(path)) : header === undefined && (saysRaw || isDevice);
+  // Incus keeps qcow2 on shared LVM, and the configuration does not show it.
+  if (isRaw && header !== undefined && !saysRaw) {
+    throw new UsageError(
+      `should be raw, but ${path} looks like qcow2: give --disk a link to it whose name ends with .qcow2 or .raw`,
+    );
   }
   if (file.bytes === 0 || (isRaw && isCopy && isCutShort(file)))
     throw new UsageError(`is not a whole disk in ${path}: copy it again`);
@@ -109,7 +116,7 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
       `${disk.key} had ${formatBytes(disk.bytes)}, but ${path} has ${formatBytes(bytes)}: check that it is the right disk, and whole`,
     );
   }
-  return { shown: path, from: path, isRaw, bytes };
+  return { shown: path, from: path, isRaw, bytes, modifiedMs: file.modifiedMs };
 }
 
 /** Undefined for a state that was never written, and for variables of another firmware. */
@@ -135,6 +142,16 @@ async function stateContent(part: Part, search: Search): Promise<Content | undef
   if (size === VARIABLES_BYTES) return converted ?? { ...inMemory(store), hasKeys: hasPlatformKey(store) };
   search.findings.dropped.push(`${part.key} (not for a flash of 4 MiB)`);
   return undefined;
+}
+
+/** Throws `N3X_CONFLICT` if a disk was written since {@link findContents}: its copy would mix old and new blocks. */
+export async function checkUnchanged(contents: Iterable<Content>): Promise<void> {
+  for (const { from, modifiedMs } of contents) {
+    if (typeof from !== 'string' || modifiedMs === undefined) continue;
+    const found = await stat(from).catch(() => undefined);
+    if (found?.mtimeMs !== modifiedMs)
+      throw new N3xError(ERROR_CODES.conflict, `${from} has changed during the import: shut the original down first`);
+  }
 }
 
 /** The contents by key. A part without one is left out, or has a problem in `findings`. Throws `UsageError` for a wrong flag. */

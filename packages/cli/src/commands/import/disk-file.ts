@@ -10,6 +10,8 @@ export interface DiskFile {
   readonly head: Buffer;
   readonly bytes: number;
   readonly isDevice: boolean;
+  /** When a file was last written, in ms. The time of a device says nothing about its data. */
+  readonly modifiedMs?: number;
 }
 
 /** A device has no size in its status, and Node cannot seek. So this searches for the first sector that it lacks. */
@@ -34,6 +36,7 @@ export async function lookAt(path: string, headBytes = 2 * SECTOR): Promise<Disk
     head: buffer.subarray(0, bytesRead),
     bytes: isDevice ? await deviceBytes(file) : found.size,
     isDevice,
+    ...(!isDevice && { modifiedMs: found.mtimeMs }),
   };
 }
 

@@ -29,6 +29,8 @@ export interface ForeignNic {
   readonly mac: string | undefined;
   /** What it was connected to, for people. */
   readonly link: string;
+  /** Its place among the cards that the guest saw, from 0. Guests name their cards by it. */
+  readonly place: number;
 }
 
 /** A VM of another manager. */
@@ -70,6 +72,11 @@ export interface Findings {
 
 /** Bytes of a MiB. */
 export const MIB = 1_048_576;
+
+/** What follows a setting in `dropped` whose name does not show that the guest loses hardware. */
+export const PASSED = '(a device of the old host)';
+/** The same for a user's own arguments. */
+export const RAW_QEMU = '(arguments of QEMU, with any disk, card or firmware in them)';
 
 /** The error for a container. */
 export function container(): UsageError {

@@ -1,4 +1,4 @@
-/** Reads the file of `incus export` in one pass, and unpacks nothing to disk. Incus writes the root disk after all else. */
+/** Reads the file of `incus export` in one pass, and unpacks nothing to disk. The root disk follows the VM's other files. */
 import { join } from 'node:path';
 import { readTarHeader, TAR_BLOCK, tarPadding } from '@n3x/core/base/tar';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -8,7 +8,7 @@ import { readIncus } from './incus.ts';
 
 const OWN = 'backup/virtual-machine';
 const [INDEX, BACKUP] = ['backup/index.yaml', `${OWN}/backup.yaml`];
-const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.fd|tpm\.[^/]+\/tpm2-00\.permall)$/;
+const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[^/]+\/tpm2-00\.permall)$/;
 /** Limits of what is kept in memory. */
 const [FILES_MAX, FILE_BYTES_MAX] = [16, 4 * MIB];
 /** Offsets in a tar header. */

@@ -3,7 +3,7 @@
  * (Incus's "Instance options" and "Devices").
  */
 import { join } from 'node:path';
-import { parseDocument } from 'yaml';
+import { parseDocument, visit } from 'yaml';
 import { z } from 'zod';
 import { UsageError } from '../../arguments/usage-error.ts';
 import {
@@ -16,8 +16,10 @@ import {
   isOn,
   MIB,
   otherOptions,
+  PASSED,
   type Part,
   propertiesOf,
+  RAW_QEMU,
 } from './foreign-vm.ts';
 
 const WAY_OUT = 'use the output of `incus config show NAME --expanded`';
@@ -34,6 +36,7 @@ const instanceSchema = z.object({
   name: z.string().optional(),
   type: z.string().optional(),
   description: z.string().optional(),
+  stateful: z.string().optional(),
   architecture: z.string(),
   config: settingsSchema,
   devices: devicesSchema,
@@ -41,8 +44,13 @@ const instanceSchema = z.object({
   expanded_devices: devicesSchema.optional(),
 });
 const snapshots = z.array(z.object({ name: z.string() })).catch([]);
-/** `container` is the key for VMs too. */
-const backupSchema = z.object({ container: instanceSchema, snapshots });
+/** `container` is the key for VMs too. Newer versions of LXD call it `instance`. */
+const backupSchema = z.union([
+  z.object({ container: instanceSchema, snapshots }),
+  z
+    .object({ instance: instanceSchema, snapshots })
+    .transform(({ instance, ...rest }) => ({ container: instance, ...rest })),
+]);
 const fileSchema = z.union([
   backupSchema,
   z.object({ config: backupSchema }).transform(({ config }) => config),
@@ -57,6 +65,12 @@ function parse(text: string): z.infer<typeof fileSchema> {
   const document = parseDocument(text, { schema: 'failsafe' });
   const [error] = document.errors;
   if (error !== undefined) throw new UsageError(`its YAML is invalid in line ${error.linePos?.[0].line}: ${WAY_OUT}`);
+  visit(document, {
+    Alias: (_, alias) => {
+      if (alias.resolve(document) === undefined)
+        throw new UsageError(`its YAML has a value that begins with *: ${WAY_OUT}`);
+    },
+  });
   const { data } = fileSchema.safeParse(document.toJS());
   if (data === undefined) throw new UsageError(`it has no instance with architecture, config and devices: ${WAY_OUT}`);
   return data;
@@ -88,21 +102,32 @@ function priorityOf(device: Device): number {
 
 function diskOf(device: Device, own: (key: string, file: string) => Part, dropped: string[]): ForeignDisk[] {
   const [key, options] = device;
-  const { source = '', path, pool, 'io.bus': bus = 'virtio-scsi' } = options;
+  const { source = '', path, pool, attached = 'true', dependent, 'io.bus': bus = 'virtio-scsi' } = options;
   if (source === 'cloud-init:config' || source === 'agent:config') return [];
   if (!isRoot(device) && (path !== undefined || /\.iso$/i.test(source))) {
     dropped.push(path === undefined ? `CD-ROM ${key} (${source})` : `shared directory ${key} (the files in ${path})`);
     return [];
   }
-  dropped.push(...otherOptions(key, Object.keys(options), /^(?:type|source|path|pool|size|io\.bus|boot\.priority)$/));
+  if (!isOn(attached)) {
+    dropped.push(`detached disk ${key} (${source})`);
+    return [];
+  }
+  const exported = isOn(dependent)
+    ? `backup/${key}/volume.img in the file of \`incus export\``
+    : `backup/volume.img in the file of \`incus storage volume export ${pool} ${source}\``;
+  dropped.push(
+    ...otherOptions(
+      key,
+      Object.keys(options),
+      /^(?:type|source|path|pool|size|attached|dependent|io\.bus|boot\.priority)$/,
+    ),
+  );
   const other =
-    pool === undefined
-      ? { key, path: source, where: `it was ${source}` }
-      : { key, where: `it is backup/volume.img in the file of \`incus storage volume export ${pool} ${source}\`` };
+    pool === undefined ? { key, path: source, where: `it was ${source}` } : { key, where: `it is ${exported}` };
   return [{ ...(isRoot(device) ? own(key, 'root.img') : other), bus: BUSES.get(bus) ?? bus, format: 'raw' }];
 }
 
-function nicOf([key, options]: Device, config: Settings, dropped: string[]): ForeignNic[] {
+function nicOf([key, options]: Device, place: number, config: Settings, dropped: string[]): ForeignNic[] {
   const { hwaddr, network, parent, nictype = 'unknown', vlan, connected = 'true', attached = 'true' } = options;
   if (!isOn(connected) || !isOn(attached)) {
     dropped.push(`${key} (disconnected)`);
@@ -113,7 +138,7 @@ function nicOf([key, options]: Device, config: Settings, dropped: string[]): For
   );
   const model = nictype === 'physical' || nictype === 'sriov' ? nictype : 'virtio';
   const link = `${network ?? parent ?? nictype}${vlan ? ` with VLAN ${vlan}` : ''}`;
-  return [{ key, model, mac: hwaddr ?? config[`volatile.${key}.hwaddr`], link }];
+  return [{ key, model, mac: hwaddr || config[`volatile.${key}.hwaddr`], link, place }];
 }
 
 /** `config show` does not say the type, but each type leaves its own records. */
@@ -123,7 +148,7 @@ function isContainer(type: string | undefined, config: Settings): boolean {
 }
 
 function systemOf(name = ''): ForeignVm['os'] {
-  return /windows/i.test(name) ? 'windows' : /^$|bsd|macos/i.test(name) ? 'other' : 'linux';
+  return /windows/i.test(name) ? 'windows' : /^$|bsd|sense|mac ?os|darwin/i.test(name) ? 'other' : 'linux';
 }
 
 /** A backup.yaml is in the instance's own `directory`, with its other files. Throws `UsageError`. */
@@ -133,7 +158,9 @@ export function readIncus(text: string, directory?: string): ForeignVm {
   const devices = Object.entries(instance.expanded_devices ?? instance.devices).sort(([a], [b]) => (a < b ? -1 : 1));
   if (isContainer(instance.type, config)) throw container();
   checkArchitecture(instance.architecture);
-  const cards = Object.keys(config).flatMap((key) => /^volatile\.([^.]+)\.hwaddr$/.exec(key)?.[1] ?? []);
+  const cards = Object.keys(config).flatMap(
+    (key) => /^volatile\.(.+)(?<!\.last_state(?:\.vf)?)\.hwaddr$/.exec(key)?.[1] ?? [],
+  );
   const ofType = (wanted: string) => devices.filter(([, { type }]) => type === wanted);
   if (!devices.some(isRoot) || (snapshots === undefined && cards.length > 0 && ofType('nic').length === 0)) {
     throw new UsageError(`it lacks the devices of its profiles: ${WAY_OUT}`);
@@ -142,9 +169,16 @@ export function readIncus(text: string, directory?: string): ForeignVm {
   const dropped = [
     ...(snapshots ?? []).map(({ name }) => `snapshot ${name}`),
     ...(instance.description ? ['description'] : []),
-    ...Object.keys(config).filter((key) => !KNOWN.test(key)),
+    ...Object.keys(config)
+      .filter((key) => !KNOWN.test(key))
+      .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU}` : key)),
+    ...cards
+      .filter((card) => !devices.some(([key]) => key === card))
+      .map((card) => `${card} (only its MAC is here: if a profile has the card, ${WAY_OUT})`),
     ...devices.flatMap(([key, { type = '' }]) =>
-      /^(?:disk|nic|none)$/.test(type) || key === tpm?.[0] ? [] : `${type} ${key}`,
+      /^(?:disk|nic|none)$/.test(type) || key === tpm?.[0]
+        ? []
+        : `${type} ${key}${/^(?:usb|pci|gpu)$/.test(type) ? ` ${PASSED}` : ''}`,
     ),
   ];
   const own = (key: string, file: string): Part => ({
@@ -164,14 +198,15 @@ export function readIncus(text: string, directory?: string): ForeignVm {
     ...{ os, hasLocalTime: os === 'windows', firmware: isBios ? 'bios' : uefi, obeysKeys: !isBios, machine: 'q35' },
     uuid: config['volatile.uuid'],
     disks,
-    nics: ofType('nic').flatMap((one) => nicOf(one, config, dropped)),
+    nics: ofType('nic').flatMap((one, place) => nicOf(one, place, config, dropped)),
     bootsFromNet: ofType('nic').some((nic) => priorityOf(nic) >= highest),
     variables: isBios ? undefined : own('nvram', 'qemu.nvram'),
     tpm: tpm && own(tpm[0], `tpm.${tpm[0]}/tpm2-00.permall`),
     hadCloudInit:
       config['image.variant'] === 'cloud' ||
+      drives.some(([, { source }]) => source === 'cloud-init:config') ||
       Object.keys(config).some((key) => /^cloud-init\.|^user\.(?:\w+-data|network-config)$/.test(key)),
-    wasRunning: config['volatile.last_state.power'] === 'RUNNING',
+    wasRunning: config['volatile.last_state.power'] === 'RUNNING' || isOn(instance.stateful),
     dropped,
   };
 }

@@ -10,7 +10,9 @@ import {
   type ForeignVm,
   MIB,
   otherOptions,
+  PASSED,
   type Part,
+  RAW_QEMU,
 } from './foreign-vm.ts';
 
 type Element = XmlElement | undefined;
@@ -128,7 +130,14 @@ function diskOf(disk: XmlElement, devices: Element, dropped: string[]): ForeignD
   };
 }
 
-function nicOf(nic: XmlElement, key: string, dropped: string[]): ForeignNic[] {
+/** A guest finds its cards by their PCI addresses, whatever their order in the file. */
+function inGuestOrder(nics: readonly XmlElement[]): readonly XmlElement[] {
+  const addressOf = (nic: XmlElement) =>
+    ['bus', 'slot', 'function'].reduce((sum, part) => sum * 256 + Number(at(nic, `address@${part}`) ?? 0), 0);
+  return nics.every((nic) => addressOf(nic) > 0) ? nics.toSorted((a, b) => addressOf(a) - addressOf(b)) : nics;
+}
+
+function nicOf(nic: XmlElement, key: string, place: number, dropped: string[]): ForeignNic[] {
   if (at(nic, 'link@state') === 'down') {
     dropped.push(`${key} (disconnected)`);
     return [];
@@ -137,13 +146,14 @@ function nicOf(nic: XmlElement, key: string, dropped: string[]): ForeignNic[] {
   const [type = 'unknown', vlan] = [at(nic, '@type'), at(nic, 'vlan/tag@id')];
   const link = at(nic, 'source@network') ?? at(nic, 'source@bridge') ?? at(nic, 'source@dev') ?? type;
   const model = at(nic, 'model@type')?.replace(/^virtio-.*/, 'virtio') ?? (type === 'hostdev' ? type : 'rtl8139');
-  return [{ key, model, mac: at(nic, 'mac@address'), link: vlan ? `${link} with VLAN ${vlan}` : link }];
+  return [{ key, model, mac: at(nic, 'mac@address'), link: vlan ? `${link} with VLAN ${vlan}` : link, place }];
 }
 
 /** `secure` on a loader only says what it can do. The keys in the variables switch Secure Boot on. */
-function firmwareOf(os: Element, name: string | undefined) {
+function firmwareOf(os: Element, name: string | undefined, dropped: string[]) {
   const loader = at(os, 'loader');
   const isUefi = at(os, '@firmware') === 'efi' || at(os, 'loader@type') === 'pflash' || /ovmf|edk2/i.test(loader ?? '');
+  if (!isUefi && loader !== undefined) dropped.push(`its own firmware (${loader})`);
   if (!isUefi) return { firmware: 'bios', obeysKeys: false, variables: undefined } as const;
   const feature = (wanted: string) =>
     at(
@@ -165,7 +175,8 @@ function firmwareOf(os: Element, name: string | undefined) {
 }
 
 function tpmOf(devices: Element, uuid: string | undefined, dropped: string[]): Part | undefined {
-  const [tpm] = all(devices, 'tpm');
+  const [tpm, ...others] = all(devices, 'tpm');
+  dropped.push(...others.map(() => 'another tpm'));
   if (tpm === undefined) return undefined;
   const isOld = at(tpm, 'backend@version') === '1.2';
   if (isOld || at(tpm, 'backend@type') !== 'emulator') {
@@ -184,14 +195,15 @@ function systemOf(domain: XmlElement): ForeignVm['os'] {
 }
 
 function* leftOut(domain: XmlElement, devices: Element): Generator<string> {
-  yield* namesIn(domain).filter((name) => !KNOWN.domain.test(name));
+  for (const name of namesIn(domain))
+    if (!KNOWN.domain.test(name)) yield name.endsWith('commandline') ? `${name} ${RAW_QEMU}` : name;
   for (const part of ['os', 'features'] as const) yield* otherOptions(part, namesIn(all(domain, part)[0]), KNOWN[part]);
   yield* otherOptions('cpu', new Set(namesIn(all(domain, 'cpu')[0])), /^$/);
   for (const one of all(devices)) {
     const kind =
       at(one, 'target@name') ?? at(one, 'target@dir') ?? at(one, '@type') ?? at(one, '@model') ?? at(one, 'model@type');
     const text = kind === undefined ? one.name : `${one.name} ${kind}`;
-    if (!KNOWN.devices.test(one.name) && !SAME.test(text)) yield text;
+    if (!KNOWN.devices.test(one.name) && !SAME.test(text)) yield one.name === 'hostdev' ? `${text} ${PASSED}` : text;
     if (one.name !== 'disk' || isDisk(one) || !namesIn(one).includes('source')) continue;
     const file = at(one, 'source@file');
     yield `${at(one, '@device') === 'cdrom' ? 'CD-ROM' : 'floppy'} ${at(one, 'target@dev')}${file ? ` (${file})` : ''}`;
@@ -225,11 +237,11 @@ export function readLibvirt(text: string): ForeignVm {
     memoryMib: memoryOf(domain, dropped),
     os: systemOf(domain),
     hasLocalTime: /localtime|timezone/.test(at(domain, 'clock@basis') ?? at(domain, 'clock@offset') ?? ''),
-    ...firmwareOf(os, name),
+    ...firmwareOf(os, name, dropped),
     machine: at(os, 'type@machine') ?? 'pc',
     uuid: uuidAt(domain, 'hwuuid') ?? uuidAt(domain, 'uuid'),
     disks: inBootOrder(disks).map((disk) => diskOf(disk, devices, dropped)),
-    nics: nics.flatMap((nic, position) => nicOf(nic, `net${position}`, dropped)),
+    nics: nics.flatMap((nic, position) => nicOf(nic, `net${position}`, inGuestOrder(nics).indexOf(nic), dropped)),
     bootsFromNet:
       first === 'network' || nics.some((nic) => rankOf(nic) < Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(rankOf))),
     tpm: tpmOf(devices, uuidAt(domain, 'uuid'), dropped),

@@ -29,6 +29,7 @@ t.test('plans', async (t) => {
       'a.raw': DISK,
       'b.raw': DISK,
       'c.raw': DISK,
+      'disk-drive-scsi0.raw': DISK,
       'vars.fd': emptyVariables(),
       'small.fd': emptyVariables(131_072),
     },
@@ -79,14 +80,19 @@ t.test('plans', async (t) => {
   t.match((await plan(cards, '', { net: ['user'] })).problems, [/one --net for each/]);
   t.match(await plan(cards, '', { net: ['none', 'user'] }), {
     boot: { nic: 'e1000', order: ['net'] },
-    changed: [/pcnet/, /reserved/],
+    changed: [/pcnet/, /was card 2, and is card 1/, /reserved/],
   });
   t.same((await plan(cards, '', { newMacs: true })).interfaces, [{ type: 'user' }, { type: 'user' }]);
 
   t.match((await plan(`net0: virtio=${MAC}\nnet1: virtio=${MAC}`)).changed, [/net1 gets another MAC/]);
 
   t.hasStrict(await plan(LIBVIRT), {
-    ...{ vcpu: 2, memoryMib: 256, layout: 'sda:sata vda:virtio n3x-efi:true', dropped: ['hostdev pci'] },
+    ...{
+      vcpu: 2,
+      memoryMib: 256,
+      layout: 'sda:sata vda:virtio n3x-efi:true',
+      dropped: ['hostdev pci (a device of the old host)'],
+    },
     ...{ boot: { firmware: 'uefi', nic: 'rtl8139', uuid: UUID }, interfaces: [{ mac: MAC }] },
   });
   t.match(await plan(LIBVIRT, 'nvram=small.fd'), { layout: /n3x-efi:false/, dropped: [/4 MiB/] });
@@ -103,6 +109,58 @@ t.test('plans', async (t) => {
     ...{ vcpu: 2, memoryMib: 245, layout: 'root:scsi n3x-efi:true n3x-tpm:true', interfaces: [{ mac: MAC }] },
     boot: { firmware: 'secure', os: 'linux', machine: 'q35', uuid: UUID },
     dropped: ['shared directory home (the files in /home)'],
+  });
+
+  await t.test('a backup of Proxmox gives its own disks, and never those of the original', async (t) => {
+    const disks = `scsi0: local:7/vm-7-disk-0.qcow2\nscsi1: ${cwd}/a.raw,backup=0`;
+    const { contents, problems, dropped } = await plan(`${disks}\n#qmdump#map:scsi0:drive-scsi0:local:qcow2:`);
+    t.hasStrict(contents.get('scsi0'), { from: `${cwd}/disk-drive-scsi0.raw`, isRaw: true });
+    t.match(problems, [/scsi1 .*the backup lacks it/]);
+    t.same(dropped, ['options of scsi1 (backup)']);
+  });
+
+  await t.test('cards keep the order that the guest saw, or the plan tells', async (t) => {
+    const card = (slot: number) =>
+      `<interface><mac address='52:54:00:00:00:0${slot}'/><address slot='0x0${slot}'/></interface>`;
+    const router = await plan(LIBVIRT.replace(/<interface.*/, card(9) + card(3)), '', {
+      net: ['bridge:wan', 'bridge:lan'],
+    });
+    t.same(router.interfaces, [
+      { type: 'bridge', bridge: 'lan', mac: '52:54:00:00:00:03' },
+      { type: 'bridge', bridge: 'wan', mac: '52:54:00:00:00:09' },
+    ]);
+    t.match((await plan(`net0: virtio,link_down=1\nnet1: virtio=${MAC}`)).changed, [/net1 was card 2, and is card 1/]);
+  });
+
+  await t.test('no disk, card or firmware goes without a word', async (t) => {
+    const cases = [
+      ['memory: 64\nunused0: tank:vm-7-disk-3', /detached disk unused0 \(tank:vm-7-disk-3/],
+      ['memory: 64\nargs: -drive file=x', /args .*any disk/],
+      ['memory: 64\nusb0: host=1-2', /usb0 \(a device of the old host/],
+      ['scsi0: x:1\nscsi0: x:2', /an earlier scsi0 \(line 2/],
+      ['scsi0: /srv/cloudinit.img', /scsi0 cannot be read/],
+      [LIBVIRT.replace(/<loader.*/, '<loader>coreboot.rom</loader>'), /own firmware \(coreboot/],
+      [LIBVIRT.replace(/<hostdev.*/, '$&$&'), /2 times hostdev pci/],
+      [LIBVIRT.replace('a.raw', 'linked.img'), /vda should be raw/],
+      [`${INCUS}  old: {type: disk, source: a.raw, attached: false}`, /detached disk old/],
+      [`${INCUS}  db: {type: disk, source: x, pool: p, dependent: true}`, /backup\/db\/volume.img/],
+      [`${INCUS}  seed: {type: disk, source: "cloud-init:config"}`, /cloud-init gets no data/],
+      [INCUS.replace('  eth0:', '  eth1:'), /eth0 \(only its MAC/],
+      [PROXMOX, /new variables enforce Secure Boot/],
+    ] as const;
+    for (const [content, told] of cases) {
+      const { dropped, changed, notes, problems } = await plan(content);
+      t.match([dropped, changed, notes, problems].join(), told);
+    }
+  });
+
+  await t.test('Incus on openSUSE, OPNsense, and LXD', async (t) => {
+    t.match(
+      (await plan(incusExport(DISK, emptyVariables(), TPM, '', 'ovmf-x86_64-4m-vars.bin'))).layout,
+      'n3x-efi:true',
+    );
+    t.equal((await read(INCUS.replace('Debian', 'OPNsense'))).vm.os, 'other');
+    t.equal((await read(`version: 2\ninstance:\n${INCUS.replace(/^/gm, '  ')}`)).vm.uuid, UUID);
   });
 });
 
@@ -128,6 +186,7 @@ t.test('what cannot work is named', async (t) => {
     [`arch: aarch64\n${PROXMOX}`, /for aarch64/],
     [LIBVIRT.replace('<os>', '<os><kernel>k</kernel>'), /boot loader/],
     [LIBVIRT.slice(0, 200), /invalid in line 7/],
+    [INCUS.replace(MAC, '***'), /begins with \*/],
     ['memory: 4G', /memory is "4G"/],
     [INCUS.replace('256MB', '50%'), /size like/],
     [INCUS.replace(/ {2}root.*/, ''), /--expanded/],

@@ -86,24 +86,30 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
     const all = nics.map(({ key, link }) => `${key} on ${link}`).join(', ');
     problems.push(`it has ${nics.length} interfaces (${all}): give one --net for each, in this order`);
   }
-  const kept = nics.filter((_, at) => asked[at] !== 'none');
-  dropped.push(...nics.filter((one) => !kept.includes(one)).map(({ key }) => `${key} (as asked)`));
-  const nic = NIC_MODELS.find((one) => one === (kept[0]?.model ?? 'virtio')) ?? 'e1000';
+  // `--net` follows the file, and the VM keeps the order that its guest saw. Further cards come last.
+  const cards = asked
+    .map((text, at) => ({ text, was: nics[at], place: nics[at]?.place ?? Number.MAX_SAFE_INTEGER }))
+    .filter(({ text }) => text !== 'none')
+    .sort((a, b) => a.place - b.place);
+  dropped.push(...nics.filter((_, at) => asked[at] === 'none').map(({ key }) => `${key} (as asked)`));
+  const nic = NIC_MODELS.find((one) => one === (cards[0]?.was?.model ?? 'virtio')) ?? 'e1000';
   const macs = new Set<string>();
-  const interfaces = asked
-    .filter((text) => text !== 'none')
-    .map((text, at): InterfaceInput => {
-      const [one, was] = [parseInterface(text), kept[at]];
-      if (was === undefined) return one;
-      notes.push(`${was.key} was on ${was.link}, and gets --net ${text}`);
-      if (was.model !== nic) changed.push(`${was.key} is a card of the model ${nic}, and was ${was.model}`);
-      if (was.mac === undefined || one.mac !== undefined || newMacs) return one;
-      const mac = plainMac(was.mac);
-      const problem = macs.has(mac) ? 'another of its cards has it' : macProblem(mac);
-      macs.add(mac);
-      if (problem !== undefined) changed.push(`${was.key} gets another MAC than ${mac}: ${problem}`);
-      return problem === undefined ? { ...one, mac } : one;
-    });
+  const interfaces = cards.map(({ text, was }, at): InterfaceInput => {
+    const one = parseInterface(text);
+    if (was === undefined) return one;
+    notes.push(`${was.key} was on ${was.link}, and gets --net ${text}`);
+    if (was.model !== nic) changed.push(`${was.key} is a card of the model ${nic}, and was ${was.model}`);
+    if (was.place !== at)
+      changed.push(
+        `${was.key} was card ${was.place + 1}, and is card ${at + 1}: the guest may give it the name and the settings of another`,
+      );
+    if (was.mac === undefined || one.mac !== undefined || newMacs) return one;
+    const mac = plainMac(was.mac);
+    const problem = macs.has(mac) ? 'another of its cards has it' : macProblem(mac);
+    macs.add(mac);
+    if (problem !== undefined) changed.push(`${was.key} gets another MAC than ${mac}: ${problem}`);
+    return problem === undefined ? { ...one, mac } : one;
+  });
   if (interfaces.length > INTERFACES_MAX)
     problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
   if (net === undefined && nics.length > 0)
@@ -143,7 +149,8 @@ export function planImport(
   findings: Findings,
 ): Plan {
   const { dropped, changed, notes, problems } = findings;
-  dropped.push(...new Set(vm.dropped));
+  for (const [text, { length }] of Map.groupBy(vm.dropped, String))
+    dropped.push(length > 1 ? `${length} times ${text}` : text);
   const { volumes, contents } = volumesOf(vm, found, choices, findings);
   const { interfaces, nic } = networkOf(vm, choices, findings);
   const [diskBus, bootsFromNet] = [volumes[0]?.bus, vm.bootsFromNet && interfaces.length > 0];
@@ -164,6 +171,11 @@ export function planImport(
     // With a seed of n3x, cloud-init would see a new instance, and replace host keys, host name and network.
     cloudInit: false,
   });
+  // Users of Home Assistant OS switch it off in the firmware's menu, and only the variables record that.
+  if (boot.firmware === 'secure' && !contents.has(EFI_VOLUME.name))
+    notes.push(
+      'new variables enforce Secure Boot: for an unsigned system, use `n3xctl vm update --firmware uefi` before its first start',
+    );
   const spec: Plan['spec'] = {
     source: { kind: 'inline', volumes, interfaces, boot },
     ...{ vcpu: vm.vcpu, memoryMib: vm.memoryMib, ...(vm.os === 'windows' && { stopTimeoutSeconds: 300 }) },

@@ -1,4 +1,5 @@
 /** Reads a VM of Proxmox VE: a file in /etc/pve/qemu-server, or the output of `qm config` (qm.conf(5)). */
+import { join } from 'node:path';
 import { UsageError } from '../../arguments/usage-error.ts';
 import {
   checkArchitecture,
@@ -9,8 +10,10 @@ import {
   type ForeignVm,
   isOn,
   otherOptions,
+  PASSED,
   type Part,
   propertiesOf,
+  RAW_QEMU,
 } from './foreign-vm.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -18,7 +21,7 @@ type Settings = ReadonlyMap<string, string>;
 /** In the order in which Proxmox looks for a disk. */
 const BUSES = ['ide', 'scsi', 'virtio', 'sata'];
 const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
-const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.\w+)?(?:,|$)/;
+const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
 /** Keys that are read here, that are only records of Proxmox, or whose device every VM of n3x has. */
 const KNOWN =
   /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|digest|meta|parent|agent|tablet|rng0)$/;
@@ -39,15 +42,24 @@ function settingsOf(text: string, dropped: string[]): Settings {
       if (!section.startsWith('special:'))
         dropped.push(/^pending$/i.test(section) ? 'pending changes' : `snapshot ${section}`);
     }
-    if (!isCurrent || line === '') continue;
+    if (!isCurrent || line === '' || /^#(?:qm|vz)dump#/.test(line)) continue;
     const [, key, value = ''] = line.startsWith('#')
       ? ['', 'description']
       : (/^([a-z][\w.-]*):\s*(.*)$/.exec(line) ?? []);
     if (key === undefined)
       throw new UsageError(`line ${at + 1} is not "key: value": use the output of \`qm config ID --current\``);
+    if (key !== 'description' && (settings.get(key) ?? value) !== value)
+      dropped.push(`an earlier ${key} (line ${at + 1} replaces it)`);
     settings.set(key, value);
   }
   return settings;
+}
+
+function leftOut(key: string, value: string): string {
+  if (/^unused\d+$/.test(key)) return `detached disk ${key} (${value})`;
+  if (/^virtiofs\d+$/.test(key)) return `shared directory ${key}`;
+  if (/^(?:hostpci|usb)\d+$/.test(key) && !value.includes('spice')) return `${key} ${PASSED}`;
+  return key === 'args' ? `${key} ${RAW_QEMU}` : key;
 }
 
 function numbered(settings: Settings, prefix: string): string[] {
@@ -102,7 +114,13 @@ function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
     options.delete(model);
     dropped.push(...otherOptions(key, options.keys(), /^(?:model|macaddr|bridge|tag|link_down)$/));
     const vlan = options.has('tag') ? ` with VLAN ${options.get('tag')}` : '';
-    return { key, model, mac, link: `${options.get('bridge') ?? 'user networking'}${vlan}` };
+    return {
+      key,
+      model,
+      mac,
+      link: `${options.get('bridge') ?? 'user networking'}${vlan}`,
+      place: Number(key.slice('net'.length)),
+    };
   });
 }
 
@@ -136,13 +154,28 @@ function tpmOf(settings: Settings, dropped: string[]): Part | undefined {
   return undefined;
 }
 
-/** Throws `UsageError`. */
-export function readProxmox(text: string): ForeignVm {
+/** A backup still names the volumes of the original, which have newer data, or belong to another VM by now. */
+function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefined): ForeignVm {
+  const lines = [...text.matchAll(/^[ \t]*#qmdump#map:(\w+):([\w-]+):/gm)];
+  const files = new Map(lines.map(([, key, device]) => [key, `disk-${device}.raw`]));
+  if (files.size === 0) return vm;
+  const partOf = ({ key, where }: Part): Part => {
+    const file = files.get(key);
+    if (file === undefined) return { key, path: undefined, where: `the backup lacks it, and ${where}` };
+    return { key, path: directory && join(directory, file), where: `\`vma extract\` writes it to ${file}` };
+  };
+  const disks = vm.disks.map((one) => ({ ...one, ...partOf(one), format: files.has(one.key) ? 'raw' : one.format }));
+  return { ...vm, disks, variables: vm.variables && partOf(vm.variables), tpm: vm.tpm && partOf(vm.tpm) };
+}
+
+/** The configuration of an unpacked backup is in `directory`, with its disks. Throws `UsageError`. */
+export function readProxmox(text: string, directory?: string): ForeignVm {
   const dropped: string[] = [];
   const settings = settingsOf(text, dropped);
   if (settings.has('rootfs')) throw container();
   checkArchitecture(settings.get('arch'));
-  for (const [key, value] of settings) if (!KNOWN.test(key) && !SAME.includes(`${key} ${value}`)) dropped.push(key);
+  for (const [key, value] of settings)
+    if (!KNOWN.test(key) && !SAME.includes(`${key} ${value}`)) dropped.push(leftOut(key, value));
   const main = (key: string, option: string) => {
     const options = propertiesOf(settings.get(key), option);
     dropped.push(...otherOptions(key, options.keys(), new RegExp(`^(?:${option}|base64)$`)));
@@ -154,7 +187,7 @@ export function readProxmox(text: string): ForeignVm {
   const rank = ({ key }: { key: string }) => (order.includes(key) ? order.indexOf(key) : order.length);
   const type = settings.get('ostype') ?? 'other';
   const os = type.startsWith('w') ? 'windows' : type.startsWith('l2') ? 'linux' : 'other';
-  return {
+  const vm: ForeignVm = {
     name: settings.get('name'),
     vcpu: settings.has('vcpus') ? count('vcpus') : count(settings.has('sockets') ? 'sockets' : 'smp') * count('cores'),
     memoryMib: countOf('memory', main('memory', 'current') ?? '512'),
@@ -171,4 +204,5 @@ export function readProxmox(text: string): ForeignVm {
     wasRunning: settings.has('vmstate'),
     dropped,
   };
+  return withBackupFiles(vm, text, directory);
 }

@@ -77,9 +77,10 @@ async function read(reader: ByteReader, file: string, asked: Manager | undefined
   if (from === undefined || bytes.length === TEXT_BYTES_MAX || text.includes('\0')) throw new UsageError(UNKNOWN);
   if (from !== (asked ?? from)) throw new UsageError(`it looks like a file of ${from}: use --from ${from}`);
   if (isExport) return { from, ...(await (await import('./incus-export.ts')).readExport(reader)) };
-  if (from === 'proxmox') return { from, vm: (await import('./proxmox.ts')).readProxmox(text) };
+  const directory = file === '-' ? undefined : dirname(file);
+  if (from === 'proxmox') return { from, vm: (await import('./proxmox.ts')).readProxmox(text, directory) };
   if (from === 'libvirt') return { from, vm: (await import('./libvirt.ts')).readLibvirt(text) };
-  return { from, vm: (await import('./incus.ts')).readIncus(text, file === '-' ? undefined : dirname(file)) };
+  return { from, vm: (await import('./incus.ts')).readIncus(text, directory) };
 }
 
 /** Reads the content of `file`. Throws `UsageError` that names it. */

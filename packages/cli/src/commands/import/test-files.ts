@@ -82,14 +82,20 @@ function link(name: string, target: string): Buffer {
 }
 
 /** An export of {@link INCUS}. The size of its disk is in a record of pax, as for a large one. */
-export function incusExport(disk: Buffer, variables: Buffer, tpm: Buffer, index = ''): Buffer {
+export function incusExport(
+  disk: Buffer,
+  variables: Buffer,
+  tpm: Buffer,
+  index = '',
+  store = 'OVMF_VARS.4MB.ms.fd',
+): Buffer {
   const instance = `name: wiki\ntype: virtual-machine\n${INCUS}`.replace(/^/gm, '    ');
   const record = ` size=${disk.length}\n`;
   return Buffer.concat([
     entry('index.yaml', Buffer.from(`${index}config:\n  container:\n${instance}`)),
     entry('virtual-machine-snapshots/old.img', Buffer.alloc(700, 1)),
-    entry('virtual-machine/OVMF_VARS.4MB.ms.fd', variables),
-    link('virtual-machine/qemu.nvram', 'OVMF_VARS.4MB.ms.fd'),
+    entry(`virtual-machine/${store}`, variables),
+    link('virtual-machine/qemu.nvram', store),
     entry('virtual-machine/tpm.vtpm/tpm2-00.permall', tpm),
     entry('PaxHeaders.0/virtual-machine.img', Buffer.from(`${record.length + 2}${record}`), 'x'),
     entry('virtual-machine.img', disk, '0', 0),
