@@ -2,13 +2,13 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { emptyVariables, incusExport, MAC, PROXMOX } from '@n3x/cli/commands/import/test-files';
-import { runCli } from '@n3x/cli/testing/run-cli';
+import { runCli, until as soon, startCli } from '@n3x/cli/testing/run-cli';
 import t from 'tap';
 import { Cluster, outputOf, run, until } from './cluster.ts';
 
@@ -19,6 +19,8 @@ const READ_CLOCK = Buffer.from('80010000000a00000181', 'hex');
 
 const cluster = await Cluster.create(1);
 t.teardown(() => cluster.destroy());
+// A stopped VM keeps its vCPUs on the host with its volumes.
+await cluster.host(0).configure('[overcommit]\nvcpu = 8');
 await cluster.form();
 await cluster.takesVms();
 const host = cluster.host(0);
@@ -61,7 +63,8 @@ async function fileOf(vm: string, volume: string): Promise<string> {
 
 await mkdir(path('tpm'));
 const starts = await startsOf(`dir=${path('tpm')}`);
-const packed = gzipSync(incusExport(DISK, emptyVariables(), await readFile(path('tpm/tpm2-00.permall'))));
+const exported = incusExport(DISK, emptyVariables(), await readFile(path('tpm/tpm2-00.permall')));
+const packed = gzipSync(exported);
 const files = {
   '101.conf': PROXMOX,
   'a.raw': DISK,
@@ -84,6 +87,37 @@ t.test('a dry run and a failed import leave nothing', async (t) => {
   t.equal(await objects(), '');
 });
 
+/** Starts an import whose input stops in the middle of the disk. */
+async function stalledImport() {
+  const session = host.session(['vm', 'import', '-', '--new-macs']);
+  session.types(exported.subarray(0, -DISK.length / 2));
+  await until('the upload has begun', WAIT_MS, async () => (await objects()).includes('import-')).catch((cause) => {
+    session.kill();
+    throw new Error(`the import printed: ${session.complained}`, { cause });
+  });
+  return session;
+}
+
+t.test('a signal leaves nothing', async (t) => {
+  for (const signal of ['SIGINT', 'SIGHUP'] as const) {
+    const session = await stalledImport();
+    session.kill(signal);
+    t.equal(await session.ended(), 130, signal);
+    t.match(session.complained, 'stopped the import');
+    t.equal(await objects(), '');
+  }
+});
+
+t.test('a disk that changes during the import is refused', async (t) => {
+  const { output, result } = startCli([...`${IMPORT}=b.qcow2`.split(' '), '--socket', host.socket], {
+    cwd: cluster.directory,
+  });
+  await soon(() => output().stdout !== '');
+  writeFileSync(path('a.raw'), DISK);
+  t.match(await result, { code: 4, stderr: /a\.raw has changed.*shut the original down/ });
+  t.equal(await objects(), '');
+});
+
 t.test('a VM of Proxmox arrives stopped, with its disks, variables, TPM and MAC', async (t) => {
   t.match(await ok(`${IMPORT}=b.qcow2`), /vm books-office: imported on n1, and stays stopped/);
   t.match(await host.vm('books-office'), { power: 'stopped', allocation: { macs: [MAC] } });
@@ -96,9 +130,16 @@ t.test('a VM of Proxmox arrives stopped, with its disks, variables, TPM and MAC'
 });
 
 t.test('an export of Incus replaces what a killed attempt has left', async (t) => {
+  const killed = await stalledImport();
+  killed.kill();
+  await host.kill('SIGKILL');
+  await host.start();
+  await cluster.takesVms();
+  // An attempt that was killed later has a VM too.
   const left = 'import-12a435ec84-000000-0';
   await ok(`image create ${left} b.qcow2`);
   await ok(`vm create wiki --image ${left} --disk 256M --no-start --no-ssh`);
+  t.match(await ctl('vm import wiki.tar.gz --dry-run'), { code: 4, stderr: /unfinished import/ });
   t.match(await ctl('vm import wiki.tar.gz'), { code: 4, stderr: /books-office has it.*--new-macs/s });
   // swtpm has written this file by now, as it does on Proxmox.
   await ok(`vm import wiki.tar.gz --new-macs --disk vtpm=${await fileOf('books-office', 'n3x-tpm')}`);

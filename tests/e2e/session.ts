@@ -42,7 +42,7 @@ export class Session {
   }
 
   /** Types text. */
-  types(text: string): void {
+  types(text: string | Uint8Array): void {
     this.#child.stdin?.write(text);
   }
 
@@ -61,7 +61,7 @@ export class Session {
   }
 
   /** Kills it. */
-  kill(): void {
-    this.#child.kill('SIGKILL');
+  kill(signal: NodeJS.Signals = 'SIGKILL'): void {
+    this.#child.kill(signal);
   }
 }

@@ -20,6 +20,14 @@ function takeSignals(handler: (signal: NodeJS.Signals) => void): () => void {
   };
 }
 
+function delayExit(): Disposable {
+  const giveBack = takeSignals(() => {
+    giveBack();
+    interrupt.abort();
+  });
+  return { [Symbol.dispose]: () => (interrupt.signal.aborted ? interrupted() : giveBack()) };
+}
+
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   // A reader that closes early, like `head`, is no failure.
   if (error.code === 'EPIPE') process.exit(0);
@@ -38,6 +46,7 @@ void run(process.argv.slice(2), {
   startedAtMs: 0,
   interrupted: interrupt.signal,
   takeSignals,
+  delayExit,
 }).then((code) => {
   process.exitCode = code;
 });

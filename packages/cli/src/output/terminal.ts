@@ -27,6 +27,8 @@ export interface Terminal {
   readonly interrupted: AbortSignal;
   /** Hands all signals that would end the process to `handler`, until the function it gives is called. */
   readonly takeSignals?: (handler: (signal: NodeJS.Signals) => void) => () => void;
+  /** For work that must clean up. Until disposal, the first signal of any kind only sets `interrupted`. */
+  readonly delayExit?: () => Disposable;
 }
 
 /** Colours that carry a meaning. */

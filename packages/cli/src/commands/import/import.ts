@@ -1,6 +1,6 @@
 /** `vm import` for a VM of Proxmox, libvirt or Incus. */
 import { parse } from 'node:path';
-import { ERROR_CODES } from '@n3x/core/base/errors';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { vmNameSchema } from '@n3x/core/model/vm-name';
 import { vmNameIn } from '../../arguments/project-name.ts';
 import { inputName } from '../../arguments/text-input.ts';
@@ -56,6 +56,18 @@ function refuseProblems(file: string, found: readonly string[]): void {
   });
 }
 
+function start(context: Context, name: string) {
+  // `--timeout` does not count the transfer.
+  context.restartClock();
+  return context.call('startVm', { params: { name } }).catch((error: unknown) => {
+    if (!(error instanceof N3xError)) throw error;
+    throw new CommandFailure(error.code, error.message, {
+      hint: `the import is complete: n3xctl vm start ${name}`,
+      cause: error,
+    });
+  });
+}
+
 /** `reader` has the content of `file`. Nothing is uploaded before the plan is shown, and the cluster has agreed to it. */
 export async function importForeign(context: Context, reader: ByteReader, file: string, flags: Flags): Promise<void> {
   const original = await readOriginal(reader, file, flags.from);
@@ -79,7 +91,7 @@ export async function importForeign(context: Context, reader: ByteReader, file: 
     return await context.show({ ...told, spec: plan.spec }, { names: [name], text });
   }
   const stopped = await transfer(context, name, plan, host);
-  const { vm } = flags.asksForStart ? await context.call('startVm', { params: { name } }) : { vm: stopped };
+  const { vm } = flags.asksForStart ? await start(context, name) : { vm: stopped };
   const next = flags.asksForStart ? 'starts' : `stays stopped; when the original is off: n3xctl vm start ${name}`;
   const text = () => `vm ${name}: imported${vm.hostName === null ? '' : ` on ${vm.hostName}`}, and ${next}\n`;
   await context.show({ ...told, vm }, { names: [name], text });

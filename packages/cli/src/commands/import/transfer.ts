@@ -13,6 +13,7 @@ import { CommandFailure, Interrupted } from '../../output/error-report.ts';
 import { follow } from '../../wait/poll.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
+import { checkUnchanged } from './contents.ts';
 import { MIB } from './foreign-vm.ts';
 import type { Plan } from './plan.ts';
 
@@ -55,6 +56,8 @@ export async function claimName(context: Context, name: string, isDryRun: boolea
   if (!isDryRun) await sweep(context, name, prefixOf(name));
   const vm = await findVm(context, name, context.requestDeadline());
   if (vm === undefined) return;
+  if (isDryRun && isUnfinished(vm, prefixOf(name)))
+    throw new N3xError(ERROR_CODES.conflict, `VM ${name} is an unfinished import: replace it without --dry-run`);
   if (!vm.deleting || isDryRun) {
     throw new N3xError(ERROR_CODES.conflict, `VM ${name} exists: choose another name with --as, or delete it first`);
   }
@@ -132,6 +135,7 @@ async function create(context: Context, name: string, { spec, contents }: Plan, 
         cause: error,
       });
     });
+    await checkUnchanged(contents.values());
     const sizeMib = Math.ceil((made.content?.bytes ?? content.bytes) / MIB);
     volumes[at] = { ...volume, image, sizeMib: volume.bus === undefined ? Math.max(volume.sizeMib, sizeMib) : sizeMib };
   }
@@ -147,6 +151,7 @@ async function create(context: Context, name: string, { spec, contents }: Plan, 
 
 /** Creates the stopped VM with its volumes on `host`. It leaves no image, and after a failure no unfinished VM. */
 export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<VmView> {
+  using _ = context.terminal.delayExit?.();
   const prefix = `${prefixOf(name)}${randomBytes(3).toString('hex')}-`;
   try {
     return await create(context, name, plan, host, prefix);
@@ -154,7 +159,7 @@ export async function transfer(context: Context, name: string, plan: Plan, host:
     if (context.terminal.interrupted.aborted) throw new Interrupted('stopped the import', 'you can repeat it');
     if (!(error instanceof N3xError)) throw error;
     throw new CommandFailure(error.code, error.message, {
-      hint: 'the original is unchanged, and you can repeat the import',
+      hint: 'n3x has only read the original, and you can repeat the import',
       cause: error,
     });
   } finally {
