@@ -9,8 +9,6 @@ declare module '@novnc/novnc' {
     viewOnly: boolean;
     focus(options?: FocusOptions): void;
     sendCtrlAltDel(): void;
-    /** Without `down`, it presses and releases the key. */
-    sendKey(keysym: number, code: string, down?: boolean): void;
   }
 }
 

@@ -8,14 +8,15 @@ import { strokeOf } from './us-keyboard.ts';
 /** QEMU takes 10 ms for each press and release, and drops keys when too many wait. */
 const STROKE_MS = 50;
 const CHARACTERS_MAX = 4096;
-const SHIFT = [0xffe1, 'ShiftLeft'] as const;
 
-function press(screen: RFB, character: string): void {
+/** With noVNC's `sendKey`, the guest's Caps Lock would swap the case. noVNC switches it off only for events of a keyboard. */
+function press(picture: HTMLElement | null, character: string): void {
   const stroke = strokeOf(character);
   if (stroke === undefined) return;
-  if (stroke.shift) screen.sendKey(...SHIFT, true);
-  screen.sendKey(character.charCodeAt(0), stroke.code);
-  if (stroke.shift) screen.sendKey(...SHIFT, false);
+  const keys = [...(stroke.shift ? [{ key: 'Shift', code: 'ShiftLeft' }] : []), { key: character, code: stroke.code }];
+  const canvas = picture?.querySelector('canvas');
+  for (const key of keys) canvas?.dispatchEvent(new KeyboardEvent('keydown', key));
+  for (const key of keys.toReversed()) canvas?.dispatchEvent(new KeyboardEvent('keyup', key));
 }
 
 function problemOf(text: string): string {
@@ -27,7 +28,7 @@ function problemOf(text: string): string {
 }
 
 /** A field and its button. The field keeps what is not typed yet, also when the connection ends. */
-export function Typist({ screen }: { screen: RFB | undefined }): View {
+export function Typist({ screen, picture }: { screen: RFB | undefined; picture: HTMLElement | null }): View {
   const [text, setText] = useState('');
   const [target, setTarget] = useState<RFB>();
   const typing = target !== undefined && target === screen;
@@ -39,7 +40,7 @@ export function Typist({ screen }: { screen: RFB | undefined }): View {
         setTarget(undefined);
         return target.focus();
       }
-      press(target, rest.charAt(0));
+      press(picture, rest.charAt(0));
       rest = rest.slice(1);
       setText(rest);
     }, STROKE_MS);

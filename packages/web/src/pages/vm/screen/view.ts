@@ -44,7 +44,10 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
   }, [screen]);
   // The guest gets Tab and Escape, so the keyboard needs another way out, and a way back.
   const onKeyDownCapture = (event: KeyboardEvent) => {
-    if (!event.ctrlKey || event.altKey || event.key !== ']') return;
+    // Many layouts have ] only with AltGr, or not at all. There its place on a US keyboard counts.
+    const isBracket = event.key === ']' || (event.code === 'BracketRight' && !event.shiftKey);
+    if (!event.ctrlKey || event.altKey || !isBracket) return;
+    event.preventDefault();
     event.stopPropagation();
     whole.current?.querySelector<HTMLElement>('.toolbar > button:last-child')?.focus();
   };
@@ -66,7 +69,7 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
       h('div', { class: 'actions', role: 'status' }, badge(tone, word), dim(hint)),
       state.phase === 'closed' && button('Connect again', connect),
       !session.readOnly && [
-        h(Typist, { screen }),
+        h(Typist, { screen, picture: picture.current }),
         h('button', { type: 'button', disabled: screen === undefined, onClick: interrupt }, 'Ctrl-Alt-Del'),
       ],
       button('Full screen', enlarge),
