@@ -111,7 +111,7 @@ export default {
         pathNot: [
           '^packages/web/',
           'node_modules/(preact|uplot|@xterm|@novnc)/',
-          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
+          '^packages/core/src/(base/errors|model/(quantity|allocated-texts|boot-limits|screen|host-trouble-text|source-text|killed-text|lease-timing)|machine/state/difference)\\.ts$',
           '^packages/cli/src/(client/(operations|operation-paths)|commands/manual/search|output/(age|control-filter|host-absence|machine-text|standby-text|work))\\.ts$',
         ],
       },

@@ -75,17 +75,22 @@ await t.test("no key leads to QEMU's monitor, and Ctrl-] leaves no key pressed",
   await page.keyboard.press('Control+Alt+2');
   await page.keyboard.press('Control+]');
   t.equal(await page.locator(':focus').textContent(), 'Full screen');
+  await page.keyboard.press('Tab');
+  await page.locator('canvas:focus').dispatchEvent('keydown', { key: '+', code: 'BracketRight', ctrlKey: true });
+  t.equal(await page.locator(':focus').textContent(), 'Full screen', 'on a German keyboard');
   for (const key of ['Tab', 'a']) await page.keyboard.press(key);
   await received('a');
 });
 
-await t.test('a text arrives whole, or not at all', async (t) => {
+await t.test('a text arrives whole or not at all, also with Caps Lock', async (t) => {
+  for (const key of ['CapsLock', 'q']) await page.keyboard.press(key);
+  await received('aQ');
   for (const text of ['grün', ASCII]) {
     await page.getByLabel('Text to type').fill(text);
     await press('Type');
     t.equal(await page.locator('input:invalid').count(), text === ASCII ? 0 : 1);
   }
-  await received(`a${ASCII}`);
+  await received(`aQ${ASCII}`);
   await press('Ctrl-Alt-Del');
   await received('~>');
 });
@@ -122,10 +127,18 @@ await t.test('a read-only page and a viewer share the screen', async (t) => {
   await t.rejects(readFile(path), { code: 'ENOENT' });
 });
 
-await t.test('the machine, the licenses, and no errors', async (t) => {
+await t.test('the machine, its images, the licenses, and no errors', async (t) => {
   await show(page, '/vms/echo');
   await page.getByText('Boot order').waitFor();
-  t.match(await page.locator('.columns').textContent(), /pc-q35-.*, BIOS.*CD-ROMs/);
+  t.match(await page.locator('.columns').textContent(), /FirmwareBIOS.*pc-q35-.*CD-ROMsempty.*root on virtio/);
+  const iso = Buffer.alloc(65_536);
+  iso.write('\x01CD001\x01', 32_768);
+  await writeFile(join(cluster.directory, 'tools.iso'), iso);
+  await ctl(`image create tools ${join(cluster.directory, 'tools.iso')}`);
+  await ctl('vm update echo --iso tools');
+  await page.locator('.columns').getByRole('link', { name: 'tools' }).click();
+  await page.locator('table[aria-label=Images] tr', { hasText: /tools.*ready.*iso.*64K.*n1/ }).waitFor();
+  t.same(await barriers(page), []);
   const licenses = await fetch(new URL('/assets/licenses.txt', page.url()));
   t.match(await licenses.text(), 'Mozilla Public License Version 2.0');
   t.same(errors, []);

@@ -75,6 +75,7 @@ await t.test('every page has its content, no barrier, and a command that works',
     '/projects': 'shop',
     '/tokens': 'used',
     '/settings': 'Fence margin',
+    '/images': 'No images yet',
   };
   for (const [number, [path, text]] of Object.entries(pages).entries()) {
     // `tests/web/screenshots.ts` checks each page in both themes and both layouts.

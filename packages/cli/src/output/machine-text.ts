@@ -2,9 +2,12 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { Boot } from '@n3x/core/model/boot';
 
+/** The name of each firmware. */
+export const FIRMWARE_NAMES = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' } as const;
+
 /** The fields of `vm show` for a VM that boots its own system. */
 export function machineFields({ identity }: VmView, boot: Boot): [string, string][] {
-  const firmware = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' }[boot.firmware];
+  const firmware = FIRMWARE_NAMES[boot.firmware];
   const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;
   return [
     ['Machine', `${identity?.machineType ?? boot.machine} for ${boot.os}, ${firmware}, ${devices}`],

@@ -5,6 +5,7 @@ import { ClusterPage } from '../pages/cluster.ts';
 import { EventsPage } from '../pages/events/list.ts';
 import { HostPage } from '../pages/host/detail.ts';
 import { HostsPage } from '../pages/host/list.ts';
+import { ImagesPage } from '../pages/images.ts';
 import { NetworksPage } from '../pages/networks.ts';
 import { LocksPage, ProjectsPage, SetsPage, TokensPage } from '../pages/plain-tables.ts';
 import { RolloutPage, RolloutsPage } from '../pages/rollouts.ts';
@@ -51,6 +52,12 @@ export const SECTIONS: readonly Section[] = [
     title: 'Volumes',
     page: VolumesPage,
     icon: 'M3 4c0-3 10-3 10 0S3 7 3 4v8c0 3 10 3 10 0V4M3 8c0 3 10 3 10 0',
+  },
+  {
+    path: '/images',
+    title: 'Images',
+    page: ImagesPage,
+    icon: 'M2 8a6 6 0 1 0 12 0A6 6 0 1 0 2 8M6.5 8a1.5 1.5 0 1 0 3 0a1.5 1.5 0 1 0-3 0',
   },
   { path: '/networks', title: 'Networks', page: NetworksPage, wide: true, icon: 'M2 5h12l-3-3M14 11H2l3 3' },
   {

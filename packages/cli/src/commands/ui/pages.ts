@@ -5,7 +5,7 @@ import { UsageError } from '../../arguments/usage-error.ts';
 
 /** Their names. */
 export const PAGES = [
-  ...['cluster', 'vms', 'hosts', 'volumes', 'networks', 'events', 'whatif'],
+  ...['cluster', 'vms', 'hosts', 'volumes', 'images', 'networks', 'events', 'whatif'],
   ...['rollouts', 'sets', 'locks', 'projects', 'tokens', 'settings'],
 ];
 const WITH_NAMES = ['vms', 'hosts', 'rollouts'];

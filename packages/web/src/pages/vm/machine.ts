@@ -1,7 +1,9 @@
 /** What a VM's guest is made from. */
-import { machineFields } from '@n3x/cli/output/machine-text';
+import { FIRMWARE_NAMES, machineFields } from '@n3x/cli/output/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
-import { code, type View } from '../../parts/elements.ts';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { box, code, dim, type View } from '../../parts/elements.ts';
+import { objectLink } from '../../parts/objects.ts';
 
 /** The fields for the source of a guest that Nix builds, or for the machine of one that boots its own system. */
 export function sourceFields(vm: VmView): Record<string, View> {
@@ -9,6 +11,16 @@ export function sourceFields(vm: VmView): Record<string, View> {
   if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`) };
   const { boot } = source;
   if (boot === undefined) return { Source: `inline, ${source.hypervisor}` };
-  const images = source.volumes.flatMap(({ name, image }) => (image === undefined ? [] : `${image} on ${name}`));
-  return { Images: images.join(', '), ...Object.fromEntries(machineFields(vm, boot)) };
+  // A disk outlives its image, so only CD-ROMs have links.
+  const disks = source.volumes
+    .filter((one) => !isMachineVolume(one))
+    .map(({ name, bus = boot.diskBus, image }) => box('', `${name} on ${bus}`, image && dim(`, from ${image}`)));
+  const cdroms = boot.cdroms.map((image, at) => box('', dim(`${at + 1}: `), objectLink('image', image) ?? 'empty'));
+  return {
+    Firmware: `${FIRMWARE_NAMES[boot.firmware]}${boot.tpm ? ', TPM 2.0' : ''}`,
+    ...Object.fromEntries(machineFields(vm, boot)),
+    Machine: `${vm.identity?.machineType ?? boot.machine} for ${boot.os}, ${boot.nic} network`,
+    'CD-ROMs': boot.cdroms.some(Boolean) ? cdroms : 'empty',
+    Disks: disks.length > 0 && disks,
+  };
 }

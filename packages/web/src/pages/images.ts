@@ -1,0 +1,54 @@
+/** The images: what disks and CD-ROMs come from. */
+import type { ImageView } from '@n3x/core/api/image-routes';
+import { LOCAL } from '../api/client.ts';
+import { useRead } from '../live/reading.ts';
+import { ctl } from '../parts/command.ts';
+import { badge, dim, type View } from '../parts/elements.ts';
+import { useListing } from '../parts/listing.ts';
+import { empty, page } from '../parts/page.ts';
+import { bytes, some } from '../parts/words.ts';
+
+const STATES = { pending: 'busy', ready: 'good', failed: 'bad', lost: 'bad' } as const;
+
+const holders = ({ hosts }: ImageView) => hosts.filter(({ isWhole }) => isWhole).map(({ host }) => host);
+
+function hostText({ host, reachable, problem, progress }: ImageView['hosts'][number]): string {
+  const work = progress === null ? 'waiting' : `${progress.step}${progress.bytes ? ` ${bytes(progress.bytes)}` : ''}`;
+  return `${host}: ${reachable ? (problem ?? work) : 'unreachable'}`;
+}
+
+function note({ message, hosts, source }: ImageView): View {
+  const unusable = hosts.filter(({ isWhole, reachable }) => !isWhole || !reachable);
+  return message || some(unusable.map(hostText), 3) || dim(`from ${source}`);
+}
+
+/** The page. */
+export function ImagesPage(): View {
+  return page(
+    { title: 'Images', command: ctl('image list') },
+    useListing(useRead('listImages', { query: LOCAL }, ['image', 'host']), {
+      label: 'Images',
+      long: false,
+      id: (one) => one.name,
+      text: (one) => [one.state, one.content?.type, one.source, ...holders(one)].join(' '),
+      empty: empty(
+        'No images yet',
+        'An image is a disk or an ISO that VMs boot from.',
+        ctl('image create mine ./disk.qcow2'),
+      ),
+      columns: [
+        { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
+        { head: 'State', look: 'word', cell: ({ state }) => badge(STATES[state], state), sort: (one) => one.state },
+        { head: 'Type', cell: (one) => one.content?.type },
+        {
+          head: 'Size',
+          look: 'number',
+          cell: ({ content }) => content && bytes(content.bytes),
+          sort: (one) => one.content?.bytes ?? 0,
+        },
+        { head: 'Hosts', cell: (one) => some(holders(one), 3) },
+        { head: 'Note', look: 'prose', cell: note },
+      ],
+    }),
+  );
+}
