@@ -126,7 +126,7 @@ t.test('a VM of Proxmox arrives stopped, with its disks, variables, TPM and MAC'
   }
   t.equal(await startsOf(`backend-uri=file://${await fileOf('books-office', 'n3x-tpm')}`), starts + 1);
   t.equal(await objects(), 'books-office\n');
-  t.match(await ctl(`${IMPORT}=b.qcow2`), { code: 4, stderr: /exists/ });
+  t.match(await ctl(`${IMPORT}=b.qcow2`), { code: 4, stderr: /exists from a complete import/ });
 });
 
 t.test('an export of Incus replaces what a killed attempt has left', async (t) => {

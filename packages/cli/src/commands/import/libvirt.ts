@@ -27,8 +27,15 @@ const KNOWN = {
   disk: /^(?:driver|source|target|address|alias|boot|backingStore|auth|encryption)$/,
   interface: /^(?:mac|source|model|target|address|alias|boot|vlan|link)$/,
 };
-const SAME =
-  /^(?:(?:serial|console) pty|input (?:tablet|mouse|keyboard)|graphics vnc|video vga|\w+ none|channel org\.qemu\.guest_agent\.0)$/;
+/** Kinds of devices that every VM of n3x has. */
+const SAME = new Map([
+  ['serial', ['pty']],
+  ['console', ['pty']],
+  ['input', ['tablet', 'mouse', 'keyboard']],
+  ['graphics', ['vnc']],
+  ['video', ['vga']],
+  ['channel', ['org.qemu.guest_agent.0']],
+]);
 const BUS_BY_NAME = new Map([
   ['hd', 'ide'],
   ['vd', 'virtio'],
@@ -203,7 +210,8 @@ function* leftOut(domain: XmlElement, devices: Element): Generator<string> {
     const kind =
       at(one, 'target@name') ?? at(one, 'target@dir') ?? at(one, '@type') ?? at(one, '@model') ?? at(one, 'model@type');
     const text = kind === undefined ? one.name : `${one.name} ${kind}`;
-    if (!KNOWN.devices.test(one.name) && !SAME.test(text)) yield one.name === 'hostdev' ? `${text} ${PASSED}` : text;
+    if (!KNOWN.devices.test(one.name) && kind !== 'none' && !SAME.get(one.name)?.includes(kind ?? ''))
+      yield one.name === 'hostdev' ? `${text} ${PASSED}` : text;
     if (one.name !== 'disk' || isDisk(one) || !namesIn(one).includes('source')) continue;
     const file = at(one, 'source@file');
     yield `${at(one, '@device') === 'cdrom' ? 'CD-ROM' : 'floppy'} ${at(one, 'target@dev')}${file ? ` (${file})` : ''}`;

@@ -59,7 +59,15 @@ export async function claimName(context: Context, name: string, isDryRun: boolea
   if (isDryRun && isUnfinished(vm, prefixOf(name)))
     throw new N3xError(ERROR_CODES.conflict, `VM ${name} is an unfinished import: replace it without --dry-run`);
   if (!vm.deleting || isDryRun) {
-    throw new N3xError(ERROR_CODES.conflict, `VM ${name} exists: choose another name with --as, or delete it first`);
+    // A host finishes the volumes even if n3xctl was killed.
+    const { source } = vm.spec;
+    const isImported =
+      source.kind === 'inline' && source.volumes.some(({ image }) => image?.startsWith(prefixOf(name)));
+    const origin = isImported && vm.volumes?.every(({ created }) => created) ? ' from a complete import' : '';
+    throw new N3xError(
+      ERROR_CODES.conflict,
+      `VM ${name} exists${origin}: choose another name with --as, or delete it first`,
+    );
   }
   await waitForVm(context, { goal: 'gone', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
 }
