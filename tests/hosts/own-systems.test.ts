@@ -66,6 +66,16 @@ await t.test('an export of the running VM has its UEFI variable, and is the same
   await ctl('vm delete own twin --yes --wait');
 });
 
+await t.test('a VM whose TPM has ended says so', async (t) => {
+  await ctl('vm create safe --boot disk --firmware bios --tpm --disk 16M --memory 64M --stop-timeout 1s --wait');
+  // QEMU answers only after it has set up its devices.
+  await ctl('vm snapshot safe first');
+  await sh('pkill -KILL -x swtpm');
+  await until('it is unhealthy', timeoutMs, async () => (await vmOf('safe')).phase === 'unhealthy');
+  t.match((await vmOf('safe')).status.message, /its TPM has ended/);
+  await ctl('vm delete safe --yes --wait');
+});
+
 await t.test('a guest boots by iPXE', async (t) => {
   await ctl('vm create node --boot net --firmware bios --disk 256M --memory 64M --net tap --stop-timeout 1s --wait');
   const [tap] = (await vmOf('node')).allocation.interfaceNames;

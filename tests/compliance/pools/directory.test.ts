@@ -45,3 +45,15 @@ t.test('XFS without reflinks is found by the trial', async (t) => {
   t.teardown(remove);
   t.match(await new DirectoryPool(path, exec).abilities(), { ...COPIES, note: /made without reflinks/ });
 });
+
+t.test('an image that is kept apart from its snapshot stays writable in a full pool', async (t) => {
+  const { path, remove } = await loopDisk('xfs');
+  t.teardown(remove);
+  const [from, to] = [await mkdtemp(join(path, 'a')), await mkdtemp(join(path, 'b'))];
+  const data = Buffer.concat([randomBytes(MIB + 1)], 4 * MIB);
+  await writeFile(join(from, IMAGE_FILE), data, { flush: true });
+  await new DirectoryPool(path, exec).snapshot([{ from, to, isApart: true }]);
+  await t.rejects(tool('dd', 'if=/dev/zero', `of=${path}/filler`, 'bs=64K'), /No space left/);
+  await t.resolves(writeFile(join(from, IMAGE_FILE), randomBytes(4 * MIB), { flag: 'r+', flush: true }));
+  t.ok(data.equals(await readFile(join(to, IMAGE_FILE))));
+});

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { interfaceFiles, openMacvtaps, portsOf } from '../guest/interfaces.ts';
-import { CDROMS, EFI_VOLUME, TPM_VOLUME } from '../model/boot-limits.ts';
+import { CDROMS, EFI_VOLUME, machineVolumes, TPM_VOLUME } from '../model/boot-limits.ts';
 import { CONTROL_SOCKET, cdromNames, type Machine, qemuOptions, TPM_SOCKET, vsockDevice } from './qemu-arguments.ts';
 
 /** The file with {@link HostPrograms}, in the VM's state directory. Scripts that run as root never read it. */
@@ -38,6 +38,11 @@ case $first in *[1-9a-f]*) ;; *)
   dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 count=1 conv=notrunc,fsync status=none ;;
 esac
 `;
+
+/** Flash and swtpm do not wait for room in a full pool. So their volume gets its own blocks, instead of holes or shared ones. */
+function allocate({ name, sizeMib }: { readonly name: string; readonly sizeMib: number }): string {
+  return `dd if=${name}.img of=${name}.img bs=1M count=${sizeMib} conv=notrunc,fsync status=none\n`;
+}
 
 /**
  * swtpm stays in the VM's process group, so the dead-man's switch covers it. It ends with QEMU, even if that never
@@ -83,6 +88,7 @@ export function writeRunner(machine: Machine): Record<string, string> {
     'set -- -accel "$accelerator" -cpu "$cpu"\n',
     hasVsock ? `[ ! -w /dev/vhost-vsock ] || set -- "$@" -device ${vsockDevice(machine)}\n` : '',
     ...media,
+    ...machineVolumes(boot).map(allocate),
     boot.firmware === 'bios' ? '' : FIRST_VARIABLES,
     boot.tpm ? START_TPM : '',
     openMacvtaps(ports),

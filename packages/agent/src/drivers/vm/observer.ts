@@ -19,7 +19,7 @@ import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import type { ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
-import { STALLED, StalledGuests } from './probes/stalled-guests.ts';
+import { StalledGuests } from './probes/stalled-guests.ts';
 import { readKilled } from './supervise/killed-file.ts';
 import { hasLostLease } from './supervise/run-end.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
@@ -230,7 +230,8 @@ export class Observer {
   /** The condition of the guest in this run. Starts to probe it if necessary. */
   #condition(name: string, marker: Marker, pid: number): Condition {
     const condition = this.#probed(name, marker, pid);
-    return this.#stalled.has(pid) ? { ...condition, unhealthy: true, said: STALLED } : condition;
+    const said = this.#stalled.problem(pid);
+    return said === undefined ? condition : { ...condition, unhealthy: true, said };
   }
 
   #probed(name: string, marker: Marker, pid: number): Condition {

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
-import { copyFile, open, rm, stat, statfs, writeFile } from '../../../base/disk.ts';
+import { copyFile, open, readFile, rm, stat, statfs, writeFile } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';
@@ -180,9 +180,10 @@ export class DirectoryPool implements PoolDriver {
     return this.#tried.clones;
   }
 
-  async #duplicate({ from, to }: ImagePair): Promise<void> {
+  async #duplicate({ from, to, isApart }: ImagePair): Promise<void> {
     const [source, target] = [imageIn(from), imageIn(to)];
     await rm(target, { force: true });
+    if (isApart === true) return await copySmall(source, target);
     if (!(await this.#clones())) return await this.#copy(source, target);
     // btrfs clones only between files that agree on NOCOW. Images of older builds lack the flag.
     const flags: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
@@ -235,6 +236,16 @@ export class DirectoryPool implements PoolDriver {
 
 function imageIn(directory: string): string {
   return join(directory, IMAGE_FILE);
+}
+
+/** `copyFile` would share blocks where it can. The zeros at the end become a hole. */
+async function copySmall(source: string, target: string): Promise<void> {
+  const [data, zeros] = [await readFile(source), Buffer.alloc(4096)];
+  let end = data.length;
+  while (end >= zeros.length && zeros.compare(data, end - zeros.length, end) === 0) end -= zeros.length;
+  await using file = await open(target, 'wx', CLOSED_MODE);
+  await file.writeFile(data.subarray(0, end));
+  await file.truncate(data.length);
 }
 
 /** Sets the mode of an image, and makes the image and its name durable. */

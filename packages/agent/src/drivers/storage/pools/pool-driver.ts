@@ -23,6 +23,8 @@ export interface ByteRange {
 export interface ImagePair {
   readonly from: string;
   readonly to: string;
+  /** For an image of a few MiB that must stay writable in a full pool: it should share no blocks. */
+  readonly isApart?: boolean;
 }
 
 /** What stores the images of one pool. */

@@ -157,7 +157,9 @@ async function cloneAll(parts: readonly Part[]): Promise<void> {
   for (const { from, to } of parts) {
     // swtpm cuts its file down to what it uses, and a snapshot must have the size of its volume.
     if (from.stamp.name === TPM_VOLUME.name) await from.driver.grow(from.directory, from.stamp.sizeMib * 1_048_576);
-    byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), { from: from.directory, to: to.directory }]);
+    const isApart = isOfMachine(from) && from.stamp.sizeMib <= TPM_VOLUME.sizeMib;
+    const pair = { from: from.directory, to: to.directory, isApart };
+    byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), pair]);
   }
   // Every pool must have finished before the directories may be deleted.
   const results = await Promise.allSettled([...byDriver].map(([driver, pairs]) => driver.snapshot(pairs)));

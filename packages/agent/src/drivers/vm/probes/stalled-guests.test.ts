@@ -17,7 +17,7 @@ t.test('a guest that was paused for lack of disk space continues when there is r
   await once(qemu.stdout, 'data');
   const pid = qemu.pid ?? 0;
   const changes: boolean[] = [];
-  const guests = new StalledGuests(() => changes.push(guests.has(pid)));
+  const guests = new StalledGuests(() => changes.push(guests.problem(pid) !== undefined));
   await Promise.all([guests.ask(pid), guests.ask(pid)]);
   await guests.ask(pid);
   t.same(changes, [true], 'still paused, and told once');
@@ -25,5 +25,5 @@ t.test('a guest that was paused for lack of disk space continues when there is r
   await guests.ask(pid);
   t.same(changes, [true, false]);
   await guests.ask(process.pid);
-  t.notOk(guests.has(process.pid), 'a process without a control socket');
+  t.notOk(guests.problem(process.pid), 'a process without a control socket');
 });
