@@ -19,8 +19,6 @@ function* ofVolume(volume: Volume, boot: Boot | undefined): Generator<string> {
       yield `volume ${name} has an image, a bus or no file system, which needs a VM with --image, --iso or --boot`;
     return;
   }
-  if (image !== undefined && fsType !== 'none')
-    yield `volume ${name} gets its content from an image: its file system must be none`;
   if (mountPoint === '/') yield `the guest brings its own root file system: mount volume ${name} elsewhere`;
   if (mountPoint !== undefined && !boot.cloudInit)
     yield `n3x needs cloud-init to mount volume ${name}: leave the mount point out, and mount it in the guest`;

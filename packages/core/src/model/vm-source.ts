@@ -41,7 +41,7 @@ export const volumeSchema = z.strictObject({
   keep: z.boolean().optional(),
   /** Uid of an existing volume without a VM to use here. Its size, file system and pool stay as they are. */
   from: volumeUidSchema.optional(),
-  /** The image that it begins as a copy of. Only with `boot`, and with the file system `none`. */
+  /** The image that it begins as a copy of. Only with `boot`. Its file system is then `none`. */
   image: imageRefSchema.optional(),
   /** Only with `boot`. Default: its `diskBus`. */
   bus: diskBusSchema.optional(),
@@ -147,8 +147,9 @@ export const inlineSourceSchema = z
     boot: bootSchema.optional(),
   })
   .overwrite((source) => {
-    const { boot, volumes } = source;
+    const { boot } = source;
     if (boot === undefined) return source;
+    const volumes = source.volumes.map((one) => (one.image === undefined ? one : { ...one, fsType: 'none' as const }));
     const missing = machineVolumes(boot)
       .filter(({ name }) => !volumes.some((one) => one.name === name))
       .slice(0, Math.max(0, VOLUMES_MAX - volumes.length));

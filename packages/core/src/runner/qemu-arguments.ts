@@ -56,9 +56,10 @@ export function cdromNames(drive: number): { readonly id: string; readonly link:
 export function disksOf({ volumes }: InlineSource): (Volume & { readonly serial: string })[] {
   return volumes
     .filter((one) => !isMachineVolume(one))
-    .map((one, at) => ({
+    .map((one) => ({
       ...one,
-      serial: one.name.length <= SERIAL_MAX ? one.name : `${one.name.slice(0, 17)}_${at}`,
+      serial:
+        one.name.length <= SERIAL_MAX ? one.name : `${one.name.slice(0, 11)}_${machineIdOf(one.name).slice(0, 8)}`,
     }));
 }
 
@@ -176,7 +177,8 @@ export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOptio
     ['-chardev', 'stdio,id=console,signal=off'],
     ['-serial', 'chardev:console'],
     ['-display', 'none'],
-    ['-vnc', 'unix:vnc.sock'],
+    // Otherwise one viewer could lock out all others.
+    ['-vnc', 'unix:vnc.sock,share=ignore'],
     ['-device', `VGA,${address(SLOTS.vga)}`],
     ['-device', `qemu-xhci,${address(SLOTS.usb)}`],
     ['-device', 'usb-tablet'],

@@ -1,10 +1,12 @@
 /** VMs that boot their own system: their rules, hosts, runner and seed. */
 import t from 'tap';
+import { SampleCluster } from '../machine/sample.ts';
 import { needsBuild } from '../machine/vm/revisions.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { bootChangeProblem, bootProblem } from '../model/boot-rules.ts';
 import { commonMachine, type QemuFacts, qemuProblem } from '../model/qemu.ts';
 import { vmSpecSchema } from '../model/vm.ts';
-import type { Machine } from './qemu-arguments.ts';
+import { disksOf, type Machine } from './qemu-arguments.ts';
 import { programsText, writeRunner } from './runner-writer.ts';
 import { seedFiles } from './seed.ts';
 
@@ -41,7 +43,7 @@ t.test('settings that cannot work are named', async (t) => {
     [{ diskBus: 'ide' }, many(3), /ide takes 2 disks/],
     [{}, many(16), /needs one more/],
     [{ order: ['net'] }, { interfaces: [] }, /add --net/],
-    [{}, { volumes: [disk('a', { image: 'x', fsType: 'ext4' })] }, /must be none/],
+    [{}, { volumes: [{ name: 'a', sizeMib: 64, image: 'x', mountPoint: '/a' }] }, /has no file system/],
     [{}, { volumes: [disk('n3x-efi', { fsType: 'ext4' })] }, /belongs to the machine/],
     [{}, { nixpkgs: 'github:a/b' }, /Nix builds nothing/],
   ];
@@ -94,4 +96,38 @@ t.test('the seed has the name, the address and the user-data as they are', async
     mtu: 1450,
     routes: [{ via: '10.0.0.1' }],
   });
+});
+
+t.test('a long name gives the same serial number at any place', async (t) => {
+  const serials = (...names: string[]) =>
+    disksOf(machine({}, { volumes: names.map((name) => disk(`a-very-long-volume-name-${name}`)) }).source).map(
+      (one) => one.serial,
+    );
+  const [first, second] = serials('a', 'b');
+  t.same(serials('b'), [second]);
+  t.not(first, second);
+  t.equal(first?.length, 20);
+});
+
+t.test('a root that comes later is the first disk', async (t) => {
+  const cluster = new SampleCluster();
+  const { spec } = machine({ firmware: 'bios' }, { volumes: [disk('data')] });
+  cluster.apply({ type: 'vmCreate', name: 'a', uid: 'a', spec, power: 'stopped' });
+  cluster.apply({ type: 'volumeCreate', name: 'a', volume: { name: 'root', sizeMib: 64, fsType: 'none' } });
+  const vm = cluster.state.vm('a');
+  for (const list of [vm?.volumes, vm && volumeSpecs(vm.spec)]) t.has(list, [{ name: 'root' }, { name: 'data' }]);
+});
+
+t.test('a set is refused if its VMs would be', async (t) => {
+  const template = machine({ userData: 'packages: [git]' }).spec;
+  const set = {
+    name: 's',
+    uid: 's',
+    template,
+    replicas: 1,
+    power: 'stopped',
+    maxUnavailable: 1,
+    onFailure: 'pause',
+  } as const;
+  t.match(new SampleCluster().apply({ type: 'vmSetCreate', ...set }), { error: { message: /first line/ } });
 });

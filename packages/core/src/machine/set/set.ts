@@ -17,7 +17,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { setMacRefusal } from '../vm/macs.ts';
 import { inPlaceRefusal } from '../vm/update.ts';
-import { keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
+import { bootRefusal, keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
 
 /** Longest name of a set. Its members' names add a dash and up to three digits. */
@@ -63,6 +63,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
   }
   const missing =
     missingSecret(tx.state, name, template) ??
+    bootRefusal(name, template) ??
     setMacRefusal(name, template) ??
     imageRefusal(tx.state, name, specImages(template));
   if (missing !== undefined) return missing;
@@ -153,6 +154,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   if (refusal !== undefined) return refusal;
   const missing =
     missingSecret(tx.state, set.name, template) ??
+    bootRefusal(set.name, template) ??
     setMacRefusal(set.name, template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
   if (missing !== undefined) return missing;

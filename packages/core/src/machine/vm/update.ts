@@ -74,6 +74,10 @@ export function inPlaceRefusal(
       if (field === 'sizeMib' && has !== undefined && inForce(state, 5)) {
         // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
         if (volume.sizeMib === has.sizeMib || (goesBack && volume.sizeMib < has.sizeMib)) continue;
+        if (!has.created && spec.source.boot !== undefined)
+          return refuse(
+            `volume ${volume.name} of ${name} does not exist yet: create the VM anew, or start it before the volume grows`,
+          );
         const grow = `grow it first, \`n3xctl volume grow ${has.uid} ${formatSizeMib(volume.sizeMib)}\``;
         const wayOut = volume.sizeMib > has.sizeMib ? grow : 'volumes never shrink';
         return refuse(`volume ${volume.name} of ${name} has ${formatSizeMib(has.sizeMib)}: ${wayOut}`);

@@ -4,9 +4,19 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { ROOT_VOLUME } from '../../model/boot-limits.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { specImages } from '../../model/image-uses.ts';
-import { isFenced, type Vm, type VmSpec, VOLUMES_MAX, type Volume, vmResources, vmVolumes } from '../../model/vm.ts';
+import {
+  bootOf,
+  isFenced,
+  type Vm,
+  type VmSpec,
+  VOLUMES_MAX,
+  type Volume,
+  vmResources,
+  vmVolumes,
+} from '../../model/vm.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { decision } from '../placement/assign.ts';
@@ -178,7 +188,9 @@ function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume,
   const { assignment } = vm;
   // The host stamps the volume with the epoch of the assignment, and a stamp must never be older than the previous one.
   const anew = assignment !== null && volume.writer > assignment.epoch;
-  const listed = withList(tx, vm, [...volumeSpecs(vm.spec), asked], [...vmVolumes(vm), volume]);
+  // A firmware tries the disks in their order.
+  const at = asked.name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? 0 : VOLUMES_MAX;
+  const listed = withList(tx, vm, volumeSpecs(vm.spec).toSpliced(at, 0, asked), vmVolumes(vm).toSpliced(at, 0, volume));
   const next: Vm = anew
     ? {
         ...listed,
