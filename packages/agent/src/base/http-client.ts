@@ -1,7 +1,9 @@
 /** Requests to the servers of users, with the host's certificate authorities and its proxy. */
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
+import type { LookupFunction } from 'node:net';
 import tls from 'node:tls';
+import { DriverFailure } from './failure.ts';
 import { errorCode } from './files.ts';
 
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
@@ -30,6 +32,8 @@ export interface Outgoing {
   readonly body?: string;
   /** The only authorities to trust, in PEM. */
   readonly ca: string | undefined;
+  /** Resolves names. It may refuse one with a `DriverFailure`, with which the request then rejects. */
+  readonly lookup?: LookupFunction;
   readonly signal: AbortSignal;
   /** Time in ms after which a silent proxy loses its connection. Node ignores the signal until it has a tunnel. */
   readonly proxyMs: number;
@@ -62,6 +66,7 @@ export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: O
     });
   } catch (error) {
     options.signal.throwIfAborted();
+    if (error instanceof DriverFailure) throw error;
     // The messages of Node may repeat a URL with its password.
     const code = errorCode(error) ?? 'an unknown error';
     if (CAUSES[code] === UNTRUSTED) throw new UntrustedServer(UNTRUSTED);

@@ -2,6 +2,7 @@
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { sendRequest, UntrustedServer } from '../../../../base/http-client.ts';
+import { Reach } from './reach.ts';
 import { sizeText } from './refusals.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
@@ -43,7 +44,7 @@ function stalled(server: string, ms: number): DriverFailure {
   return downloadFailed(`${server} has sent nothing for ${ms / 1000} s: check the network, and try again`, true);
 }
 
-async function ask(url: URL, headers: Record<string, string>, { signal, stallMs = STALL_MS }: Patience) {
+async function ask(url: URL, reach: Reach, headers: Record<string, string>, { signal, stallMs = STALL_MS }: Patience) {
   const silence = new AbortController();
   const timer = setTimeout(() => silence.abort(), stallMs);
   try {
@@ -51,10 +52,12 @@ async function ask(url: URL, headers: Record<string, string>, { signal, stallMs 
       method: 'GET',
       headers: { 'user-agent': 'n3x', accept: '*/*', 'accept-encoding': 'identity', ...headers },
       ca: undefined,
+      lookup: reach.lookupFor(url),
       signal: AbortSignal.any([signal, silence.signal]),
       proxyMs: 2 * stallMs,
     });
   } catch (error) {
+    if (error instanceof DriverFailure) throw error;
     if (silence.signal.aborted) throw stalled(url.host, stallMs);
     if (error instanceof UntrustedServer) {
       const way = "add its authority to the host's certificates, or upload the file";
@@ -68,9 +71,10 @@ async function ask(url: URL, headers: Record<string, string>, { signal, stallMs 
 
 /** Resolves with any status but a redirect. A login in the URL goes only to its own server. */
 export async function get(first: URL, headers: Record<string, string>, patience: Patience): Promise<Answer> {
+  const reach = new Reach(first);
   let url = first;
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const response = await ask(url, headers, patience);
+    const response = await ask(url, reach, headers, patience);
     const { location } = response.headers;
     if (location === undefined || !REDIRECTS.includes(response.statusCode ?? 0)) return { server: url.host, response };
     response.destroy();

@@ -1,0 +1,65 @@
+/**
+ * Where redirects may lead. Somebody with rights has chosen the first server of a download. A stranger may choose the next,
+ * and must not get at what only the host can reach.
+ */
+import { lookup } from 'node:dns/promises';
+import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { DriverFailure } from '../../../../base/failure.ts';
+
+const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4');
+
+/** From the outside in. All other addresses are public. A list also finds the IPv4 addresses that are mapped to IPv6. */
+const ZONES = Object.entries({
+  private: ['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16', '198.18.0.0/15', 'fc00::/7', 'fec0::/10'],
+  'link-local': ['169.254.0.0/16', 'fe80::/10'],
+  loopback: ['0.0.0.0/8', '127.0.0.0/8', '::/127'],
+}).map(([name, subnets]) => {
+  const list = new BlockList();
+  for (const [address = '', bits] of subnets.map((one) => one.split('/'))) {
+    list.addSubnet(address, Number(bits), familyOf(address));
+  }
+  return { name, list };
+});
+const PUBLIC = -1;
+
+function zoneOf({ address }: { readonly address: string }): number {
+  return ZONES.findIndex(({ list }) => list.check(address, familyOf(address)));
+}
+
+/** One chain of redirects. It may lead to public addresses, and to the kind of address that its first server has. */
+export class Reach {
+  readonly #first: URL;
+  /** A name that only a proxy resolves counts as public. */
+  #zone = PUBLIC;
+
+  constructor(first: URL) {
+    this.#first = first;
+  }
+
+  /** Those addresses of a server that may be used. Throws if there are none. Call it for the first server too. */
+  admit<Found extends { readonly address: string }>(url: URL, found: Found[]): Found[] {
+    const outermost = Math.min(...found.map(zoneOf));
+    if (url.origin === this.#first.origin) {
+      if (url === this.#first) this.#zone = outermost;
+      return found;
+    }
+    const allowed = found.filter((one) => [PUBLIC, this.#zone].includes(zoneOf(one)));
+    if (allowed.length > 0) return allowed;
+    const text = `${this.#first.host} redirects to a ${ZONES[outermost]?.name} address: use the URL that it redirects to, or upload the file`;
+    throw new DriverFailure('DownloadFailed', text, false);
+  }
+
+  /** The resolver for a request, so that its connection uses the addresses that were checked. Throws like {@link admit}. */
+  lookupFor(url: URL): LookupFunction {
+    const address = url.hostname.replace(/^\[|\]$/g, '');
+    if (isIP(address) !== 0) this.admit(url, [{ address }]);
+    return (name, options, done) =>
+      void lookup(name, { ...options, all: true })
+        // Any other name is that of the proxy.
+        .then((found) => (name === url.hostname ? this.admit(url, found) : found))
+        .then(
+          (found) => done(null, options.all ? found : (found[0]?.address ?? ''), found[0]?.family),
+          (error: Error) => done(error, []),
+        );
+  }
+}
