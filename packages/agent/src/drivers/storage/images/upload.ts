@@ -3,14 +3,11 @@ import { createHash } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { passed } from '../copy/chunk-memory.ts';
-import { CHUNK_BYTES, isZero } from '../copy/copy-frames.ts';
 import { tooLarge } from './intake/refusals.ts';
+import { SparseFile } from './intake/sparse-file.ts';
 
 /** Time limit in ms for a client that sends nothing. It may be unpacking an archive. */
 const IDLE_MS = 600_000;
-/** Bytes written between two syncs, so that other syncs on the disk stay short. */
-const SYNC_BYTES = 64 * 1_048_576;
 
 /** What to receive. */
 export interface Receiving {
@@ -31,7 +28,6 @@ async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of input satisfies AsyncIterable<Buffer>) {
       idle.refresh();
-      passed(chunk.length);
       for (let at = 0; at < chunk.length; ) {
         const part: Buffer = chunk.subarray(at, at + (left > 0 ? left : header.length - filled));
         at += part.length;
@@ -56,27 +52,14 @@ async function* unframed(input: Readable): AsyncGenerator<Buffer> {
 /** Resolves with the SHA-256 of the file. The caller removes the file after a failure. */
 export async function receiveUpload({ input, to, sha256, limitBytes, onProgress }: Receiving): Promise<string> {
   await using file = await open(to, 'w', 0o600);
-  const [hash, buffer] = [createHash('sha256'), Buffer.allocUnsafe(CHUNK_BYTES)];
-  let [bytes, filled] = [0, 0];
-  const flush = async (): Promise<void> => {
-    if (bytes + filled > limitBytes) throw tooLarge(limitBytes);
-    let done = isZero(buffer.subarray(0, filled)) ? filled : 0;
-    while (done < filled) done += (await file.write(buffer, done, filled - done, bytes + done)).bytesWritten;
-    [bytes, filled] = [bytes + filled, 0];
-    if (bytes % SYNC_BYTES === 0) await file.datasync();
-    onProgress(bytes);
-  };
+  const [hash, sparse] = [createHash('sha256'), new SparseFile(file)];
   for await (const part of unframed(input)) {
+    if (sparse.bytes + part.length > limitBytes) throw tooLarge(limitBytes);
     hash.update(part);
-    for (let at = 0; at < part.length; ) {
-      const copied = part.copy(buffer, filled, at);
-      at += copied;
-      filled += copied;
-      if (filled === buffer.length) await flush();
-    }
+    await sparse.append(part);
+    onProgress(sparse.bytes);
   }
-  await flush();
-  await file.truncate(bytes);
+  await sparse.sync();
   const found = hash.digest('hex');
   if (found === (sha256 ?? found)) return found;
   const message = `the upload has the sha256 ${found}, not ${sha256}: check the file and the checksum`;

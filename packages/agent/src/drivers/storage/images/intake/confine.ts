@@ -29,6 +29,8 @@ const PACKAGES: Readonly<Record<string, string>> = {
 };
 /** Ends a service when its standard input closes, as it does with the end of n3xd or of systemd-run. */
 const LIFELINE = 'exec 3<&0; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&- </dev/null';
+/** qemu-img always begins with this line in the sandbox, and then works. */
+const NO_DEVICES = /^.*\/dev\/null for OFD lock probing.*/;
 
 type Command = readonly [string, ...string[]];
 
@@ -102,7 +104,9 @@ function asService(command: Command): Command {
 
 /** What a program has said first about its failure. */
 export function complaint({ stderr, spawnError, signal, code }: RunResult): string {
-  return printable(stderr.trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`));
+  return printable(
+    stderr.replace(NO_DEVICES, '').trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`),
+  );
 }
 
 /**

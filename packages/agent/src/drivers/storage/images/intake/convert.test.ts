@@ -38,7 +38,7 @@ async function fails(t: Test, job: Conversion, failure: object, name: string): P
 
 t.test('every format gives the same sparse disk', async (t) => {
   for (const [format, script] of [
-    ['raw', 'cp --sparse=never disk in; mkdir -p out/converting; touch out/converting/image.next'],
+    ['raw', 'cp --sparse=always disk in; mkdir -p out/converting; touch out/converting/image.next'],
     ...['xz -0', 'gzip', 'zstd', 'bzip2'].map((program) => ['raw', `${program} <disk >in`] as const),
     ['raw', 'gzip <disk >in; head -c 900000 /dev/zero >>in'],
     ['qcow2', to('qcow2 -o compat=0.10')],
@@ -104,6 +104,11 @@ t.test('files without their end are refused', async (t) => {
   ]) {
     await fails(t, await prepared(t, script), { reason: 'ImageRefused', retriable: false }, script);
   }
+});
+
+t.test("a refusal by qemu-img has that program's reason", async (t) => {
+  const job = await prepared(t, `${to('qcow2')}; ${patch(7, '\\7')}`);
+  await fails(t, job, { message: /Unsupported qcow2 version 7/ }, 'a later version');
 });
 
 t.test('size, room and the signal end the work', async (t) => {

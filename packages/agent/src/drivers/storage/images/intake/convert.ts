@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import type { NixSystem } from '@n3x/core/model/names';
 import { chmod, mkdir, rename, rm, stat, truncate } from '../../../../base/disk.ts';
-import { exec, toolEnvironment } from '../../../../base/exec.ts';
 import { hasCode } from '../../../../base/files.ts';
 import { type Content, SECTOR, withContent } from './file-bytes.ts';
 import { checkHeader, type DiskFormat, type FileFormat, formatOf, PACKINGS, type Packing } from './formats.ts';
@@ -10,14 +9,14 @@ import { claimedBytes, systemOf } from './layout.ts';
 import { diskOfOva } from './ova.ts';
 import { convertToRaw } from './qemu-img.ts';
 import { asFailure, damaged, refused, sizeText, tooLarge } from './refusals.ts';
-import { type Bounds, copySparse, PASS_MS, unpack } from './unpack.ts';
+import { type Bounds, copySparse, unpack } from './unpack.ts';
 
 /** A packed OVA with a packed disk has the most. */
 const LAYERS_MAX = 3;
 
 /** What to convert. */
 export interface Conversion extends Bounds {
-  /** A regular file, which may be in `directory`. It is gone afterwards, also after a failure. */
+  /** A sparse file, which may be in `directory`. It is gone afterwards, also after a failure. */
   readonly input: string;
   /** For one conversion at a time. The remains of an interrupted one are removed. */
   readonly directory: string;
@@ -94,7 +93,6 @@ async function makeRaw(file: string, job: Conversion): Promise<Pick<Converted, '
     if (bytes > job.limitBytes) throw tooLarge(job.limitBytes, bytes);
     await truncate(file, bytes);
     if (job.format === undefined) await withContent(file, (content) => checkWhole(content, type));
-    if (layers.length === 0) await digHoles(file, job.signal);
   } else {
     await withContent(file, (content) => checkHeader(content, inner, job.limitBytes));
     await convertToRaw(inner, file, next, job);
@@ -110,10 +108,4 @@ async function checkWhole(content: Content, type: Converted['type']): Promise<vo
   if (type === 'disk' && content.size % SECTOR !== 0) {
     throw refused('the file has no known format, and ends within a sector: check that it is a whole disk image');
   }
-}
-
-/** Needs no room for a copy. Where the file system cannot make holes, the image is just as right without them. */
-async function digHoles(file: string, signal: AbortSignal): Promise<void> {
-  const command = ['setpriv', '--pdeathsig', 'KILL', 'fallocate', '--dig-holes', '--', file] as const;
-  await exec(command, { env: toolEnvironment(), timeoutMs: PASS_MS, signal, isBackground: true });
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { appendFile, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingHttpHeaders, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -8,6 +8,7 @@ import t, { type Test } from 'tap';
 import { scratch } from '../../../../base/test-scratch.ts';
 import { type Download, download } from './download.ts';
 import { webUrl } from './http-get.ts';
+import { Reach } from './reach.ts';
 import { findSum } from './sums.ts';
 
 const [OLD, NEW] = [Buffer.alloc(300_000, 'the old'), Buffer.alloc(300_000, 'a newer one')];
@@ -73,6 +74,58 @@ t.test('a download that broke off continues, but only with the same file', async
     );
     t.same([hex(await readFile(at.to)), await at.files(), last], [hex(bytes), ['file'], [bytes.length, bytes.length]]);
   }
+});
+
+t.test('after a power cut, a download continues behind its last durable byte', async (t) => {
+  const at = await site(t, hanging('"1"'));
+  await t.rejects(at.get({ onProgress: (done) => done === PART && at.server.closeAllConnections() }));
+  await appendFile(at.to, Buffer.alloc(PART));
+  at.answer = serving(OLD, '"1"');
+  t.same([await at.get(), hex(await readFile(at.to)), at.asked[1]?.range], [whole(OLD), hex(OLD), `bytes=${PART}-`]);
+});
+
+t.test('zeros take no room', async (t) => {
+  const bytes = Buffer.concat([OLD, Buffer.alloc(3_000_000), NEW], 6_000_000);
+  const at = await site(t, serving(bytes));
+  await at.get({ limitBytes: bytes.length });
+  t.same([hex(await readFile(at.to)), (await stat(at.to)).blocks * 512 < 1_000_000], [hex(bytes), true]);
+});
+
+t.test('a redirect leads only to public addresses, and to those like the first', async (t) => {
+  const [open, lan, link] = [
+    ['192.0.2.1', '2001:db8::1'],
+    ['10.1.1.1', 'fd00::1'],
+    ['169.254.0.1', 'fe80::1'],
+  ];
+  const own = ['127.0.0.2', '0.0.0.0', '::', '::1', '::ffff:7f00:1'];
+  const found = (addresses: string[]) => addresses.map((address) => ({ address }));
+  const [first, next] = [new URL('http://first.invalid'), new URL('http://next.invalid')];
+  const after = (addresses: string[]) => {
+    const reach = new Reach(first);
+    reach.admit(first, found(addresses));
+    return reach.admit(next, found([...open, ...lan, ...link, ...own]));
+  };
+  for (const kind of [lan, link, own]) {
+    t.same(after(kind), found([...open, ...kind]));
+    t.same(after([...kind, ...open]), found(open));
+  }
+});
+
+t.test('a public server cannot redirect to the host itself', async (t) => {
+  const inner = await site(t, serving(OLD));
+  // As the proxy, it answers for a public name.
+  const outer = await site(t, serving(OLD));
+  const { env } = process;
+  t.teardown(() => void Object.assign(process, { env }));
+  process.env = { http_proxy: outer.origin };
+  const named = (origin: string) => origin.replace('127.0.0.1', 'localhost');
+  for (const location of [inner.origin, named(inner.origin)]) {
+    outer.answer = (_, response) => response.writeHead(302, { location }).end();
+    const refusal = { retriable: false, message: /^images.invalid redirects to a loopback address/ };
+    await t.rejects(outer.get({ url: 'http://images.invalid/a' }), refusal);
+  }
+  t.same([inner.asked, await outer.files()], [[], []]);
+  t.same(await outer.get({ url: named(outer.origin) }), whole(OLD), 'a server on the host can');
 });
 
 t.test('a whole file is not fetched again', async (t) => {

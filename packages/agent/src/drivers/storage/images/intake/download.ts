@@ -1,18 +1,19 @@
 /** Downloads a file, and continues where an earlier attempt has ended (RFC 9110, sections 13.1.5 and 14). */
 import { createHash, type Hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { type FileHandle, open, rm, writeFile } from '../../../../base/disk.ts';
+import { constants, type FileHandle, open, rm } from '../../../../base/disk.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { readIfThere } from '../../../../base/files.ts';
 import { chunksOf } from './file-bytes.ts';
 import { type Answer, bodyOf, downloadFailed, get, type Patience, webUrl, wrongStatus } from './http-get.ts';
 import { asFailure, sizeText, tooLarge } from './refusals.ts';
+import { SparseFile } from './sparse-file.ts';
 import { fetchSum, type Sum } from './sums.ts';
 
 /** What to download. */
 export interface Download extends Patience {
   readonly url: string;
-  /** The file, in an existing directory. While it is partial, `<to>.resume` says which version it is a part of. */
+  /** The file, in an existing directory. While it is partial, `<to>.resume` has its version and its durable size. */
   readonly to: string;
   readonly checksum?: { readonly sha256: string } | { readonly sumsUrl: string } | undefined;
   readonly limitBytes: number;
@@ -35,7 +36,7 @@ export async function download(job: Download): Promise<Downloaded> {
   try {
     const url = webUrl(job.url);
     const sum = await expectedSum(job, url);
-    const file = await open(job.to, 'a+', 0o600);
+    const file = await open(job.to, constants.O_RDWR | constants.O_CREAT, 0o600);
     const done = await new Transfer(job, url, file, sum).run().finally(() => file.close());
     await rm(notePath(job), { force: true });
     return done;
@@ -91,7 +92,6 @@ class Tally {
 class Transfer {
   readonly #job: Download;
   readonly #url: URL;
-  /** Open for appending. */
   readonly #file: FileHandle;
   readonly #sum: Sum | undefined;
   /** Stands for the URL in the note. */
@@ -118,12 +118,14 @@ class Transfer {
 
   /** Completes a partial file. False when that part is of no use. */
   async #resume(): Promise<boolean> {
-    const { size } = await this.#file.stat();
-    const [, source, noted] = /^(\w+) ([ -~]+)\n$/.exec((await readIfThere(notePath(this.#job))) ?? '') ?? [];
-    const version = source === this.#source ? noted : undefined;
+    const note = /^(\w+) (\d+) ([ -~]+)\n$/.exec((await readIfThere(notePath(this.#job))) ?? '');
+    const [, , durable = Number.POSITIVE_INFINITY, version] = note?.[1] === this.#source ? note : [];
+    // After a power cut, a file can be longer than the data that has reached the disk.
+    const size = Math.min((await this.#file.stat()).size, Number(durable));
     // Without either, nothing would show that the parts belong to different files.
     if (version === undefined && this.#sum === undefined) return false;
     if (size === 0 || size > this.#job.limitBytes) return false;
+    await this.#file.truncate(size);
     for await (const chunk of chunksOf(this.#file, { offset: 0, length: size }, this.#job.signal))
       this.#tally.add(chunk);
     if (this.#tally.hex === this.#sum?.hex) return true;
@@ -138,7 +140,7 @@ class Transfer {
       // Some servers ignore If-Range.
       const isOther = version !== undefined && (versionOf(headers) ?? version) !== version;
       if (isOther || Number(first) !== size) return false;
-      await this.#append(answer, Number(total));
+      await this.#append(answer, version, Number(total));
       return this.#sum === undefined || this.#tally.hex === this.#sum.hex;
     } finally {
       answer.response.destroy();
@@ -149,11 +151,11 @@ class Transfer {
     const { statusCode, headers } = answer.response;
     if (statusCode !== 200) throw wrongStatus(answer, 'the image');
     this.#tally = new Tally(this.#sum);
+    // A crash must not leave the old note with the new bytes.
+    await this.#note(0, undefined);
     await this.#file.truncate(0);
-    // A crash must not leave the new note with the old bytes.
-    await this.#file.sync();
-    await writeFile(notePath(this.#job), `${this.#source} ${versionOf(headers) ?? ''}\n`);
-    await this.#append(answer, headers['content-length'] === undefined ? undefined : Number(headers['content-length']));
+    const length = headers['content-length'];
+    await this.#append(answer, versionOf(headers), length === undefined ? undefined : Number(length));
 
     const sum = this.#sum;
     if (sum === undefined || this.#tally.hex === sum.hex) return;
@@ -167,16 +169,27 @@ class Transfer {
     throw new DriverFailure('ChecksumMismatch', text, false);
   }
 
-  async #append(answer: Answer, total: number | undefined): Promise<void> {
+  async #note(bytes: number, version: string | undefined): Promise<void> {
+    await using note = await open(notePath(this.#job), 'w', 0o600);
+    await note.writeFile(`${this.#source} ${bytes} ${version ?? ''}\n`);
+    await note.datasync();
+  }
+
+  async #append(answer: Answer, version: string | undefined, total: number | undefined): Promise<void> {
     const { limitBytes, onProgress } = this.#job;
     const tally = this.#tally;
     if (total !== undefined && total > limitBytes) throw tooLarge(limitBytes, total);
     onProgress(tally.bytes, total);
-    for await (const chunk of bodyOf(answer, this.#job)) {
-      if (tally.bytes + chunk.length > limitBytes) throw tooLarge(limitBytes);
-      await this.#file.writeFile(chunk);
-      tally.add(chunk);
-      onProgress(tally.bytes, total);
+    const sparse = new SparseFile(this.#file, { start: tally.bytes, onDurable: (bytes) => this.#note(bytes, version) });
+    try {
+      for await (const chunk of bodyOf(answer, this.#job)) {
+        if (tally.bytes + chunk.length > limitBytes) throw tooLarge(limitBytes);
+        await sparse.append(chunk);
+        tally.add(chunk);
+        onProgress(tally.bytes, total);
+      }
+    } finally {
+      await sparse.sync();
     }
     if (total === undefined || tally.bytes === total) return;
     throw downloadFailed(`${answer.server} sent ${sizeText(tally.bytes)} of ${sizeText(total)}: try again`, true);

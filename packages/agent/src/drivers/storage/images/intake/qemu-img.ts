@@ -1,10 +1,12 @@
 /** Checks a disk image and converts it to raw, with qemu-img in the sandbox. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { stat, truncate, writeFile } from '../../../../base/disk.ts';
+import { open, stat } from '../../../../base/disk.ts';
 import type { RunResult } from '../../../../base/exec.ts';
 import { type Confinement, complaint, INPUT, OUTPUT, runConfined } from './confine.ts';
 import type { DiskFormat } from './formats.ts';
 import { damaged, diskFull, namesOtherFile, refused, tooLarge } from './refusals.ts';
+import { HOLE_BYTES } from './sparse-file.ts';
 import { type Bounds, PASS_MS } from './unpack.ts';
 
 /** Longest time to read the tables of an image, in ms. */
@@ -12,6 +14,8 @@ const TABLES_MS = 30 * 60_000;
 /** Exit codes of `qemu-img check`: no fault, only unused clusters, a format without checks. */
 const SOUND = [0, 3, 63];
 const FULL = /: (?:No space left on device|Disk quota exceeded)$/m;
+/** Time in ms between two syncs of the result. */
+const SYNC_MS = 250;
 const LINE_MAX = 1024;
 const infoSchema = z.object({ 'virtual-size': z.number().nonnegative(), 'backing-filename': z.string().optional() });
 
@@ -56,7 +60,11 @@ export async function convertToRaw(format: DiskFormat, from: string, to: string,
 
   // `convert` reads zeros behind the end of a file, and succeeds. `check` finds lost tables, and `map` finds lost data.
   const checked = await run('check', [INPUT]);
-  if (!SOUND.includes(checked.code ?? -1)) throw damaged('qemu-img check finds errors');
+  if (!SOUND.includes(checked.code ?? -1)) {
+    throw refused(
+      'the image is cut off or damaged: download or export it again, or repair it with qemu-img check -r all',
+    );
+  }
   const extents = new Extents();
   const onOutput = (chunk: Uint8Array, stream: string) => stream === 'stdout' && extents.add(chunk);
   outputOf(await run('map', ['--output=json', INPUT], { onOutput }));
@@ -65,8 +73,25 @@ export async function convertToRaw(format: DiskFormat, from: string, to: string,
 
   // QEMU maps all of a VHDX as data.
   await bounds.checkRoom(format === 'vhdx' ? Math.min(size, bytes) : extents.dataBytes);
-  await writeFile(to, '', { flag: 'wx' });
-  await truncate(to, bytes);
-  const args = ['-O', 'raw', '-n', '--target-is-zero', INPUT, OUTPUT];
-  outputOf(await run('convert', args, { writes: { path: to, bytes }, timeoutMs: PASS_MS }));
+  await using file = await open(to, 'wx');
+  await file.truncate(bytes);
+  const args = ['-O', 'raw', '-n', '--target-is-zero', '-S', String(HOLE_BYTES), INPUT, OUTPUT];
+  const failed = new AbortController();
+  const signal = AbortSignal.any([bounds.signal, failed.signal]);
+  let isRunning = true;
+  // qemu-img never syncs, and gigabytes in the cache would hold up all other syncs on the disk. Guests take room meanwhile.
+  const watch = async (): Promise<void> => {
+    for (await sleep(SYNC_MS); isRunning; await sleep(SYNC_MS)) {
+      await file.datasync();
+      await bounds.checkRoom(0);
+    }
+  };
+  const watching = watch().catch((error: unknown) => failed.abort(error));
+  try {
+    outputOf(await run('convert', args, { writes: { path: to, bytes }, timeoutMs: PASS_MS, signal }));
+  } finally {
+    isRunning = false;
+    await watching;
+  }
+  signal.throwIfAborted();
 }

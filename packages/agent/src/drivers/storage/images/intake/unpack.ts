@@ -4,16 +4,15 @@ import { finished, pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { open } from '../../../../base/disk.ts';
 import { hasCode } from '../../../../base/files.ts';
-import { isZero } from '../../copy/copy-frames.ts';
 import type { ByteRange } from '../../pools/pool-driver.ts';
 import { complaint, INPUT, runConfined } from './confine.ts';
 import { chunksOf, withContent } from './file-bytes.ts';
 import type { Packing } from './formats.ts';
 import { damaged, tooLarge } from './refusals.ts';
+import { SparseFile } from './sparse-file.ts';
 
 /** Longest time for one pass over an image, in ms. */
 export const PASS_MS = 12 * 3_600_000;
-const BLOCK_BYTES = 4096;
 /** The unpacked size is unknown, so room is asked for in steps. */
 const ROOM_STEP_BYTES = 16 * 2 ** 20;
 const PROGRAMS = { xz: ['xz'], zst: ['zstd', '--memory=512MB'], bz2: ['bzip2'] } as const;
@@ -29,40 +28,23 @@ export interface Bounds {
 
 type Append = (chunk: Buffer) => Promise<void>;
 
-/** Start and end of each run of blocks with data, in a chunk at this position of a file. */
-function dataRuns(chunk: Buffer, position: number): [number, number][] {
-  const runs: [number, number][] = [];
-  for (let start = 0, end = 0; start < chunk.length; start = end) {
-    end = Math.min(chunk.length, start + BLOCK_BYTES - ((position + start) % BLOCK_BYTES));
-    if (isZero(chunk.subarray(start, end))) continue;
-    const last = runs.at(-1);
-    if (last?.[1] === start) last[1] = end;
-    else runs.push([start, end]);
-  }
-  return runs;
-}
-
 async function writeSparse(path: string, bounds: Bounds, fill: (append: Append) => Promise<void>): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  let [size, room] = [0, 0];
-  try {
-    await fill(async (chunk) => {
-      bounds.signal.throwIfAborted();
-      if (size + chunk.length > bounds.limitBytes) throw tooLarge(bounds.limitBytes);
-      for (const [start, end] of dataRuns(chunk, size)) {
-        if (room < end - start) {
-          await bounds.checkRoom(ROOM_STEP_BYTES);
-          room = ROOM_STEP_BYTES;
-        }
-        room -= end - start;
-        for (let at = start; at < end; ) at += (await file.write(chunk, at, end - at, size + at)).bytesWritten;
-      }
-      size += chunk.length;
-    });
-    await file.truncate(size);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'wx', 0o600);
+  let room = 0;
+  const admit = async (bytes: number): Promise<void> => {
+    if (room < bytes) {
+      await bounds.checkRoom(ROOM_STEP_BYTES);
+      room = ROOM_STEP_BYTES;
+    }
+    room -= bytes;
+  };
+  const sparse = new SparseFile(file, { admit });
+  await fill(async (chunk) => {
+    bounds.signal.throwIfAborted();
+    if (sparse.bytes + chunk.length > bounds.limitBytes) throw tooLarge(bounds.limitBytes);
+    await sparse.append(chunk);
+  });
+  await sparse.sync();
 }
 
 /** Copies a file, or a range of it, to a new one. */

@@ -1,0 +1,84 @@
+/** Writes a download, an upload or an unpacked file from front to back, with little memory. Zeros become holes. */
+import type { FileHandle } from '../../../../base/disk.ts';
+import { passed } from '../../copy/chunk-memory.ts';
+import { isZero } from '../../copy/copy-frames.ts';
+import { cut, endOf, span, union } from '../../copy/ranges.ts';
+
+/** The smallest hole. Each hole splits an extent, and a clone takes time for each extent. */
+export const HOLE_BYTES = 64 * 1024;
+const BUFFER_BYTES = 2 ** 20;
+/** Bytes written between two syncs, so that other syncs on the disk stay short. Raft's log may be there too. */
+const SYNC_BYTES = 64 * 2 ** 20;
+
+/** Options of a {@link SparseFile}. */
+export interface SparseOptions {
+  /** The size that the file has already. Default: 0. */
+  readonly start?: number;
+  /** Rejects unless this many more bytes of data may be written. */
+  readonly admit?: (bytes: number) => Promise<void>;
+  /** Called when the file is durable up to `bytes`. */
+  readonly onDurable?: (bytes: number) => Promise<void>;
+}
+
+/** The end of an open file. It takes one call at a time. After a failure, every write fails. */
+export class SparseFile {
+  readonly #file: FileHandle;
+  readonly #options: SparseOptions;
+  readonly #buffer = Buffer.allocUnsafe(BUFFER_BYTES);
+  /** Where the buffer belongs in the file. */
+  #offset: number;
+  #filled = 0;
+  #unsynced = 0;
+  /** The kernel reports a lost write only once, so a later sync would prove nothing. */
+  #written = Promise.resolve();
+
+  constructor(file: FileHandle, options: SparseOptions = {}) {
+    this.#file = file;
+    this.#options = options;
+    this.#offset = options.start ?? 0;
+  }
+
+  /** The size with all that was appended. */
+  get bytes(): number {
+    return this.#offset + this.#filled;
+  }
+
+  async append(chunk: Buffer): Promise<void> {
+    for (let at = 0; at < chunk.length; ) {
+      const copied = chunk.copy(this.#buffer, this.#filled, at);
+      at += copied;
+      this.#filled += copied;
+      if (this.#filled === BUFFER_BYTES) await this.#flush(SYNC_BYTES);
+    }
+    passed(chunk.length);
+  }
+
+  /** Writes the rest, and makes the file durable. */
+  sync(): Promise<void> {
+    return this.#flush(0);
+  }
+
+  #flush(syncBytes: number): Promise<void> {
+    this.#written = this.#written.then(() => this.#write(syncBytes));
+    return this.#written;
+  }
+
+  async #write(syncBytes: number): Promise<void> {
+    const part = (from: number, to: number) => this.#buffer.subarray(from - this.#offset, to - this.#offset);
+    const blocks = [...cut(span(this.#offset, this.bytes), HOLE_BYTES)];
+    const data = blocks.filter((block) => !isZero(part(block.offset, endOf(block))));
+    for (const run of union(data, [])) {
+      await this.#options.admit?.(run.length);
+      for (let at = run.offset, end = endOf(run); at < end; ) {
+        at += (await this.#file.write(part(at, end), 0, end - at, at)).bytesWritten;
+      }
+      this.#unsynced += run.length;
+    }
+    [this.#offset, this.#filled] = [this.bytes, 0];
+    if (this.#unsynced < syncBytes) return;
+    this.#unsynced = 0;
+    await this.#file.truncate(this.bytes);
+    await this.#file.datasync();
+    await this.#options.onDurable?.(this.bytes);
+  }
+}
