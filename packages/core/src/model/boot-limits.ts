@@ -21,8 +21,8 @@ export const USER_DATA_MAX = 65_536;
 
 /** Name of the volume that `--disk` creates. */
 export const ROOT_VOLUME = 'root';
-/** The volume with the UEFI variables. It begins with a store for OVMF's flash of 4 MiB. */
-export const EFI_VOLUME = { name: 'n3x-efi', sizeMib: 1, fsType: 'none' } as const;
+/** The volume with the UEFI variables. It begins with a store for OVMF's flash of 4 MiB. LVM has no smaller size. */
+export const EFI_VOLUME = { name: 'n3x-efi', sizeMib: 4, fsType: 'none' } as const;
 /** Size of the variables in OVMF's flash of 4 MiB. QEMU maps exactly what it is given. */
 export const VARIABLES_BYTES = 540_672;
 /** The volume with the state of the TPM, in the format of swtpm's `file://` backend. */
