@@ -1,4 +1,4 @@
-/** Names and URLs of images. n3xctl reads this without loading a schema. */
+/** Names, sizes and URLs of images. n3xctl reads this without loading a schema. */
 
 /** The protocol of an upload: pieces, each after its length in 4 bytes (big endian). The length 0 ends the file. */
 export const UPLOAD_UPGRADE = 'n3x-image';
@@ -11,6 +11,14 @@ export function isCatalogueRef(ref: string): boolean {
 /** The name within a project for what a spec names: `ubuntu/24.04` becomes `ubuntu-24-04`. */
 export function localImageName(ref: string): string {
   return isCatalogueRef(ref) ? ref.replace(/[/.]/g, '-') : ref;
+}
+
+/**
+ * The size of an image in a pool, and of the smallest volume that can be its clone. It is a multiple of LVM's usual extent,
+ * so that it is the same in every pool.
+ */
+export function storedMib(bytes: number): number {
+  return 4 * Math.ceil(bytes / (4 * 1_048_576));
 }
 
 /** A URL without its user and password. */

@@ -4,7 +4,7 @@ import { createReadStream, existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { localImageName } from '@n3x/core/model/image-names';
+import { localImageName, storedMib } from '@n3x/core/model/image-names';
 import { DEFAULT_DISK_MIB } from '../../arguments/boot.ts';
 import { reasonOf } from '../../arguments/file-error.ts';
 import { nameInProject } from '../../arguments/project-name.ts';
@@ -94,5 +94,5 @@ export async function fitDisk(context: Context, { name: vm, spec: { source } }: 
       if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
       return undefined;
     });
-  disk.sizeMib = Math.max(disk.sizeMib, Math.ceil((found?.content?.bytes ?? 0) / 1_048_576));
+  disk.sizeMib = Math.max(disk.sizeMib, storedMib(found?.content?.bytes ?? 0));
 }

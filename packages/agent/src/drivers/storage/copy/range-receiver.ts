@@ -56,6 +56,8 @@ export interface Receiving {
   readonly trustMs: number;
   /** Called with the source's first answer. The image's directory must exist when it resolves. */
   begin?(facts: ImageFacts): Promise<void>;
+  /** Sees the data that is written, until it resolves. For a new image without a base, that is all data, in order. */
+  onData?: ((ranges: readonly ByteRange[], bytes: Uint8Array) => Promise<void>) | undefined;
   /** Called when the image is durable up to `bytes`. */
   onDurable(bytes: number): Promise<void>;
 }
@@ -244,7 +246,8 @@ class Transfer {
       await link.during(this.#file.zero(plan.zero, link.signal));
       await this.#ask(plan.read, plan.compare, async (answer, blocks) => {
         notice(answer);
-        await this.#file.write(answer.sent, answer.bytes);
+        const { sent, bytes } = answer;
+        await Promise.all([this.#file.write(sent, bytes), this.#receiving.onData?.(sent, bytes)]);
         await this.#file.zero(common(answer.zeros, data));
         await this.#advance(endOfAll(blocks));
       });

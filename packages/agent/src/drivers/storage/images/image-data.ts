@@ -1,11 +1,16 @@
 /** Reads the data of a raw image, to digest or copy it. Holes cost no time. */
-import { createHash } from 'node:crypto';
+import { createHash, subtle } from 'node:crypto';
 import type { ImageContent } from '@n3x/core/model/image';
 import { ImageFile, pagedBuffer } from '../copy/image-file.ts';
 import { common, cut, endOf, span, union } from '../copy/ranges.ts';
+import type { ByteRange } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 
 const MIB = 1_048_576;
+/** Blocks of one image that are hashed at a time. */
+const HASHES = 3;
+
+type Measured = Pick<ImageContent, 'digest' | 'usedMib'>;
 
 /** Each MiB of the first `bytes` that is not all zeros. It is valid until the next one is asked for. */
 async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal) {
@@ -34,19 +39,61 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
   }
 }
 
-/** The digest of an image of `bytes`, and the data in it. Both are the same in every pool. */
-export async function measure(
-  image: PooledImage,
-  bytes: number,
-  signal: AbortSignal,
-): Promise<Pick<ImageContent, 'digest' | 'usedMib'>> {
-  const hash = createHash('sha256').update(`${bytes}\n`);
-  let usedMib = 0;
-  for await (const { range, block } of blocksOf(image, bytes, signal)) {
-    hash.update(`${range.offset}\n`).update(block);
-    usedMib += 1;
+/** The digest of an image, from its data in order. Other threads hash the blocks, which costs as much as their transfer. */
+export class ImageDigest {
+  readonly #bytes: number;
+  readonly #hash = createHash('sha256');
+  readonly #block = Buffer.alloc(MIB);
+  readonly #zeros = Buffer.alloc(MIB);
+  readonly #hashing: { readonly offset: number; readonly sum: Promise<ArrayBuffer> }[] = [];
+  /** Where the block begins in the image. */
+  #begun = 0;
+  #usedMib = 0;
+
+  /** `bytes` is the size of the image. Data in the padding behind it changes the digest too. */
+  constructor(bytes: number) {
+    this.#bytes = bytes;
   }
-  return { digest: hash.digest('hex'), usedMib };
+
+  /** Takes the data of ranges, one behind the other. What is left out counts as zeros. */
+  async add(ranges: readonly ByteRange[], data: Uint8Array): Promise<void> {
+    let at = 0;
+    for (const { offset, length } of cut(union(ranges, []), MIB)) {
+      const [start, part] = [offset - (offset % MIB), data.subarray(at, at + length)];
+      at += length;
+      if (start !== this.#begun) this.#endBlock();
+      this.#begun = start;
+      this.#block.set(part, offset - start);
+      await this.#collect(HASHES - 1);
+    }
+  }
+
+  async end(): Promise<Measured> {
+    this.#endBlock();
+    await this.#collect(0);
+    return { digest: this.#hash.update(`${this.#bytes}\n`).digest('hex'), usedMib: this.#usedMib };
+  }
+
+  #endBlock(): void {
+    if (this.#zeros.equals(this.#block)) return;
+    // `digest` has copied the block when it returns.
+    this.#hashing.push({ offset: this.#begun, sum: subtle.digest('SHA-256', this.#block) });
+    this.#block.fill(0);
+  }
+
+  async #collect(left: number): Promise<void> {
+    for (const { offset, sum } of this.#hashing.splice(0, Math.max(0, this.#hashing.length - left))) {
+      this.#hash.update(`${offset}\n`).update(new Uint8Array(await sum));
+      this.#usedMib += 1;
+    }
+  }
+}
+
+/** The digest of an image of `bytes`, and the data in it. Both are the same in every pool. */
+export async function measure(image: PooledImage, bytes: number, signal: AbortSignal): Promise<Measured> {
+  const digest = new ImageDigest(bytes);
+  for await (const { range, block } of blocksOf(image, bytes, signal)) await digest.add([range], block);
+  return await digest.end();
 }
 
 /** Copies the first `bytes` into an image that reads as zeros. Durable when it resolves. */

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { namesIn } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
+import { writeReceipt } from '../copy/copy-receipt.ts';
 import { SnapshotStore } from '../snapshots/snapshot-store.ts';
 import { VolumeServer } from '../volumes/volume-server.ts';
 import { VolumeStore } from '../volumes/volume-store.ts';
@@ -61,7 +62,7 @@ async function hosts(t: Test, reserveMib = 0) {
   });
   const make = (limitMib = 100) =>
     one.act({ type: 'make', id, pool: 'a', source: { type: 'upload' }, format: 'raw', limitMib });
-  return { one, two, make, client: one.driver.uploads.attach(id), files: () => namesIn(join(root, 'a/images')) };
+  return { one, two, pools, make, client: one.driver.uploads.attach(id), files: () => namesIn(join(root, 'a/images')) };
 }
 
 t.test('an upload becomes a sealed image, and volumes in any pool outlive it', async (t) => {
@@ -104,6 +105,42 @@ t.test("a copy needs the right digest, and no host touches another's files", asy
   await writeFile(join(directory, 'volume.img'), Buffer.from(DATA).fill(1, 2 * MIB, 2 * MIB + 1));
   t.match(await two.act(fetch), { ok: false, reason: 'ChecksumMismatch' });
   await t.rejects(two.store.whole(id), /not on the disks/);
+});
+
+t.test('a copy that continues has the same digest', async (t) => {
+  const { one, two, make, client } = await hosts(t);
+  client.write(WHOLE);
+  await make();
+  const [{ content }, { directory }] = [await one.store.whole(id), await two.store.begin(id, 'b')];
+  await writeFile(join(directory, 'volume.img'), Buffer.concat([DATA.subarray(0, MIB)], 4 * MIB));
+  await writeReceipt(directory, { format: 1, imageBytes: 4 * MIB, doneBytes: MIB });
+  t.same(await two.act({ type: 'fetch', id, pool: 'b', content, sourceId: 1 }), { ok: true });
+});
+
+t.test('a volume has all of its image, or does not exist', async (t) => {
+  const { one, pools, make, client } = await hosts(t);
+  client.write(WHOLE);
+  await make();
+  const volume = { uid: 'v1-0', name: 'root', pool: 'b', sizeMib: 8, fsType: 'none' } as const;
+  const files = () => namesIn(one.volumes.pool('b'));
+  for (const pool of pools) pool.reserveMib = 2 ** 32;
+  await t.rejects(one.store.createVolume(volume, id), { reason: 'DiskFull', retriable: true });
+  t.same(await files(), [], 'a full pool gets no file');
+  for (const pool of pools) pool.reserveMib = 0;
+
+  await one.store.createVolume(volume, id);
+  const directory = await one.volumes.directory(volume);
+  await writeFile(join(directory, 'volume.img'), Buffer.alloc(2 * MIB, 1));
+  await rename(directory, await one.volumes.directory(volume, 'new'));
+  await one.store.createVolume(volume, id);
+  const isWhole = (await readFile(join(directory, 'volume.img'))).equals(Buffer.concat([DATA], 8 * MIB));
+  t.same([isWhole, await files()], [true, [volume.uid]], 'what a reboot has left is replaced');
+
+  const file = join((await one.store.whole(id)).directory, 'volume.img');
+  await chmod(file, 0o600);
+  await truncate(file, MIB);
+  await t.rejects(one.store.createVolume({ ...volume, uid: 'v2-0' }, id), /is cut off/);
+  t.same(await files(), [volume.uid]);
 });
 
 t.test('an upload that ends early, is too large, finds no room or is deleted makes no image', async (t) => {

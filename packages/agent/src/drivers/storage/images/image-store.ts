@@ -21,6 +21,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere } from '../../../base/files.ts';
 import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
 import { findOwner } from '../../../base/owner.ts';
+import { needRoom } from '../copy/copy-link.ts';
 import { removeReceipt } from '../copy/copy-receipt.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
@@ -52,6 +53,8 @@ export class ImageStore {
   readonly #volumes: VolumeStore;
   readonly #marks: VolumePlaces;
   readonly #member: MemberView | undefined;
+  /** The running copies into volumes. No two of them may count on the same room. */
+  readonly #copies = new Set<{ readonly pool: string; readonly bytes: number }>();
 
   /** Without `member`, everything in a pool belongs to this host. */
   constructor(volumes: VolumeStore, member?: MemberView) {
@@ -152,15 +155,35 @@ export class ImageStore {
         throw new DriverFailure('Unsupported', `volume ${volume.name} is smaller than its image`, false);
       }
       const stored = await image.driver.size(image.directory);
-      if (image.driver === driver && stored !== undefined && stored.bytes <= bytes) {
-        await driver.clone({ from: image.directory, to: directory });
-        await driver.grow(directory, bytes);
-      } else {
+      // The volume would get zeros in place of the rest.
+      if (stored === undefined || stored.bytes < image.content.bytes) {
+        const message = `the image in ${image.directory} is cut off or gone: delete ${RECORD_FILE} there, and the host fetches it again`;
+        throw new DriverFailure('ImageMissing', message, true);
+      }
+      const isClone = image.driver === driver && stored.bytes <= bytes;
+      const fill = async (): Promise<void> => {
+        if (isClone) {
+          await driver.clone({ from: image.directory, to: directory });
+          return await driver.grow(directory, bytes);
+        }
         await driver.create(directory, bytes);
         await (await import('./image-data.ts')).copyData(image, { driver, directory }, image.content.bytes);
-      }
+      };
+      if (isClone && (await driver.abilities()).snapshots === 'instant') await fill();
+      else await this.#withRoom(volume, image.content.usedMib * MIB, fill);
       return volume.sizeMib;
     });
+  }
+
+  /** Rejects with `DiskFull` in place of a copy that would fill the pool, at each attempt, under its running guests. */
+  async #withRoom({ name, pool }: HostVolume, bytes: number, copy: () => Promise<void>): Promise<void> {
+    const { freeBytes } = await this.#volumes.driver(pool).room();
+    const reserveBytes = (this.#volumes.pools.find((one) => one.name === pool)?.reserveMib ?? 0) * MIB;
+    const keptBytes = [...this.#copies].reduce((sum, one) => sum + (one.pool === pool ? one.bytes : 0), reserveBytes);
+    needRoom(`the image in volume ${name}`, pool, freeBytes, bytes, keptBytes);
+    const running = { pool, bytes };
+    this.#copies.add(running);
+    await copy().finally(() => this.#copies.delete(running));
   }
 
   async #unrecord(directory: string): Promise<void> {

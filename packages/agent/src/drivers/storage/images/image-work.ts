@@ -3,25 +3,24 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { ImageContent, ImageProgress } from '@n3x/core/model/image';
 import { catalogueEntry } from '@n3x/core/model/image-catalogue';
+import { storedMib } from '@n3x/core/model/image-names';
 import type { ImageAction } from '@n3x/core/ports/images';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir, rename, rm, statfs } from '../../../base/disk.ts';
 import { exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { CopyLink, needRoom, type VolumeSource } from '../copy/copy-link.ts';
-import { removeReceipt } from '../copy/copy-receipt.ts';
+import { readReceipt, removeReceipt } from '../copy/copy-receipt.ts';
 import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { copyData, measure } from './image-data.ts';
+import { copyData, ImageDigest, measure } from './image-data.ts';
 import type { ImagePlace } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
 import { download } from './intake/download.ts';
 import { receiveUpload } from './upload.ts';
 
 const MIB = 1_048_576;
-/** Images are stored in multiples of LVM's usual extent, so that a copy has the same size in every pool. */
-const UNIT_BYTES = 4 * MIB;
 /** Bytes of the source between two checks of the room. */
 const ROOM_BYTES = 16 * MIB;
 const INTAKE = 'intake';
@@ -97,7 +96,7 @@ export async function makeImage(work: Work, action: Make, client: Client): Promi
   const raw = hasFiles ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };
   await rename(path, join(raw.directory, IMAGE_FILE));
   const measured = await measure(raw, found.bytes, signal);
-  const storedBytes = Math.ceil(found.bytes / UNIT_BYTES) * UNIT_BYTES;
+  const storedBytes = storedMib(found.bytes) * MIB;
   if (hasFiles) await driver.grow(directory, storedBytes);
   else {
     needRoom('the image', pool, (await driver.room()).freeBytes, measured.usedMib * MIB, reserveBytes);
@@ -120,11 +119,15 @@ export async function fetchImage(
   await rm(join(directory, INTAKE), { recursive: true, force: true });
   const onDurable = async (bytes: number) => onProgress({ step: 'copying', bytes, totalBytes: content.bytes });
   const began = performance.now();
+  // A copy that continues gets only a part of the data, so it is read again at its end.
+  const arriving = (await readReceipt(directory)) === undefined ? new ImageDigest(content.bytes) : undefined;
+  const onData = arriving?.add.bind(arriving);
   const received = await CopyLink.use(`image ${id}`, { source, signal }, (link) =>
-    receiveRanges({ link, image: place, pool, reserveBytes, onDurable, wanted: { imageId: id }, trustMs: 0 }),
+    receiveRanges({ link, image: place, pool, reserveBytes, onDurable, onData, wanted: { imageId: id }, trustMs: 0 }),
   );
   const isRight =
-    received.imageBytes >= content.bytes && (await measure(place, content.bytes, signal)).digest === content.digest;
+    received.imageBytes >= content.bytes &&
+    (await (arriving?.end() ?? measure(place, content.bytes, signal))).digest === content.digest;
   if (!isRight) {
     await removeReceipt(directory);
     await driver.remove(directory);
