@@ -307,7 +307,8 @@ export class Cluster {
       const token = await first.token();
       await host.json(['cluster', 'join', token]);
     }
-    await this.#everyHost('votes', 30_000, ({ membership }) => membership === 'voter');
+    // The second of two hosts gets no vote.
+    if (this.hosts.length !== 2) await this.#everyHost('votes', 30_000, ({ membership }) => membership === 'voter');
     await this.takesVms();
   }
 

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { namesIn } from '@n3x/agent/base/files';
+import { NAMING, shell } from '@n3x/agent/drivers/storage/images/intake/test-images';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { startCli } from '@n3x/cli/testing/run-cli';
 import { localSsh } from '@n3x/cli/testing/ssh';
@@ -26,6 +27,10 @@ const ranges: (string | undefined)[] = [];
 const server = createServer(({ url = '', headers }, answer) => {
   if (url === '/page') return void answer.end('<!DOCTYPE html><html><body>Sign in</body></html>');
   if (url === '/whole') return void answer.end(PACKED);
+  if (url === '/broken') {
+    answer.writeHead(200, { 'content-length': PACKED.length });
+    return void answer.write(PACKED.subarray(0, HALF), () => answer.socket?.end());
+  }
   if (!url.startsWith('/disk')) return void answer.writeHead(404).end();
   const from = Number(/\d+/.exec(headers.range ?? '')?.[0] ?? 0);
   const range = { 'content-range': `bytes ${from}-${PACKED.length - 1}/${PACKED.length}` };
@@ -141,7 +146,27 @@ t.test('a copy that was damaged on its disk is not passed on', async (t) => {
 
 t.test('wrong input gets one line, and leaves no file', async (t) => {
   const [file, other] = [join(one.directory, 'variables'), '0'.repeat(64)];
+  const made = (name: string) => join(cluster.directory, name);
+  const scripts = [
+    `truncate -s 1M marker; ${NAMING.backing[0]}`,
+    'qemu-img create -f qcow2 huge 1P; qemu-img create -f qcow2 large 2G',
+    'truncate -s 4M arm; echo 2048,2048,b921b045-1df0-41c3-af44-4c6f280d3fae | sfdisk --no-tell-kernel -X gpt arm',
+    'echo "packages: [git]" >init.yaml',
+  ];
+  await shell(cluster.directory, scripts.join(';'));
+  for (const name of ['arm', 'large']) await add(name, made(name));
+  const refuses = async (args: readonly string[], line: RegExp) => {
+    const { code, stderr } = await one.call(args, { timeoutMs: WAIT_MS });
+    const found = { failed: code !== 0, lines: stderr.trim().split('\n').length, stderr };
+    t.match(found, { failed: true, lines: 1, stderr: line }, stderr.trim());
+  };
+  const vmFiles = () =>
+    Promise.all([one, two].flatMap((host) => [pool(host), host.stateDirectory]).map((path) => namesIn(path)));
+  const before = await vmFiles();
   for (const [args, line] of [
+    [['bad', made('in')], /names another file/],
+    [['bad', made('huge')], /has 1024.0T, which is more than the limit/],
+    [['bad', `${SERVER}/broken`], /the download from \S+ broke off/],
     [['bad', `${SERVER}/page`], /web page/],
     [['bad', `${SERVER}/missing`], /404/],
     [['bad', `${SERVER}/whole`, '--sha256', other], /the download has the sha256 \w+, not 0{64}/],
@@ -151,21 +176,19 @@ t.test('wrong input gets one line, and leaves no file', async (t) => {
     [['base', `${SERVER}/whole`], /images never change/],
     [['nosuch/1'], /the catalogue has no image nosuch\/1/],
   ] as const) {
-    const { code, stderr } = await one.call(['image', 'add', ...args], { timeoutMs: WAIT_MS });
-    t.match(
-      { failed: code !== 0, lines: stderr.trim().split('\n').length, stderr },
-      { failed: true, lines: 1, stderr: line },
-    );
+    await refuses(['image', 'add', ...args], line);
   }
-  for (const [image, line] of [
-    ['base', /less than its image base: create it with 7M/],
-    ['bas', /did you mean base/],
-    ['nosuch/1', /the catalogue has no image/],
+  for (const [args, line] of [
+    [['large', '--disk', '1G'], /less than its image large: create it with 2G/],
+    [['arm'], /image arm is for aarch64-linux/],
+    [['base', '--user-data', made('init.yaml')], /first line must be #cloud-config/],
+    [['bas'], /did you mean base/],
+    [['nosuch/1'], /the catalogue has no image/],
   ] as const) {
-    const { stdout, stderr } = await createVm('bad', [{ name: 'root', sizeMib: 6, image }]);
-    t.match(stdout + stderr, line);
+    await refuses(['vm', 'create', 'bad', '--no-ssh', '--image', ...args], line);
   }
-  await one.json(['image', 'delete', 'base']);
+  t.same([(await one.items(['vm', 'list'])).length, await vmFiles()], [1, before]);
+  for (const name of ['base', 'arm', 'large']) await one.json(['image', 'delete', name]);
   t.same(await one.items(['image', 'list']), []);
   for (const host of [one, two]) {
     await until('no file is left', WAIT_MS, async () => (await namesIn(join(pool(host), 'images'))).length === 0);
