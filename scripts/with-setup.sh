@@ -106,8 +106,12 @@ if [ "${N3X_SETUP:-}" = hosts ]; then
 fi
 # The servers of tests/e2e/restic. With micromamba, a newer rclone comes below.
 case " $* " in *' --suite system '* | *' --suite nightly '*) servers=yes ;; *) servers= ;; esac
+sshd=$servers
+[ "${N3X_SETUP:-}" != bench ] || sshd=yes
 if [ -n "$servers" ] && have apt-get; then
   have rclone || have micromamba || need 'rclone' rclone
+fi
+if [ -n "$sshd" ] && have apt-get; then
   have sshd || [ -x /usr/sbin/sshd ] || dpkg -s libwrap0 >/dev/null 2>&1 || need 'a library of sshd' libwrap0
 fi
 if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
@@ -188,7 +192,7 @@ fi
 
 # Programs that only tests use. They stay inside the clone: an installed sshd would listen on every address.
 programs=$PWD/node_modules/.n3x-programs
-if [ -n "$servers" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs/debian" ] && have apt-get; then
+if [ -n "$sshd" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs/debian" ] && have apt-get; then
   say "unpacking Debian's sshd"
   mkdir -p "$programs"
   (cd "$programs" && attempt 'Unable to locate package' apt-get -qq download openssh-server &&

@@ -7,7 +7,7 @@ import { median, round } from './statistics.ts';
 const ROUNDS = 7;
 const TICKS_PER_SECOND = 100;
 /** As installed. In a checkout, the launcher would first look for newer sources. */
-const N3XCTL = new URL('../../packages/cli/dist/n3xctl.mjs', import.meta.url).pathname;
+export const N3XCTL = new URL('../../packages/cli/dist/n3xctl.mjs', import.meta.url).pathname;
 
 /** Start time of a process in ms since boot, and its current command. */
 async function startedAtMs(pid: number): Promise<number> {
@@ -23,7 +23,7 @@ async function uptimeMs(): Promise<number> {
 type Host = ReturnType<Cluster['host']>;
 
 /** Creates a VM. Returns the time in ms from the start of n3xctl to the start of the VM's process. */
-async function create(host: Host, name: string, flags: readonly string[]): Promise<number> {
+export async function create(host: Host, name: string, flags: readonly string[]): Promise<number> {
   const before = await uptimeMs();
   const args = ['vm', 'create', name, ...flags, '--ready', 'process', '--stop-timeout', '1s'];
   const created = await run(process.execPath, [N3XCTL, '--socket', host.socket, ...args]);

@@ -84,7 +84,7 @@ export const SECTIONS = {
   images: {
     title: 'Images',
     about:
-      'Two daemons on loopback. The copy includes the check of its digest. Nine tenths of the large upload are zeros.',
+      'Two daemons on loopback. VMs start on XFS in a loop file. The large image has 512 MiB of data, and then zeros. The copy has only that data, and includes the check of its SHA-256. The daemon of rsync does not encrypt.',
   },
   copying: {
     title: 'Copies of volumes',
