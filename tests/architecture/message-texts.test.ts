@@ -7,7 +7,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   Nix: ['nix-build.ts', 'nix-failure.ts', 'configuration.ts'],
   'NixOS, its boot loaders and systemd': ['change.sh', 'boot-loader.ts'],
   ssh: ['ssh-ports.ts'],
-  'qemu-img': ['qemu-img.ts'],
+  'qemu-img': ['confine.ts', 'qemu-img.ts'],
   'cloud-init, whose user-data begins with its format': ['boot-rules.ts'],
   restic: ['restic-words.ts'],
   'LVM, ZFS, mkfs and cp': [

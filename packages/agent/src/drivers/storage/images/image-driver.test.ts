@@ -124,7 +124,7 @@ t.test('a volume has all of its image, or does not exist', async (t) => {
   const volume = { uid: 'v1-0', name: 'root', pool: 'b', sizeMib: 8, fsType: 'none' } as const;
   const files = () => namesIn(one.volumes.pool('b'));
   for (const pool of pools) pool.reserveMib = 2 ** 32;
-  await t.rejects(one.store.createVolume(volume, id), { reason: 'DiskFull', retriable: true });
+  await t.rejects(one.store.createVolume(volume, id), { reason: 'DiskFull', message: /needs up to 2 MiB/ });
   t.same(await files(), [], 'a full pool gets no file');
   for (const pool of pools) pool.reserveMib = 0;
 
