@@ -99,6 +99,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const isDone = job.state === 'done';
     if (type === 'backup') this.counts[isDone ? 'backupsMade' : 'backupsFailed'] += 1;
     if (type === 'prune' && !isDone) this.counts.prunesFailed += 1;
+    if (type === 'prune' && isDone) this.#checkPruned(state, name, target);
     if (type === 'delete' && isDone && this.#repository(target).snapshots.has(backup ?? ''))
       throw new Violation(
         BACKUP_TOLD,
@@ -113,6 +114,20 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (created?.volumes?.some(({ origin }) => origin?.type === 'outside') === true)
       throw new Violation(BACKUP_TOLD, `job ${name} is ${job.state}, but VM ${created.name} still waits for its data`);
     if (type === 'restore' && isDone) this.counts.backupsRestored += 1;
+  }
+
+  /** At the end of a run, a later expiry has mostly removed such data too. */
+  #checkPruned(state: ClusterState, prune: string, target: string): void {
+    const open = [...state.table('backup').all()].filter((job) => job.target === target && isActive(job));
+    if (state.table('backuptarget').get(target)?.untidy !== undefined || open.some(({ type }) => type === 'prune'))
+      return;
+    for (const job of this.#repository(target).unused) {
+      if (this.#asked.get(job)?.isLate !== false || open.some(({ name }) => name === job)) continue;
+      throw new Violation(
+        BACKUP_TOLD,
+        `job ${prune} says that ${target} is pruned, but it has unused data of job ${job}`,
+      );
+    }
   }
 
   #checkGood({ name, backups }: Vm): void {
