@@ -41,6 +41,14 @@ const LOADED_LATE: Readonly<Record<string, string>> = {
     }`,
 };
 
+/** Schemas never change. So zod can return the same one for each of n3x's many `z.string()` and their like. */
+const SHARED_SCHEMAS = `
+  const PLAIN = {};
+  const share = (make, made = new WeakMap()) => (key) => made.get(key) ?? made.set(key, make(key)).get(key);
+  const sharePlain = (make, shared = share(() => make())) => (params) => params === undefined ? shared(PLAIN) : make(params);
+  [string, number, int, boolean] = [string, number, int, boolean].map((make) => sharePlain(make));
+  [optional, nullable] = [optional, nullable].map((make) => share(make));`;
+
 /** The plugin for esbuild. */
 export const lean: Plugin = {
   name: 'lean',
@@ -67,6 +75,9 @@ export const lean: Plugin = {
     }));
     onLoad({ filter: /[\\/]@libp2p[\\/][^.]*\.js$/ }, async ({ path }) => ({
       contents: compareByCodeUnits(await readFile(path, 'utf8')),
+    }));
+    onLoad({ filter: /[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/ }, async ({ path }) => ({
+      contents: (await readFile(path, 'utf8')) + SHARED_SCHEMAS,
     }));
     // Error messages in about forty languages. n3x writes its own, and uses at most the English ones.
     onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({

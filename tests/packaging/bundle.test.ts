@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Script } from 'node:vm';
+import * as openApi from '@n3x/agent/api/openapi';
 import { build } from 'esbuild';
 import t from 'tap';
 import { compareByCodeUnits, lean } from '../../scripts/lean-modules.ts';
@@ -32,16 +33,24 @@ t.test('an n3xd that has nothing to do compiles no WebAssembly', async (t) => {
   t.match(execFileSync(process.execPath, ['--import', watcher, program, '--version'], { encoding: 'utf8' }), /^\d/);
 });
 
-t.test('what is compiled late works once it is used', async (t) => {
-  const source = join(ROOT, 'packages/agent/src/transport/thrifty-cipher.ts');
+/** The exports of a module of n3xd, as a bundle has them. */
+async function bundled<Module>(path: string): Promise<Module> {
+  const source = join(ROOT, 'packages/agent/src', path);
   const { outputFiles } = await build({
     ...{ entryPoints: [source], bundle: true, write: false, platform: 'node', format: 'esm', plugins: [lean] },
     banner: { js: `import { createRequire } from 'node:module'; const require = createRequire('${source}');` },
   });
-  const url = `data:text/javascript;base64,${Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')}`;
-  const { BusyOnce: Busy, thriftyCrypto: make }: typeof import('@n3x/agent/transport/thrifty-cipher') = await import(
-    url
-  );
+  return await import(`data:text/javascript;base64,${Buffer.from(outputFiles[0]?.contents ?? []).toString('base64')}`);
+}
+
+t.test('shared schemas describe the same API', async (t) => {
+  const shared = await bundled<typeof openApi>('api/openapi.ts');
+  t.equal(JSON.stringify(await shared.openApiDocument('1')), JSON.stringify(await openApi.openApiDocument('1')));
+});
+
+t.test('what is compiled late works once it is used', async (t) => {
+  const { BusyOnce: Busy, thriftyCrypto: make } =
+    await bundled<typeof import('@n3x/agent/transport/thrifty-cipher')>('transport/thrifty-cipher.ts');
   const [plaintext, nonce, none, key] = [40, 12, 0, 32].map((size) => new Uint8Array(size).fill(size)) as Parameters<
     ReturnType<typeof make>['chaCha20Poly1305Encrypt']
   >;
