@@ -83,6 +83,8 @@ function usageHint(code: string, message: string, command: Command): string | un
   if (code !== 'commander.unknownOption') return undefined;
   const runsCommand = command.registeredArguments.some((argument) => argument.name() === 'command');
   const option = /'(.*)'/.exec(message)?.[1] ?? 'it';
+  if (/^--cd-?rom\b/.test(option) && command.options.some(({ long }) => long === '--iso'))
+    return '--iso IMAGE puts a CD-ROM in';
   const file = command.options.find(({ long }) => long === `${option}-file`);
   if (file !== undefined) return `put the value into a file, and name that with ${file.long}`;
   if (!runsCommand) return ownersHint(option, command);

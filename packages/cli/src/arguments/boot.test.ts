@@ -1,4 +1,5 @@
 import t from 'tap';
+import { checkCloudConfig } from './cloud-config.ts';
 import { changedSpec } from './vm-change.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
 
@@ -36,4 +37,33 @@ t.test('wrong flags are named', async (t) => {
   await t.rejects(specOf({ iso: ['a', 'b', 'c'] }), /--iso/);
   await t.rejects(specOf({ image: 'own', userData: '/dev/zero' }), /larger than 64 KiB/);
   await t.rejects(specOf({ image: 'own', userData: '/dev/null' }), /is empty/);
+});
+
+t.test('a disk keeps the settings that an update leaves out', async (t) => {
+  const disks = (size: string) => ({
+    image: 'own',
+    volume: [`name=root,size=${size},bus=sata,pool=fast,keep`, `name=data,size=${size},mount=/data,fs=xfs`],
+  });
+  const changed = changedSpec(await specOf(disks('1G')), 'a', { volume: ['root:2G', 'data:2G'] }, BASE);
+  t.same(await checkedSpec(changed), await specOf(disks('2G')));
+});
+
+t.test('an interface keeps its chosen MAC', async (t) => {
+  const [mac, other] = ['52:54:00:00:00:01', '52:54:00:00:00:02'];
+  const spec = await specOf({ net: [`user,mac=${mac}`] });
+  const macs = async (...net: string[]) => {
+    const { source } = await checkedSpec(changedSpec(spec, 'a', { net }, BASE));
+    return source.kind === 'inline' && source.interfaces.map((one) => one.mac);
+  };
+  t.same(await macs('bridge:br0', 'user'), [mac, undefined]);
+  t.same(await macs(`tap,mac=${other}`), [other]);
+  t.same(await macs('tap,mac=auto'), [undefined]);
+  t.same(await macs('tap', `user,mac=${mac}`), [undefined, mac]);
+});
+
+t.test('user-data is refused only if PyYAML refuses it', async (t) => {
+  const check = (text: string) => () => checkCloudConfig(`#cloud-config\n${text}\n`);
+  for (const text of ['a: [b', 'a: "b', 'a:\n\t- b', 'a:\n  - b\n c: d']) t.throws(check(text), /line \d/, text);
+  for (const text of ['a: 1\na: 2', 'a: [\nb\n]', 'a: "b\nc"', 'a: "b"#c']) t.doesNotThrow(check(text), text);
+  t.same(checkCloudConfig('## template: jinja\n#cloud-config\n{% if a %}'), []);
 });

@@ -3,6 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { decodeText } from '@n3x/core/base/text-file';
 import { BOOT_DEVICES, isMachineVolume, ROOT_VOLUME, USER_DATA_MAX } from '@n3x/core/model/boot-limits';
+import type { VmSpecInput } from '@n3x/core/model/vm';
 import { parseChoice } from './choices.ts';
 import { reasonOf } from './file-error.ts';
 import type { Fields } from './flag-kinds.ts';
@@ -82,7 +83,7 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
   };
 }
 
-/** The volumes after an update: `--volume` replaces the further disks, and `--disk` changes the size of the first. */
+/** The volumes after an update: `--volume` lists the further disks, and `--disk` sizes the first. Settings that are not named stay. */
 export function changedDisks(
   name: string,
   before: readonly VolumeInput[],
@@ -91,14 +92,29 @@ export function changedDisks(
 ): VolumeInput[] {
   const first = before.find((one) => !isMachineVolume(one));
   if (image !== undefined && image !== first?.image)
-    throw new UsageError(`--image: the disk of ${name} has its content already: create another VM`);
+    throw new UsageError(`--image: ${name} cannot change its image: create another VM, or another set`);
   if (disk !== undefined && first === undefined)
     throw new UsageError(`--disk: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
   const kept = before.flatMap((one) => {
     const asked = given?.find((other) => other.name === one.name);
-    if (asked !== undefined) return { fsType: one.fsType, ...(one.image && { image: one.image }), ...asked };
+    if (asked !== undefined) return { ...one, ...asked };
     if (one === first) return disk === undefined ? one : { ...one, sizeMib: parseDisk(disk).sizeMib };
     return given === undefined || isMachineVolume(one) ? one : [];
   });
   return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name))];
+}
+
+/** Notes about user-data. Throws `UsageError` if it is broken. Only a VM with user-data loads the parser. */
+export async function userDataNotes({ source }: VmSpecInput): Promise<string[]> {
+  const text = source.kind === 'inline' ? source.boot?.userData : undefined;
+  return text === undefined ? [] : (await import('./cloud-config.ts')).checkCloudConfig(text);
+}
+
+/** Whether flags name an image or its file. */
+export function namesImages({
+  image,
+  iso,
+  volume = [],
+}: DiskFlags & Partial<Record<'iso' | 'volume', readonly string[]>>): boolean {
+  return (image ?? iso) !== undefined || volume.some((text) => text.includes('image='));
 }

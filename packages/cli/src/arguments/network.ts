@@ -12,6 +12,9 @@ export type InterfaceInput = NonNullable<InlineInput['interfaces']>[number];
 /** A forwarded port as the API takes it. */
 export type ForwardInput = NonNullable<InlineInput['forwards']>[number];
 
+/** With `mac=auto`, n3x chooses. */
+const AUTO_MAC = 'auto';
+
 /** What stands behind the commas: where an address is from. */
 interface NetworkOptions extends Partial<NetworkChoice> {
   readonly routed?: true;
@@ -36,8 +39,8 @@ function parseOptions(flag: string, options: readonly string[]): NetworkOptions 
       found[family] = value;
     } else if (key === 'mac') {
       once('mac', 'mac=');
-      found.mac = plainMac(value);
-      const problem = macProblem(found.mac);
+      found.mac = value === AUTO_MAC ? value : plainMac(value);
+      const problem = value === AUTO_MAC ? undefined : macProblem(found.mac);
       if (problem !== undefined) throw new UsageError(`${flag}: cannot use "${value}": ${problem}`);
     } else if (option === 'routed') {
       found.routed = true;
@@ -58,6 +61,7 @@ export function parseInterface(text: string): InterfaceInput {
   const [kind, options] = first.startsWith('network=') ? ['tap', [first, ...others]] : [first, others];
   const [type, device, mode, ...rest] = kind.split(':');
   const { routed, ...choice } = parseOptions('--net', options);
+  if (choice.mac === AUTO_MAC) delete choice.mac;
   if (type === 'user' && options.some((one) => !one.startsWith('mac='))) {
     throw new UsageError(`--net: a user interface cannot be on a network; use tap, bridge or macvtap`);
   }
@@ -108,4 +112,18 @@ export function parseInterfaces(flag: string, texts: readonly string[]): Interfa
   if (!texts.includes('none')) return texts.map(parseInterface);
   if (texts.length > 1) throw new UsageError(`${flag}: none cannot go with other interfaces`);
   return [];
+}
+
+/** Whether a value of `--net` decides about its MAC. */
+export function namesMac(text: string): boolean {
+  return text.includes(',mac=');
+}
+
+/** The interfaces of `texts`, with the MACs that were chosen for their positions. Guests and DHCP servers depend on those. */
+export function withKeptMacs(before: readonly InterfaceInput[], texts: readonly string[]): InterfaceInput[] {
+  return parseInterfaces('--net', texts).map((one, at, all) => {
+    const mac = before[at]?.mac;
+    const stays = mac !== undefined && !namesMac(texts[at] ?? '') && !all.some((other) => other.mac === mac);
+    return stays ? { ...one, mac } : one;
+  });
 }

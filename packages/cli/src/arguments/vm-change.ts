@@ -5,7 +5,7 @@ import { parseAnnotations } from './annotations.ts';
 import { changedDisks } from './boot.ts';
 import type { Fields } from './flag-kinds.ts';
 import type { PathBase } from './flake-reference.ts';
-import { parseNetworkChoice } from './network.ts';
+import { parseNetworkChoice, withKeptMacs } from './network.ts';
 import { UsageError } from './usage-error.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
@@ -82,7 +82,7 @@ function changedSource(
   const { interfaces, volumes, ...named } = set;
   // Ports need an interface for them, and the VM may have one already.
   const has = source.interfaces.some((one) => one.type === 'user' || (one.type === 'tap' && one.network !== undefined));
-  const all = flags.net === undefined && has ? source.interfaces : interfaces;
+  const all = flags.net ? withKeptMacs(source.interfaces, flags.net) : has ? source.interfaces : interfaces;
   const { sshKeys, ...kept } = source;
   const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
   const changed = { ...kept, ...login, ...named, interfaces: all ?? source.interfaces };

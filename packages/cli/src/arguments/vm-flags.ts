@@ -37,7 +37,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--memory <size>', 'memory, for example 512M or 4G (default: 1G)').sets('spec', 'memoryMib', one(parseSize)),
     flag(
       '--disk <size>',
-      'a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time)',
+      'a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time; with --image, 10G or the size of a larger image)',
     ).ofGuest(),
     flag(
       '--volume <volume>',
@@ -136,7 +136,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   'Network:': [
     flag(
       '--net <interface>',
-      'interface: user, network=NAME, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC to any',
+      'interface: user, network=NAME, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC or ,mac=auto to any',
     )
       .sets('source', 'interfaces', all(parseInterfaces))
       .ofGuest(),
@@ -232,7 +232,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--health-successes <n>', 'successful checks in a row until it is healthy again (default: 1)')
       .sets('health', 'successes', whole(1, 100))
       .removedBy('default'),
-    flag('--restart <policy>', 'when to restart a VM whose process ended (default: always)')
+    flag(
+      '--restart <policy>',
+      'when to restart a VM whose process ended (default: always; on-failure for a new VM with its own system)',
+    )
       .sets('restart', 'policy', oneOf(RESTART_POLICIES))
       .removedBy('default'),
     flag('--restart-max <n>', 'give up after this many restarts within the window (default: 10)')

@@ -19,6 +19,7 @@ export interface VmFlags {
   readonly disk?: string;
   readonly image?: string;
   readonly iso?: readonly string[];
+  readonly userData?: string;
   readonly volume?: readonly string[];
   readonly net?: readonly string[];
   readonly forward?: readonly string[];

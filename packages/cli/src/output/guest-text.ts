@@ -1,6 +1,7 @@
 /** What a guest that is described by flags has, and the way into it. */
-import type { VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
+import { isMachineVolume, machineVolumes } from '@n3x/core/model/boot-limits';
+import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
 import { printable } from './table.ts';
 
@@ -58,7 +59,8 @@ export function sourceText(source: VmView['spec']['source']): string {
   if (source.kind === 'flake') return `${source.ref}#${source.attribute}`;
   if (source.boot === undefined) return `inline (${source.hypervisor})`;
   const image = source.volumes[0]?.image;
-  return image === undefined ? 'own system' : `image ${image}`;
+  if (image === undefined) return 'own system';
+  return isImported(image) ? 'imported' : `image ${image}`;
 }
 
 /** Changes of a VM that its guest will not notice. */
@@ -81,5 +83,41 @@ export function unnoticedChanges(
     notes.push(
       "the keys of Secure Boot stay in the UEFI variables: if it is still on, turn it off in the firmware's menu",
     );
+  return notes;
+}
+
+/** A note if new hardware may break the guest, and no probe would notice. `vm` is the VM, or one of the set. */
+export function uncheckedChanges(name: string, vm: string, before: VmView['spec'], after: VmView['spec']): string[] {
+  const hardware = ({ source }: VmView['spec']) => {
+    if (source.kind !== 'inline' || source.boot === undefined) return '';
+    const { firmware, machine, nic, diskBus, order, tpm } = source.boot;
+    const buses = source.volumes.filter((one) => !isMachineVolume(one)).map(({ bus = diskBus }) => bus);
+    return [firmware, machine, nic, order, tpm, buses].join();
+  };
+  if (after.readiness.type !== 'process' || hardware(before) === hardware(after)) return [];
+  return [
+    `n3x cannot tell whether the guest works with this hardware: look with \`n3xctl vm screen ${vm}\`, and go back with \`n3xctl vm rollback ${name}\``,
+  ];
+}
+
+/** What a new VM with its own system may lack. */
+export function newMachineNotes({
+  boot,
+  volumes = [],
+}: Extract<VmCreateRequest['spec']['source'], { kind: 'inline' }>): string[] {
+  if (boot === undefined) return [];
+  const { firmware = 'uefi', tpm = false, cdroms = [], cloudInit } = boot;
+  const first = volumes.find((one) => !isMachineVolume(one));
+  if (first === undefined && cdroms.length > 0)
+    return ['it has no disk to install to: for that, create it with --disk SIZE'];
+  if (first?.from === undefined) return [];
+  const fresh = machineVolumes({ firmware, tpm }).filter(({ name }) => !volumes.some((one) => one.name === name));
+  const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
+  const notes: string[] = [];
+  if (fresh.length > 0)
+    notes.push(
+      `the disk comes without its boot entries or TPM keys: to keep them, create the VM with ${flags}${tpm ? '' : ', and for a TPM with --tpm --volume name=n3x-tpm,from=UID'}`,
+    );
+  if (cloudInit) notes.push('cloud-init sees a new instance: it replaces the host keys, and runs the user-data again');
   return notes;
 }

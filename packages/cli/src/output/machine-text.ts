@@ -16,3 +16,8 @@ export function machineFields({ identity }: VmView, boot: Boot): [string, string
     ['cloud-init', boot.cloudInit ? `on${boot.userData === undefined ? '' : ', with user-data'}` : 'off'],
   ];
 }
+
+/** Whether `vm import` has made the image. It deletes such an image once the disk exists. */
+export function isImported(image: string): boolean {
+  return /^import-[0-9a-f]{10}-[0-9a-f]{6}-\d+$/.test(image);
+}

@@ -133,7 +133,7 @@ function newestOfAll(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
     throw new N3xError('N3X_REFUSED', `VM ${vm.name} has no volumes, so it has no data to restore`);
-  const message = `no user took a snapshot of all volumes of VM ${vm.name}: \`n3xctl vm snapshot ${vm.name}\` takes one, and --snapshot names another`;
+  const message = `no user took a snapshot of all volumes that VM ${vm.name} has now: \`n3xctl vm snapshot ${vm.name}\` takes one, and --snapshot names another`;
   throw new N3xError('N3X_NOT_FOUND', message);
 }
 

@@ -9,7 +9,7 @@ import { callerKeys } from '../../arguments/ssh-keys.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../client/operations.ts';
 import { throwIfRevoked } from '../../client/revocation.ts';
-import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { keysText } from '../../output/guest-text.ts';
 import { stateText } from '../../wait/vm-verdict.ts';
@@ -29,6 +29,8 @@ export interface LoginOptions {
 export const OPEN_MS = 12_000;
 /** Time, in ms, in which a guest may still be starting its ssh server. */
 const YOUNG_MS = 60_000;
+/** The same for a guest with its own system, which may count as running while it is still in its firmware. */
+const BOOT_MS = 300_000;
 const RETRY_MS = 500;
 /** Phases before `running` that need no help. */
 const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting', 'stopping']);
@@ -42,6 +44,15 @@ export interface Login {
   /** The arguments of ssh. */
   argumentsFor(flags: readonly string[], command: readonly string[]): string[];
   close(): void;
+}
+
+function bootsItself({ spec: { source } }: VmView): boolean {
+  return source.kind === 'inline' && source.boot !== undefined;
+}
+
+/** The default time limit in ms for reaching the ssh server of a VM. */
+export function loginMs(vm: VmView): number {
+  return bootsItself(vm) ? BOOT_MS : REQUEST_TIMEOUT_MS;
 }
 
 /** Connects to the ssh server of a running VM. Rejects with a hint if it has none. */
@@ -86,7 +97,7 @@ export async function withLogin(
   run: (login: Login) => Promise<number>,
 ): Promise<number> {
   const vm = await runningVm(context, name);
-  const login = await openLogin(context, vm, options, context.requestDeadline());
+  const login = await openLogin(context, vm, options, context.deadline(loginMs(vm)));
   try {
     const exitCode = await run(login);
     if (exitCode === SSH_FAILED) {
@@ -141,7 +152,9 @@ interface Reached {
 async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<Reached> {
   const { name, status } = vm;
   const { interrupted } = context.terminal;
-  for (;;) {
+  // A guest can reboot unseen, so `--timeout` counts at any age.
+  const youngMs = bootsItself(vm) ? (context.timeoutMs === undefined ? BOOT_MS : Infinity) : YOUNG_MS;
+  for (let attempt = 1; ; attempt++) {
     let why: string;
     let lacksVsock = false;
     try {
@@ -161,9 +174,11 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
       why = error.message;
       lacksVsock = error.details?.['lacksVsock'] === true;
     }
-    const isYoung = Date.now() - status.sinceMs < YOUNG_MS;
+    const isYoung = Date.now() - status.sinceMs < youngMs;
     if (!isYoung || interrupted.aborted || deadline.remainingMs() <= RETRY_MS)
       throw await noLogin(context, vm, why, lacksVsock);
+    if (attempt === 1 && bootsItself(vm))
+      context.tell(`waiting for the ssh server of vm ${name}; to watch it boot: n3xctl vm screen ${name}`);
     await pause(RETRY_MS);
   }
 }
@@ -209,7 +224,7 @@ async function noLogin(
     const hint =
       source.sshKeys === undefined && !hasOwnSystem
         ? `n3xctl vm update ${name} --ssh-key FILE --wait restarts it with a login; ${meanwhile}`
-        : `${why}; ${meanwhile}`;
+        : `${why}; ${hasOwnSystem ? 'it may still be booting: --timeout 10m waits longer; ' : ''}${meanwhile}`;
     return new CommandFailure(ERROR_CODES.unreachable, message, { hint, details });
   }
   const [key = 'ssh-ed25519 AAAA...'] = await callerKeys(context.terminal.env);

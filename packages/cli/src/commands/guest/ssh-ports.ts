@@ -9,9 +9,9 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { Deadline } from '../../client/deadline.ts';
 import { codeOf } from '../../client/dialer.ts';
-import { type Context, REQUEST_TIMEOUT_MS } from '../../context.ts';
+import type { Context } from '../../context.ts';
 import { printable } from '../../output/table.ts';
-import { type LoginOptions, openLogin, UNATTENDED } from './login.ts';
+import { type LoginOptions, loginMs, openLogin, UNATTENDED } from './login.ts';
 import { start } from './programs.ts';
 
 const POLL_MS = 20;
@@ -41,7 +41,7 @@ export interface SshPortsOptions extends LoginOptions {
 
 /** Logs in. Rejects with `N3X_UNREACHABLE` if that fails. */
 export async function openSshPorts(context: Context, vm: VmView, options: SshPortsOptions): Promise<SshPorts> {
-  const login = await openLogin(context, vm, options, new Deadline(context.timeoutMs ?? REQUEST_TIMEOUT_MS));
+  const login = await openLogin(context, vm, options, new Deadline(context.timeoutMs ?? loginMs(vm)));
   const directory = mkdtempSync(join(tmpdir(), 'n3x-ports-'));
   const pathOf = (port: number) => join(directory, String(port));
   const forwards = [...new Set(options.ports)].flatMap((port) => ['-L', `${pathOf(port)}:localhost:${port}`]);

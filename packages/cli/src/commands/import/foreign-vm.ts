@@ -29,6 +29,7 @@ export interface ForeignNic {
   readonly mac: string | undefined;
   /** What it was connected to, for people. */
   readonly link: string;
+  readonly vlan: string | undefined;
   /** Its place among the cards that the guest saw, from 0. Guests name their cards by it. */
   readonly place: number;
 }
@@ -118,3 +119,6 @@ export function otherOptions(device: string, options: Iterable<string>, known: R
   const others = [...options].filter((one) => !known.test(one));
   return others.length === 0 ? [] : [`options of ${device} (${others.join(', ')})`];
 }
+
+/** What replaces the protection against deletion. */
+export const PROTECTION = '(use `n3xctl vm protect`)';

@@ -18,6 +18,7 @@ import {
   otherOptions,
   PASSED,
   type Part,
+  PROTECTION,
   propertiesOf,
   RAW_QEMU,
 } from './foreign-vm.ts';
@@ -137,8 +138,8 @@ function nicOf([key, options]: Device, place: number, config: Settings, dropped:
     ...otherOptions(key, Object.keys(options), /^(?:type|name|hwaddr|network|parent|nictype|vlan|boot\.priority)$/),
   );
   const model = nictype === 'physical' || nictype === 'sriov' ? nictype : 'virtio';
-  const link = `${network ?? parent ?? nictype}${vlan ? ` with VLAN ${vlan}` : ''}`;
-  return [{ key, model, mac: hwaddr || config[`volatile.${key}.hwaddr`], link, place }];
+  const link = network ?? parent ?? nictype;
+  return [{ key, model, mac: hwaddr || config[`volatile.${key}.hwaddr`], link, vlan, place }];
 }
 
 /** `config show` does not say the type, but each type leaves its own records. */
@@ -171,6 +172,7 @@ export function readIncus(text: string, directory?: string): ForeignVm {
     ...(instance.description ? ['description'] : []),
     ...Object.keys(config)
       .filter((key) => !KNOWN.test(key))
+      .map((key) => (key === 'security.protection.delete' ? `${key} ${PROTECTION}` : key))
       .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU}` : key)),
     ...cards
       .filter((card) => !devices.some(([key]) => key === card))

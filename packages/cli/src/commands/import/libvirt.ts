@@ -153,7 +153,7 @@ function nicOf(nic: XmlElement, key: string, place: number, dropped: string[]): 
   const [type = 'unknown', vlan] = [at(nic, '@type'), at(nic, 'vlan/tag@id')];
   const link = at(nic, 'source@network') ?? at(nic, 'source@bridge') ?? at(nic, 'source@dev') ?? type;
   const model = at(nic, 'model@type')?.replace(/^virtio-.*/, 'virtio') ?? (type === 'hostdev' ? type : 'rtl8139');
-  return [{ key, model, mac: at(nic, 'mac@address'), link: vlan ? `${link} with VLAN ${vlan}` : link, place }];
+  return [{ key, model, mac: at(nic, 'mac@address'), link, vlan, place }];
 }
 
 /** `secure` on a loader only says what it can do. The keys in the variables switch Secure Boot on. */

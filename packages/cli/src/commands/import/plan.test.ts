@@ -65,7 +65,9 @@ t.test('plans', async (t) => {
     'CD-ROM ide2 (local:iso/setup.iso)',
     'options of scsi1 (iothread)',
     'options of net0 (firewall)',
+    'VLAN 20 of net0 (its --net must lead to that VLAN)',
   ]);
+  t.match((await plan('scsi0: x:1\nprotection: 1', 'scsi0=a.raw')).dropped, [/vm protect/]);
   t.equal((await plan(PROXMOX)).problems.length, 4, 'all missing files are named at once');
   t.hasStrict(await plan('scsi0: x:1\nide0: x:2\nbootdisk: scsi0\ntpmstate0: x:3', 'scsi0=a.raw ide0=b.raw'), {
     ...{ vcpu: 1, memoryMib: 512, layout: 'scsi0:sata ide0:ide' },

@@ -3,7 +3,7 @@ import { type Boot, bootSchema } from '@n3x/core/model/boot';
 import { DISK_BUSES, DISK_PORTS, EFI_VOLUME, NIC_MODELS, TPM_VOLUME } from '@n3x/core/model/boot-limits';
 import { macProblem, plainMac } from '@n3x/core/model/mac';
 import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
-import { type InterfaceInput, parseInterface } from '../../arguments/network.ts';
+import { type InterfaceInput, namesMac, parseInterface } from '../../arguments/network.ts';
 import type { Content } from './contents.ts';
 import { type Findings, type ForeignVm, MIB } from './foreign-vm.ts';
 
@@ -83,7 +83,7 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
 function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, changed, dropped, notes }: Findings) {
   const asked = net?.join() === 'none' ? nics.map(() => 'none') : (net ?? nics.map(() => 'user'));
   if (asked.length < nics.length) {
-    const all = nics.map(({ key, link }) => `${key} on ${link}`).join(', ');
+    const all = nics.map(({ key, link, vlan }) => `${key} on ${link}${vlan ? ` with VLAN ${vlan}` : ''}`).join(', ');
     problems.push(`it has ${nics.length} interfaces (${all}): give one --net for each, in this order`);
   }
   // `--net` follows the file, and the VM keeps the order that its guest saw. Further cards come last.
@@ -98,12 +98,13 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
     const one = parseInterface(text);
     if (was === undefined) return one;
     notes.push(`${was.key} was on ${was.link}, and gets --net ${text}`);
+    if (was.vlan) dropped.push(`VLAN ${was.vlan} of ${was.key} (its --net must lead to that VLAN)`);
     if (was.model !== nic) changed.push(`${was.key} is a card of the model ${nic}, and was ${was.model}`);
     if (was.place !== at)
       changed.push(
         `${was.key} was card ${was.place + 1}, and is card ${at + 1}: the guest may give it the name and the settings of another`,
       );
-    if (was.mac === undefined || one.mac !== undefined || newMacs) return one;
+    if (was.mac === undefined || namesMac(text) || newMacs) return one;
     const mac = plainMac(was.mac);
     const problem = macs.has(mac) ? 'another of its cards has it' : macProblem(mac);
     macs.add(mac);

@@ -12,6 +12,7 @@ import {
   otherOptions,
   PASSED,
   type Part,
+  PROTECTION,
   propertiesOf,
   RAW_QEMU,
 } from './foreign-vm.ts';
@@ -56,6 +57,7 @@ function settingsOf(text: string, dropped: string[]): Settings {
 }
 
 function leftOut(key: string, value: string): string {
+  if (key === 'protection' && isOn(value)) return `${key} ${PROTECTION}`;
   if (/^unused\d+$/.test(key)) return `detached disk ${key} (${value})`;
   if (/^virtiofs\d+$/.test(key)) return `shared directory ${key}`;
   if (/^(?:hostpci|usb)\d+$/.test(key) && !value.includes('spice')) return `${key} ${PASSED}`;
@@ -113,12 +115,12 @@ function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
     const mac = options.get('macaddr') ?? options.get(model);
     options.delete(model);
     dropped.push(...otherOptions(key, options.keys(), /^(?:model|macaddr|bridge|tag|link_down)$/));
-    const vlan = options.has('tag') ? ` with VLAN ${options.get('tag')}` : '';
     return {
       key,
       model,
       mac,
-      link: `${options.get('bridge') ?? 'user networking'}${vlan}`,
+      link: options.get('bridge') ?? 'user networking',
+      vlan: options.get('tag'),
       place: Number(key.slice('net'.length)),
     };
   });

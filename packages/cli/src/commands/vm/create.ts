@@ -2,6 +2,7 @@ import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
+import { namesImages, userDataNotes } from '../../arguments/boot.ts';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { callerKeys } from '../../arguments/ssh-keys.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
@@ -10,7 +11,7 @@ import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../a
 import { smallDiskNotes } from '../../arguments/volume.ts';
 import type { Deadline } from '../../client/deadline.ts';
 import type { Context } from '../../context.ts';
-import { filesText, guestText, keepsAllFiles } from '../../output/guest-text.ts';
+import { filesText, guestText, keepsAllFiles, newMachineNotes } from '../../output/guest-text.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -36,16 +37,18 @@ export async function create(context: Context, args: readonly string[], options:
     const query = { consistency: 'linearizable' } as const;
     return context.call('getVolume', { params: { ref }, query });
   };
-  const images = (options.image ?? options.iso) === undefined ? undefined : await import('./image-flags.ts');
-  const [flags, files] = images?.namedImages(context, options) ?? [options, new Map()];
+  const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
+  const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
   const request = await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env));
+  context.warn(await userDataNotes(request.spec));
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     await images?.uploadFiles(context, name, await checkedSpec(request.spec), files);
   }
-  if (options.disk === undefined) await images?.fitDisk(context, request);
+  if (options.image !== undefined) await images?.fitDisk(context, request, options);
   const { source } = request.spec;
   if (source.kind === 'inline') tellNotes(context, smallDiskNotes(source.volumes ?? []));
+  if (source.kind === 'inline') context.warn(newMachineNotes(source));
   await namingFlags(request, () => send(context, request, options));
 }
 

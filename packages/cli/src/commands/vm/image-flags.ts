@@ -7,14 +7,17 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { localImageName, storedMib } from '@n3x/core/model/image-names';
 import { DEFAULT_DISK_MIB } from '../../arguments/boot.ts';
 import { reasonOf } from '../../arguments/file-error.ts';
-import { nameInProject } from '../../arguments/project-name.ts';
+import { DEFAULT_PROJECT, nameInProject, vmNameIn } from '../../arguments/project-name.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import type { VmFlags } from '../../arguments/vm-request.ts';
 import type { Context } from '../../context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
 import { uploadImage } from '../image/upload.ts';
 
 /** The name of an image, or an entry of the catalogue. Everything else is a path. */
 const NO_PATH = /^[^./]*$|^[a-z][a-z0-9-]*\/\d[\d.]*$/;
+/** `PROJECT.IMAGE`, unless it ends like the file of an image. */
+const WITH_PROJECT = /^[a-z][a-z0-9-]*\.(?!(?:iso|img|raw|qcow2|vmdk|vdi|vhdx?|ova|xz|gz|zst|bz2)$)[a-z][a-z0-9-]*$/;
 /** With the longest project, a name has room for this many characters. */
 const NAME_MAX = 31;
 
@@ -32,12 +35,24 @@ function nameOfFile(path: string): string {
 }
 
 /** The flags with names in the place of files, and the path for each such name. Throws `UsageError`. */
-export function namedImages<Flags extends VmFlags>({ terminal }: Context, flags: Flags): [Flags, Map<string, string>] {
+export function namedImages<Flags extends VmFlags>(
+  { terminal }: Context,
+  vm: string,
+  flags: Flags,
+): [Flags, Map<string, string>] {
   const files = new Map<string, string>();
+  const local = (flag: string, text: string): string => {
+    const name = nameInProject(text);
+    if (vmNameIn(DEFAULT_PROJECT, text) === besideVm(vm, name)) return name;
+    throw new UsageError(
+      `${flag}: ${text} is not in the project of ${vm}, and projects do not share images: add it there with \`n3xctl image create\``,
+    );
+  };
   const named = (flag: string, text: string): string => {
     if (text.includes('://')) throw new UsageError(`${flag} takes no URL: first run \`n3xctl image create NAME URL\``);
     if (NO_PATH.test(text)) return text;
     const [path, name] = [resolve(terminal.cwd, text), nameOfFile(text)];
+    if (!existsSync(path) && WITH_PROJECT.test(text)) return local(flag, text);
     if (!existsSync(path))
       throw new UsageError(`${flag}: there is no file ${text}: name a file, or one of \`n3xctl image list\``);
     if ((files.get(name) ?? path) !== path)
@@ -45,11 +60,14 @@ export function namedImages<Flags extends VmFlags>({ terminal }: Context, flags:
     files.set(name, path);
     return name;
   };
-  const { image, iso } = flags;
+  const ofVolume = (text: string) =>
+    text.replace(/(?<=(?:^|,)image=)[^,]+/, (one) => (WITH_PROJECT.test(one) ? local('--volume', one) : one));
+  const { image, iso, volume } = flags;
   return [
     {
       ...flags,
       ...(image && { image: named('--image', image) }),
+      ...(volume && { volume: volume.map(ofVolume) }),
       ...(iso && { iso: iso.map((one) => named('--iso', one)) }),
     },
     files,
@@ -77,15 +95,23 @@ export async function uploadFiles(
     } catch (error) {
       throw new UsageError(`cannot read ${from}: ${reasonOf(error)}`);
     }
-    await uploadImage(context, { name, from, sha256: hash.digest('hex') });
-    context.note(`note: ${basename(from)} is the image ${name}`);
+    await uploadImage(context, { name, from, sha256: hash.digest('hex') }).catch((cause: unknown) => {
+      if (!(cause instanceof N3xError) || cause.code !== ERROR_CODES.conflict) throw cause;
+      const hint = `add ${basename(from)} with \`n3xctl image create NAME FILE\`, and give that name in place of the file`;
+      throw new CommandFailure(cause.code, cause.message, { hint, cause });
+    });
+    context.note(`note: ${basename(from)} is the image ${name}, which stays until \`n3xctl image delete ${name}\``);
   }
 }
 
-/** Enlarges a disk of the default size, if its image needs more. */
-export async function fitDisk(context: Context, { name: vm, spec: { source } }: VmCreateRequest): Promise<void> {
+/** Enlarges a disk of the default size, if its image needs more. Warns of an ISO, which may also be meant for a disk. */
+export async function fitDisk(
+  context: Context,
+  { name: vm, spec: { source } }: VmCreateRequest,
+  flags: VmFlags,
+): Promise<void> {
   const disk = source.kind === 'inline' ? source.volumes?.[0] : undefined;
-  if (disk?.image === undefined || disk.sizeMib !== DEFAULT_DISK_MIB) return;
+  if (disk?.image === undefined) return;
   const params = { name: besideVm(vm, localImageName(disk.image)) };
   const found = await context
     .call('getImage', { params, query: { consistency: 'linearizable' } })
@@ -94,5 +120,8 @@ export async function fitDisk(context: Context, { name: vm, spec: { source } }: 
       if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
       return undefined;
     });
+  if (found?.content?.type === 'iso')
+    context.warn([`${disk.image} is an ISO, and the disk begins as a copy of it: did you mean --iso?`]);
+  if (flags.disk !== undefined || disk.sizeMib !== DEFAULT_DISK_MIB) return;
   disk.sizeMib = Math.max(disk.sizeMib, storedMib(found?.content?.bytes ?? 0));
 }

@@ -19,14 +19,21 @@ export async function recreate(context: Context, [name = '']: readonly string[],
   const own = items.filter((volume) => volume.vm === name && volume.state !== 'planned');
   const left = own.filter((volume) => names === undefined || names.includes(volume.name));
   const what = left.map((volume) => `${volume.name} (on ${volume.host ?? 'no host'}, epoch ${volume.writer})`);
-  const warning = `VM ${name} will start over without its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
+  const warning = `VM ${name} will start over without ${left.length < own.length ? 'some of ' : ''}its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
   await agree(context, warning, name, flags.yes === true);
   const answer = await context.call('recreateVolumes', {
     params: { name },
     body: names === undefined ? {} : { volumes: names },
   });
   const vm = await bootedIf(context, flags.wait, answer.vm);
-  const done = answer.changed ? 'starts over with empty volumes' : 'unchanged';
+  // Its disks may begin as copies of images.
+  const isOwn = vm.spec.source.kind === 'inline' && vm.spec.source.boot !== undefined;
+  const only = names === undefined ? '' : `, only for ${names.join(', ')}`;
+  const done = answer.changed
+    ? isOwn
+      ? `gets new volumes${only}`
+      : `starts over with empty volumes${only}`
+    : 'unchanged';
   await context.show(
     { vm, changed: answer.changed, index: answer.index },
     { names: [name], text: () => vmLine(vm, done) },

@@ -1,14 +1,16 @@
 /** The verbs that change what a VM or a set is. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { LEASE_NOTE } from '@n3x/core/model/protection';
+import { namesImages, userDataNotes } from '../../arguments/boot.ts';
 import { type SetFlags, setLimits } from '../../arguments/set-limits.ts';
 import { UsageError } from '../../arguments/usage-error.ts';
 import { changedSpec } from '../../arguments/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../arguments/vm-request.ts';
 import type { Context } from '../../context.ts';
-import { unnoticedChanges } from '../../output/guest-text.ts';
+import { uncheckedChanges, unnoticedChanges } from '../../output/guest-text.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { findEither, showSet, showVm } from './vm-or-set.ts';
 
@@ -25,7 +27,7 @@ interface Change {
   readonly name: string;
   readonly rebuild: boolean;
   readonly waits: boolean;
-  readonly flags: SetFlags;
+  readonly flags: SetFlags & Pick<VmFlags, 'userData'>;
   /** Makes the new spec from the present one. It is checked afterwards. */
   readonly make: (before: VmView['spec']) => unknown;
 }
@@ -50,6 +52,21 @@ export function notASet(name: string): UsageError {
   return new UsageError(`--max-unavailable and --on-failure are for sets, and ${name} is a VM`);
 }
 
+/** The cluster's advice about the size of a disk is for a single VM. */
+function setRefusal(error: unknown, name: string, before: VmView['spec'], after: VmView['spec']): unknown {
+  const disks = ({ source }: VmView['spec']) =>
+    source.kind === 'inline' && source.boot
+      ? source.volumes
+          .filter((one) => !isMachineVolume(one))
+          .map((one) => [one.sizeMib, one.image])
+          .join()
+      : '';
+  if (!(error instanceof N3xError) || error.code !== ERROR_CODES.refused || disks(before) === disks(after))
+    return error;
+  const wayOut = 'create another set, or enlarge the disk of each VM with `n3xctl volume grow`';
+  return new N3xError(error.code, `the disks of the set ${name} cannot change: ${wayOut}`, { cause: error });
+}
+
 /** Reads, changes and writes, again when somebody else has changed it meanwhile. */
 async function change(
   context: Context,
@@ -64,11 +81,13 @@ async function change(
     const before = 'vm' in found ? found.vm : found.set;
     const present = 'vm' in found ? found.vm.spec : found.set.template;
     const asked = await checkedSpec(await make(present));
+    if (flags.userData !== undefined) context.warn(await userDataNotes(asked));
     const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
     const spec = { ...asked, ...kept };
     const tell = (notes: readonly string[] = []) => {
       for (const note of [...privateKeyNotes(spec), ...unnoticedChanges(name, present, spec)])
         context.note(`note: ${note}`);
+      context.warn(uncheckedChanges(name, 'set' in found ? `${name}-0` : name, present, spec));
       if (spec.maxLossSeconds !== undefined && present.maxLossSeconds === undefined)
         context.note(`note: ${LEASE_NOTE}`);
       context.warn(notes.filter((note) => note !== LEASE_NOTE && !privateKeyNotes(spec).includes(note)));
@@ -78,7 +97,11 @@ async function change(
     try {
       if ('set' in found) {
         const body = { template: spec, rebuild, ...limits, ifGeneration: before.generation };
-        const answer = await context.call('updateSet', { deadline: deadlines.request, params: { name }, body });
+        const answer = await context
+          .call('updateSet', { deadline: deadlines.request, params: { name }, body })
+          .catch((error: unknown) => {
+            throw setRefusal(error, name, present, spec);
+          });
         tell();
         return await showSet(context, answer, waits ? deadlines.whole : undefined, 'update');
       }
@@ -99,8 +122,8 @@ async function change(
 export async function update(context: Context, args: readonly string[], options: VmUpdateOptions): Promise<void> {
   const name = args[0] ?? '';
   const base = context.pathBase;
-  const images = options.iso === undefined ? undefined : await import('./image-flags.ts');
-  const [flags, files] = images?.namedImages(context, options) ?? [options, new Map()];
+  const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
+  const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
   const make = (before: VmView['spec']): unknown => changedSpec(before, name, flags, base);
   if (files.size > 0) {
     const found = await findEither(context, name, context.requestDeadline());

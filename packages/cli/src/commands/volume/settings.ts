@@ -33,7 +33,11 @@ export async function grow(
   const sizes = `from ${formatMemory(before.sizeMib)} to ${formatMemory(sizeMib)}`;
   const done = answer.changed ? `${waits ? 'grown' : 'grows'} ${sizes}` : 'unchanged';
   if (answer.changed && before.vm !== null && !context.structured && !context.quiet) {
-    context.note('note: a NixOS guest without --flake grows its file system at its next start');
+    context.note(
+      before.fsType === 'none'
+        ? 'note: cloud-init grows a root file system at the next boot; grow other partitions in the guest'
+        : 'note: a guest without --flake grows its file system at its next start',
+    );
   }
   await context.show({ ...answer, volume }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }

@@ -95,7 +95,7 @@ t.test('vm recreate-volumes names what is left behind, and asks', async (t) => {
   t.equal(api.seen('recreateVolumes').length, 0);
   t.match(await ctl('--yes'), { code: 0, stdout: /^vm db: starts over with empty volumes/ });
   t.same(api.seen('recreateVolumes')[0]?.body, {});
-  await ctl('--volume', 'data', '--volume', 'logs', '--yes');
+  t.match((await ctl('--volume', 'data', '--volume', 'logs', '--yes')).stdout, 'only for data, logs');
   t.same(api.seen('recreateVolumes')[1]?.body, { volumes: ['data', 'logs'] });
   api.on('recreateVolumes', () => {
     throw apiError(ERROR_CODES.refused, 'VM db is running: stop it before its volumes are begun anew');

@@ -73,7 +73,9 @@ export function applyImageDelete(tx: Transaction, { name, id }: ImageCommand<'im
   if (image === undefined) return notFound('image', name, '`n3xctl image list` shows those that do');
   const users = usersOf(tx.state, name);
   if (users.length > 0) {
-    const message = `image ${name} is needed by ${firstFew(users, USERS_NAMED)}, as a CD-ROM or for new volumes: take the CD-ROM out, or delete the VM or set first`;
+    const wayOut =
+      image.content?.type === 'iso' ? 'take the CD-ROM out' : 'start a new VM once, so that it gets its disk';
+    const message = `image ${name} is needed by ${firstFew(users, USERS_NAMED)}: ${wayOut}, or delete the VM or set first`;
     return no(ERROR_CODES.refused, message, { name });
   }
   tx.delete(image);

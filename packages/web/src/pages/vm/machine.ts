@@ -1,5 +1,5 @@
 /** What a VM's guest is made from. */
-import { FIRMWARE_NAMES, machineFields } from '@n3x/cli/output/machine-text';
+import { FIRMWARE_NAMES, isImported, machineFields } from '@n3x/cli/output/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { box, code, dim, type View } from '../../parts/elements.ts';
@@ -14,7 +14,9 @@ export function sourceFields(vm: VmView): Record<string, View> {
   // A disk outlives its image, so only CD-ROMs have links.
   const disks = source.volumes
     .filter((one) => !isMachineVolume(one))
-    .map(({ name, bus = boot.diskBus, image }) => box('', `${name} on ${bus}`, image && dim(`, from ${image}`)));
+    .map(({ name, bus = boot.diskBus, image }) =>
+      box('', `${name} on ${bus}`, image && dim(isImported(image) ? ', imported' : `, from ${image}`)),
+    );
   const cdroms = boot.cdroms.map((image, at) => box('', dim(`${at + 1}: `), objectLink('image', image) ?? 'empty'));
   return {
     Firmware: `${FIRMWARE_NAMES[boot.firmware]}${boot.tpm ? ', TPM 2.0' : ''}`,

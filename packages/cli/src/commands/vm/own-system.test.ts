@@ -1,0 +1,61 @@
+import type { VmCreateRequest } from '@n3x/core/api/schemas';
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import t from 'tap';
+import { ApiDouble, apiError } from '../../testing/api-double.ts';
+import { makeSet, makeVm, makeVolume } from '../../testing/objects.ts';
+import { runCli } from '../../testing/run-cli.ts';
+
+const volumes = [{ name: 'root', sizeMib: 256, image: 'import-0123456789-abcdef-0' }];
+const spec = { source: { kind: 'inline', volumes, boot: {} }, readiness: { type: 'process' } };
+const vm = makeVm({ spec });
+const cwd = t.testdir({ 'bad.yaml': '#cloud-config\na: b: c\n', 's.raw': 'x' });
+const api = await ApiDouble.start(t);
+const ctl = (line: string) => runCli([...line.split(' '), '--socket', api.socket], { cwd });
+const refuse = (code: keyof typeof ERROR_CODES) => () => {
+  throw apiError(ERROR_CODES[code], 'no', { name: 'web' });
+};
+api.on('getImage', refuse('notFound')).on('getVm', () => vm);
+api.on('createVm', ({ body }) => ({ vm: makeVm({ spec: (body as VmCreateRequest).spec }), changed: true, index: 1 }));
+api.on('updateVm', () => ({ vm, changed: true, index: 1 }));
+
+t.test('the name of an image may have its project', async (t) => {
+  await ctl('vm create a --project shop --image shop.u --iso shop.v --volume name=b,size=1G,image=shop.w');
+  t.hasStrict(api.seen('createVm')[0]?.body, {
+    spec: { source: { volumes: [{ image: 'u' }, { name: 'n3x-efi' }, { image: 'w' }], boot: { cdroms: ['v'] } } },
+  });
+  t.match(await ctl('vm create shop.a --image default.u'), { code: 2, stderr: /projects do not share images/ });
+  t.match(await ctl('vm create shop.a --image shop.qcow2'), { code: 2, stderr: /no file shop.qcow2: name a file/ });
+});
+
+t.test('likely mistakes are named', async (t) => {
+  api.on('createImage', refuse('conflict')).on('getVolume', () => makeVolume());
+  const told = {
+    'create a --iso u': /no disk to install to/,
+    'create a --cdrom u': /--iso/,
+    'create a --image s.raw': /image create NAME FILE/,
+    'create a --boot disk --tpm --volume name=root,from=v1-0': /name=n3x-efi,from=.*name=n3x-tpm,from=/,
+    'create a --image u --user-data bad.yaml': /^n3xctl: --user-data: .* line 2/,
+    'update web --user-data bad.yaml': /^n3xctl: --user-data: .* line 2/,
+    'update web --disk-bus sata': /vm screen web.*vm rollback web/,
+    'update web --disk-bus sata --ready tcp:22 --forward 22': /^$/,
+    'update web --memory 2G': /^$/,
+  };
+  for (const [line, text] of Object.entries(told)) t.match((await ctl(`vm ${line}`)).stderr, text, line);
+  t.match((await ctl('vm show web')).stdout, / imported\n/);
+});
+
+t.test('ssh waits for a guest that started two minutes ago', async (t) => {
+  api.on('getVm', () => makeVm({ spec, status: { sinceMs: Date.now() - 120_000 } }));
+  api.onTunnel = (stream) => stream.end();
+  t.match((await ctl('vm ssh web --timeout 400ms')).stderr, /may still be booting: --timeout/);
+  let attempts = 0;
+  api.onTunnel = (stream) => (++attempts === 1 ? stream.end() : refuse('refused')());
+  t.match((await ctl('vm ssh web')).stderr, /waiting for the ssh server/);
+  t.equal(attempts, 2);
+});
+
+t.test('other disks need another set', async (t) => {
+  api.on('getVm', refuse('notFound')).on('updateSet', refuse('refused'));
+  api.on('getSet', () => ({ ...makeSet(), template: vm.spec }));
+  for (const flag of ['--image v', '--disk 1G']) t.match((await ctl(`vm update web ${flag}`)).stderr, /another set/);
+});
