@@ -14,13 +14,14 @@ const FATAL: ReadonlySet<string> = new Set([
   'UNEXPECTED_TOKEN',
 ]);
 
-/** PyYAML lets quotes and brackets go on at any indentation, and a comment follow them without a space. */
+/** PyYAML takes `[-]`, lets quotes and brackets go on at any indentation, and needs no space before a comment there. */
 function mayBeLenient(text: string): boolean {
   const tokens = [...new Lexer().lex(text)];
   return tokens.some((token, at) => {
     const follows = (mark: string) => tokens.slice(at + 1).some((one) => one.includes(mark));
     const first = token.charAt(0);
     if (token === CST.FLOW_END) return follows(']') || follows('}');
+    if (token === '-') return /^[,\]}]/.test(tokens[at + 1] ?? '');
     if (first === '#') return /["'[\]{},]$/.test(tokens[at - 1] ?? '');
     return (first === '"' || first === "'") && !/^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')$/s.test(token) && follows(first);
   });
