@@ -64,6 +64,7 @@ t.test('an interface keeps its chosen MAC', async (t) => {
 t.test('user-data is refused only if PyYAML refuses it', async (t) => {
   const check = (text: string) => () => checkCloudConfig(`#cloud-config\n${text}\n`);
   for (const text of ['a: [b', 'a: "b', 'a:\n\t- b', 'a:\n  - b\n c: d']) t.throws(check(text), /line \d/, text);
-  for (const text of ['a: 1\na: 2', 'a: [\nb\n]', 'a: "b\nc"', 'a: "b"#c', 'a: [sh, -]']) t.doesNotThrow(check(text), text);
+  for (const text of ['a: 1\na: 2', 'a: [\nb\n]', 'a: "b\nc"', 'a: "b"#c', 'a: [sh, -, b]'])
+    t.doesNotThrow(check(text), text);
   t.same(checkCloudConfig('## template: jinja\n#cloud-config\n{% if a %}'), []);
 });

@@ -16,12 +16,12 @@ const FATAL: ReadonlySet<string> = new Set([
 
 /** PyYAML takes `[-]`, lets quotes and brackets go on at any indentation, and needs no space before a comment there. */
 function mayBeLenient(text: string): boolean {
+  if (/[\s,[]-[,\]}]/.test(text)) return true;
   const tokens = [...new Lexer().lex(text)];
   return tokens.some((token, at) => {
     const follows = (mark: string) => tokens.slice(at + 1).some((one) => one.includes(mark));
     const first = token.charAt(0);
     if (token === CST.FLOW_END) return follows(']') || follows('}');
-    if (token === '-') return /^[,\]}]/.test(tokens[at + 1] ?? '');
     if (first === '#') return /["'[\]{},]$/.test(tokens[at - 1] ?? '');
     return (first === '"' || first === "'") && !/^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')$/s.test(token) && follows(first);
   });
@@ -30,9 +30,10 @@ function mayBeLenient(text: string): boolean {
 /** Throws `UsageError` with the line if cloud-init cannot read the text. Returns a note if that is not certain. */
 export function checkCloudConfig(text: string): string[] {
   if (!/^\s*#cloud-config(?!-jsonp)/i.test(text)) return [];
-  const [error] = parseDocument(text, { version: '1.1', uniqueKeys: false }).errors;
+  const [error] = parseDocument(text, { version: '1.1', uniqueKeys: false, prettyErrors: false }).errors;
   if (error === undefined) return [];
-  const [why] = error.message.split(/:?\n/);
+  const line = text.trimEnd().slice(0, error.pos[0]).split('\n').length;
+  const why = `line ${line}: ${error.message}`;
   if (!FATAL.has(error.code) || mayBeLenient(text)) return [`the user-data may be invalid YAML: ${why}`];
   throw new UsageError(`--user-data: cloud-init would ignore this invalid YAML: ${why}`);
 }

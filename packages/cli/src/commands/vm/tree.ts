@@ -52,7 +52,7 @@ function addDaily(add: AddVerb): void {
         'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
         'n3xctl vm create site --flake github:me/vms#site --wait',
         'n3xctl vm create deb --image debian/13 --disk 20G --wait',
-        'n3xctl vm create win --iso win11.iso --os windows --disk 80G',
+        'n3xctl vm create win --iso win11 --os windows --disk 80G',
         'n3xctl vm create web --replicas 3 --apart app=web --label app=web',
       ],
       notes: `A VM without --flake gets user networking and a login for your ssh keys.
