@@ -1,6 +1,7 @@
 /** Volumes as text for people. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
 import { mirrorCell, mirrorFields } from './mirror-text.ts';
 import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
@@ -116,5 +117,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
 /** The snapshot, replica, backup or file that a volume was restored from; undefined when none is known. */
 export function sourceText({ madeFrom }: VolumeView): string | undefined {
   if (madeFrom === undefined) return undefined;
-  return madeFrom.type === 'file' ? 'an imported file' : `${madeFrom.type} ${madeFrom.name}`;
+  return madeFrom.type === 'file' || isImported(madeFrom.name ?? '')
+    ? 'an imported file'
+    : `${madeFrom.type} ${madeFrom.name}`;
 }
