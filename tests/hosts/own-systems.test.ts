@@ -67,7 +67,7 @@ await t.test('an export of the running VM has its UEFI variable, and is the same
 });
 
 await t.test('a VM whose TPM has ended says so', async (t) => {
-  await ctl('vm create safe --boot disk --firmware bios --tpm --disk 16M --memory 64M --stop-timeout 1s --wait');
+  await ctl('vm create safe --boot disk --firmware bios --tpm --disk 256M --memory 64M --stop-timeout 1s --wait');
   // QEMU answers only after it has set up its devices.
   await ctl('vm snapshot safe first');
   await sh('pkill -KILL -x swtpm');
