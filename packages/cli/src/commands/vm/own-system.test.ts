@@ -1,6 +1,6 @@
 import type { VmCreateRequest } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeSet, makeVm, makeVolume } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
@@ -8,17 +8,22 @@ import { runCli } from '../../testing/run-cli.ts';
 const volumes = [{ name: 'root', sizeMib: 256, image: 'import-0123456789-abcdef-0' }];
 const spec = { source: { kind: 'inline', volumes, boot: {} }, readiness: { type: 'process' } };
 const vm = makeVm({ spec });
-const cwd = t.testdir({ 'bad.yaml': '#cloud-config\na: b: c\n', 's.raw': 'x' });
-const api = await ApiDouble.start(t);
-const ctl = (line: string) => runCli([...line.split(' '), '--socket', api.socket], { cwd });
 const refuse = (code: keyof typeof ERROR_CODES) => () => {
   throw apiError(ERROR_CODES[code], 'no', { name: 'web' });
 };
-api.on('getImage', refuse('notFound')).on('getVm', () => vm);
-api.on('createVm', ({ body }) => ({ vm: makeVm({ spec: (body as VmCreateRequest).spec }), changed: true, index: 1 }));
-api.on('updateVm', () => ({ vm, changed: true, index: 1 }));
+
+async function setUp(t: Test) {
+  const cwd = t.testdir({ 'bad.yaml': '#cloud-config\na: b: c\n', 's.raw': 'x' });
+  const api = await ApiDouble.start(t);
+  const ctl = (line: string) => runCli([...line.split(' '), '--socket', api.socket], { cwd });
+  api.on('getImage', refuse('notFound')).on('getVm', () => vm);
+  api.on('createVm', ({ body }) => ({ vm: makeVm({ spec: (body as VmCreateRequest).spec }), changed: true, index: 1 }));
+  api.on('updateVm', () => ({ vm, changed: true, index: 1 }));
+  return { api, ctl };
+}
 
 t.test('the name of an image may have its project', async (t) => {
+  const { api, ctl } = await setUp(t);
   await ctl('vm create a --project shop --image shop.u --iso shop.v --volume name=b,size=1G,image=shop.w');
   t.hasStrict(api.seen('createVm')[0]?.body, {
     spec: { source: { volumes: [{ image: 'u' }, { name: 'n3x-efi' }, { image: 'w' }], boot: { cdroms: ['v'] } } },
@@ -28,6 +33,7 @@ t.test('the name of an image may have its project', async (t) => {
 });
 
 t.test('likely mistakes are named', async (t) => {
+  const { api, ctl } = await setUp(t);
   api.on('createImage', refuse('conflict')).on('getVolume', () => makeVolume());
   const told = {
     'create a --iso u': /no disk to install to/,
@@ -45,6 +51,7 @@ t.test('likely mistakes are named', async (t) => {
 });
 
 t.test('ssh waits for a guest that started two minutes ago', async (t) => {
+  const { api, ctl } = await setUp(t);
   api.on('getVm', () => makeVm({ spec, status: { sinceMs: Date.now() - 120_000 } }));
   api.onTunnel = (stream) => stream.end();
   t.match((await ctl('vm ssh web --timeout 400ms')).stderr, /may still be booting: --timeout/);
@@ -55,6 +62,7 @@ t.test('ssh waits for a guest that started two minutes ago', async (t) => {
 });
 
 t.test('other disks need another set', async (t) => {
+  const { api, ctl } = await setUp(t);
   api.on('getVm', refuse('notFound')).on('updateSet', refuse('refused'));
   api.on('getSet', () => ({ ...makeSet(), template: vm.spec }));
   for (const flag of ['--image v', '--disk 1G']) t.match((await ctl(`vm update web ${flag}`)).stderr, /another set/);
