@@ -40,6 +40,8 @@ export interface LeaderView {
   readonly transferTriedMs: number | null;
   /** Monotonic time at which it became leader. */
   readonly leaderSinceMs: number;
+  /** Monotonic time at which it last continued after a suspension as leader, if ever. */
+  readonly wokeMs?: number | undefined;
   /** Hosts that accept the leader's stream now. Only these are added to the group. */
   readonly connected: ReadonlySet<NodeId>;
   /** Other nodes of the configuration by id. */

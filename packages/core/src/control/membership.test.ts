@@ -55,6 +55,12 @@ t.test('a dead voter is replaced, by one of another zone where there is one', as
   t.same(lab.plan({ 3: { lastHeardMs: null } }), ['addVoter 5, addLearner 3', 'membership/replaced/3']);
 });
 
+t.test('a leader that was suspended changes no voters until the messages of that time are old', async (t) => {
+  const lab = new MembershipLab(some(3), conf([1], [2, 3]));
+  t.same(lab.plan({}, { wokeMs: NOW - 4000 }), []);
+  t.same(lab.plan({}, { wokeMs: NOW - 4001 }), ['addVoter 2, addVoter 3']);
+});
+
 t.test('a silence goes on from one leader to the next', async (t) => {
   const lab = new MembershipLab(some(4), conf([1, 2, 3], [4]));
   const young = { leaderSinceMs: NOW - 2001 };

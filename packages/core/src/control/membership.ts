@@ -211,6 +211,8 @@ function planVoters(look: Look): Decision[] {
   }
   const changes = changesTo(look, target);
   if (changes === undefined) return [];
+  // Messages that waited for a suspended leader look new, but their senders may be gone.
+  if (view.wokeMs !== undefined && look.nowMs - view.wokeMs <= look.options.lostAfterMs) return [];
   const safe = isSafe(
     { from: voters, to: target },
     (id) => isHeard(look, id),

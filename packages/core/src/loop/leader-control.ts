@@ -58,6 +58,7 @@ export class LeaderControl {
   #ticks = 0;
   #leaderSinceMs: number | null = null;
   #lastRunMs = 0;
+  #wokeMs: number | undefined;
   #conf: { readonly state: ConfState; readonly sinceMs: number } | null = null;
   #transferTriedMs: number | null = null;
   /** Index of the last configuration change that this leader has proposed. */
@@ -117,6 +118,7 @@ export class LeaderControl {
     const slept = nowMs - this.#lastRunMs > CONTROL_OPTIONS.backWithinMs;
     this.#lastRunMs = nowMs;
     if (slept) this.keepingUp.clear();
+    if (slept && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
     if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     const view = this.#view(consensus, this.#leaderSinceMs, nowMs, wallMs);
     for (const decision of this.#leases.plan(state, consensus)) this.#carryOut(decision, consensus, nowMs);
@@ -148,6 +150,7 @@ export class LeaderControl {
       transferring: leadTransferee !== NONE,
       committed,
       leaderSinceMs,
+      wokeMs: this.#wokeMs,
       connected: this.#arrivals.connected,
       peers,
       inFlight: this.#own.keys(),
