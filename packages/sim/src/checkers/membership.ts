@@ -89,9 +89,10 @@ export class MembershipRules implements WorldObserver {
     if (after.size >= before.length) for (const id of dropped) this.#needReason(host, id, before.length, text);
   }
 
-  #silentMs(id: NodeId, leader: ObservedHost): number {
+  /** No program can notice a stall between reading its clock and writing. Its write counts as of the stall's start. */
+  #silentMs(id: NodeId, leader: ObservedHost, nowMs = leader.stalledAtMs ?? this.#options.nowMs()): number {
     if (id === leader.id) return 0;
-    return this.#options.nowMs() - (this.#arrived.get(linkKey(id, leader.id)) ?? Number.NEGATIVE_INFINITY);
+    return nowMs - (this.#arrived.get(linkKey(id, leader.id)) ?? Number.NEGATIVE_INFINITY);
   }
 
   #needMajority(leader: ObservedHost, voters: readonly NodeId[], message: string): void {
@@ -118,7 +119,7 @@ export class MembershipRules implements WorldObserver {
     if (host === undefined || host.membership === 'leaving' || host.settings.role === 'agent') return;
     if (voters === 2 && host.shutdownIndex !== undefined) return;
     const graceMs = this.#options.settings.replaceAfterSeconds * 1_000 * CLOCK_ERROR;
-    const silent = this.#silentMs(id, leader);
+    const silent = this.#silentMs(id, leader, this.#options.nowMs());
     if (silent >= graceMs) return;
     throw new Violation(SAFE_MEMBERSHIP, `${text}, but ${host.name} was silent for only ${Math.round(silent)} ms`);
   }

@@ -29,6 +29,8 @@ export interface ObservedHost {
   /** Undefined while no daemon runs, and during its creation. */
   readonly loop: HostLoop | undefined;
   readonly clock: { readonly wallMs: number };
+  /** True time at which its process was stalled, until the next tick tells the loop how late it is. */
+  readonly stalledAtMs?: number | undefined;
   readonly disk: {
     /** Whether the entry, or a snapshot that covers it, would survive a power cut now. */
     keeps(index: LogIndex, term: Term): boolean;

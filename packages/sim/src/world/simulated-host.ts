@@ -59,6 +59,7 @@ export class SimulatedHost implements ObservedHost {
   #runs = false;
   #boots = 0;
   #fatal: string | undefined;
+  stalledAtMs: number | undefined;
   #resumedAtMs = Number.NEGATIVE_INFINITY;
   #keepDown = false;
   #isRetired = false;
@@ -296,7 +297,10 @@ export class SimulatedHost implements ObservedHost {
     deliver({ type: 'hostInfo', addresses, settings: this.#parts.settings, facts: this.facts });
     const tick = (): void => {
       if (!alive()) return;
-      if (!this.isStalled) deliver({ type: 'tick', nowMs: this.clock.nowMs, wallMs: this.clock.wallMs });
+      if (!this.isStalled) {
+        this.stalledAtMs = undefined;
+        deliver({ type: 'tick', nowMs: this.clock.nowMs, wallMs: this.clock.wallMs });
+      }
       timeline.after(this.clock.trueMs(DEFAULT_LOOP_OPTIONS.tickMs), tick);
     };
     tick();
@@ -364,7 +368,9 @@ export class SimulatedHost implements ObservedHost {
 
   /** Freezes the process. Time and network continue. */
   stall(): void {
-    if (this.#runs) this.#inbox.stall();
+    if (!this.#runs) return;
+    this.stalledAtMs ??= this.#parts.timeline.nowMs;
+    this.#inbox.stall();
   }
 
   /** Continues a stalled process. */
