@@ -9,7 +9,7 @@ export async function sshPipe(directory: string): Promise<string> {
   const file = (name: string): string => join(directory, `ssh-${name}`);
   await tool('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', file('key'));
   await writeFile(file('passwd'), `bench:x:1000:1000::${directory}:/bin/sh\n`);
-  // As root, sshd needs an account and a folder of its own in the system.
+  // As root, sshd needs its own account and folder in the system.
   const server = `mount --bind ${file('passwd')} /etc/passwd
 exec unshare --map-user=1000 --map-group=1000 ${serverProgram('sshd')} -i -f /dev/null -h ${file('key')} \\
   -oAuthorizedKeysFile=${file('key.pub')} -oStrictModes=no`;

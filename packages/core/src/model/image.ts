@@ -54,7 +54,7 @@ export const imageContentSchema = z.strictObject({
   format: z.string().max(32),
   /** SHA-256 of the source. */
   sha256: sha256Schema,
-  /** SHA-256 over that of each MiB of the raw result that is not all zeros, with its offset. So holes cost no time. */
+  /** SHA-256 over the offset and SHA-256 of each MiB of the raw result that is not all zeros. So holes cost no time. */
   digest: sha256Schema,
   /** Size of the raw result. */
   bytes: z.int().min(1),

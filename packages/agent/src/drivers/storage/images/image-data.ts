@@ -55,7 +55,7 @@ export class ImageDigest {
     this.#bytes = bytes;
   }
 
-  /** Takes the data of ranges, one behind the other. What is left out counts as zeros. */
+  /** Takes the data of ranges, in order. Gaps count as zeros. */
   async add(ranges: readonly ByteRange[], data: Uint8Array): Promise<void> {
     let at = 0;
     for (const { offset, length } of cut(union(ranges, []), MIB)) {

@@ -55,7 +55,7 @@ export class Reach {
     if (isIP(address) !== 0) this.admit(url, [{ address }]);
     return (name, options, done) =>
       void lookup(name, { ...options, all: true })
-        // Any other name is that of the proxy.
+        // Any other name belongs to the proxy.
         .then((found) => (name === url.hostname ? this.admit(url, found) : found))
         .then(
           (found) => done(null, options.all ? found : (found[0]?.address ?? ''), found[0]?.family),
