@@ -68,8 +68,12 @@ await t.test('an export of the running VM has its UEFI variable, and is the same
 
 await t.test('a VM whose TPM has ended says so', async (t) => {
   await ctl('vm create safe --boot disk --firmware bios --tpm --disk 256M --memory 64M --stop-timeout 1s --wait');
-  // QEMU answers only after it has set up its devices.
-  await ctl('vm snapshot safe first');
+  // Without a system the firmware resets the machine again and again, and a reset without its TPM ends QEMU.
+  const { pid } = (await vmOf('safe')).status;
+  const pause = `cd /proc/${pid}/cwd; socket=$(grep -zA1 -x -e -qmp /proc/${pid}/cmdline | sed -zn 's/^unix:\\([^,]*\\).*/\\1/p')
+    printf '{"execute":"%s"}' qmp_capabilities stop query-status | socat -t 1 - UNIX-CONNECT:$socket,shut-none || true`;
+  await until('it is paused', timeoutMs, async () => (await sh(pause)).includes('"paused"'));
+  t.equal((await vmOf('safe')).phase, 'running');
   await sh('pkill -KILL -x swtpm');
   await until('it is unhealthy', timeoutMs, async () => (await vmOf('safe')).phase === 'unhealthy');
   t.match((await vmOf('safe')).status.message, /its TPM has ended/);
