@@ -32,7 +32,10 @@ export class Monitor {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
-    this.#lines = createInterface({ input: socket })[Symbol.asyncIterator]();
+    const lines = createInterface({ input: socket });
+    // A destroyed socket has no `end`, so readline would wait forever.
+    socket.once('close', () => lines.close());
+    this.#lines = lines[Symbol.asyncIterator]();
   }
 
   static async open(path: string): Promise<Monitor> {
