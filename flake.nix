@@ -37,6 +37,7 @@
 
       nixosModules.default = ./nix/module.nix;
       nixosModules.guest-secrets = ./nix/guest-secrets.nix;
+      nixosModules.guest-live = ./nix/guest-live.nix;
 
       packages = forEach (pkgs: rec {
         n3x = pkgs.callPackage ./nix/package.nix { };

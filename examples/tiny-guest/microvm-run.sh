@@ -152,4 +152,4 @@ exec "$qemu" -name "$name" $machine $cpu -m @mem@M -smp @vcpu@ \
   -append "console=$console reboot=t panic=-1 quiet cryptomgr.notests $quirks"@kernelParams@ \
   -chardev stdio,id=stdio,signal=off -serial chardev:stdio \
   -chardev pipe,id=ctl,path="$name.ctl" -mon chardev=ctl,mode=readline $qmp \
-  "$@"
+  "$@" $(@extraArgsScript@)

@@ -144,6 +144,7 @@ let
     freezeHook =
       if builtins.elem "tiny.agent" microvm.kernelParams then "${builtins.toFile "freeze-hook" freezeHook}" else "";
     preStart = microvm.preStart;
+    extraArgsScript = if microvm.extraArgsScript == null then ":" else microvm.extraArgsScript;
     inherit createVolumes;
   };
 

@@ -8,7 +8,8 @@ import { nixString } from './nix.ts';
 import { evaluateSystem, MACHINE } from './systems.ts';
 
 /** Examples that set these options are for a guest. */
-const GUEST_OPTIONS = /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|services\.qemuGuest\b)|\bguest-secrets\b/m;
+const GUEST_OPTIONS =
+  /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|services\.qemuGuest\b)|\bguest-(?:secrets|live)\b/m;
 
 /** An example may only configure a service that its reader has already. NixOS ignores such settings while it is off. */
 function withServicesOf(text: string): string {
@@ -81,12 +82,14 @@ function folderItem(folder: string): Item {
   return { name: `example/examples/${folder}`, sources: [`examples/${folder}/`], run };
 }
 
-/** The module that docs/operations/secrets.md offers to guests with a flake of their own. */
-const SECRETS: Item = {
-  name: 'module/guest-secrets',
-  sources: ['flake.nix', 'nix/guest-secrets.nix'],
-  run: (nix) => evaluateModule(nix, 'imports = [ n3x.nixosModules.guest-secrets ];'),
-};
+/** The modules for guests with a flake of their own. */
+const MODULES = ['guest-secrets', 'guest-live'].map(
+  (name): Item => ({
+    name: `module/${name}`,
+    sources: ['flake.nix', `nix/${name}.nix`],
+    run: (nix) => evaluateModule(nix, `imports = [ n3x.nixosModules.${name} ];`),
+  }),
+);
 
 /** An item for each example. Throws if it does not know how to evaluate a folder. */
 export function exampleItems(): Item[] {
@@ -95,5 +98,5 @@ export function exampleItems(): Item[] {
   const blocks = files
     .filter((path) => path.endsWith('.md'))
     .flatMap((path) => nixBlocks(read(path)).map((text, index) => blockItem(`example/${path}/${index + 1}`, text)));
-  return [...blocks, ...[...folders].map(folderItem), SECRETS];
+  return [...blocks, ...[...folders].map(folderItem), ...MODULES];
 }

@@ -12,6 +12,10 @@ export class Pace {
     this.#bytesPerSecond = mibPerSecond * 1_048_576;
   }
 
+  get mibPerSecond(): number {
+    return this.#bytesPerSecond / 1_048_576;
+  }
+
   /** Changes the limit for later calls. */
   set(mibPerSecond: number): void {
     this.#bytesPerSecond = mibPerSecond * 1_048_576;

@@ -12,6 +12,7 @@ import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { collectFacts, nixSystem } from '../drivers/host/facts.ts';
 import { probeKvm } from '../drivers/host/kvm.ts';
+import { findProcessor } from '../drivers/host/processor.ts';
 import { findQemu } from '../drivers/host/qemu.ts';
 import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
@@ -110,6 +111,7 @@ export async function createDrivers(
   const driver = await MicrovmDriver.create({
     storePeers: (vm) => daemon()?.member?.storePeers(vm) ?? [],
     ...{ volumes, marks, member },
+    cluster: () => daemon()?.member?.forMoves,
     secrets: async () => await daemon()?.member?.secrets.keyring(),
     devices: { ...deviceHostOf(config), directory: join(config.dataDir, 'devices') },
     bootedAtMs: await keepBootWall(join(config.dataDir, 'clock.json'), journal),
@@ -165,6 +167,7 @@ export async function createDrivers(
     commandFormats: COMMAND_FORMATS,
     kvm: kvm.works,
     qemu: qemu?.facts,
+    processor: await findProcessor(kvm.works, qemu?.qemu),
     nixBinary: config.nix.binary,
   });
   const fencing = new Fencing(fence, driver.choice.kind, journal, (deadlineMs, outcome) =>

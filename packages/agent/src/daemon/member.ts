@@ -36,6 +36,7 @@ import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import type { ImageDriver } from '../drivers/storage/images/image-driver.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
+import type { LiveCluster } from '../drivers/vm/live/session.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import { storedSource } from '../nix/flake-lock.ts';
 import type { StorePeer } from '../nix/store-exchange.ts';
@@ -69,7 +70,7 @@ export interface MemberComponents {
   readonly config: AgentConfig;
   readonly data: DataDirectory;
   readonly node: PeerNode;
-  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore'>;
+  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers'>;
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
@@ -132,6 +133,7 @@ export class Member {
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
   readonly backups: BackupDriver;
+  readonly forMoves: LiveCluster;
   readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   #addresses: readonly string[] = [];
   #superseded = false;
@@ -202,11 +204,18 @@ export class Member {
       onStream: (duplex, from) => components.onTunnel(duplex, from),
     });
     this.uploads = components.images.uploads;
+    this.forMoves = {
+      source: (hostId) => this.volumeSource(hostId),
+      hasQuorum: () => this.shell.status.hasQuorum,
+      connectTaps: () => this.networks.observe(),
+      pace: components.pace,
+    };
     this.#volumeServer = new VolumeServer({
       ...{ store: volumes.store, snapshots: volumes.snapshots, pace: components.pace, journal },
       mayServe: (readerId, request) => this.shell.mayServe(readerId, request),
       maySendSnapshot: (readerId, id) => this.shell.maySendSnapshot(readerId, id),
       imageFor: (readerId, id) => imageFor(this.shell.state, readerId, id) && volumes.images.whole(id),
+      liveLink: (readerId, link) => driver.transfers.linkTaker(readerId, link),
     });
     this.#volumeStreams = new CopyStreams({
       ...{ node, transport, log },

@@ -18,6 +18,8 @@ const DIRECT_MS = 3_000;
 /** Time limit in ms for the ticket, and for its answer. */
 const ANSWER_MS = 30_000;
 const [STAYS, DIRECT] = [0, 1];
+/** Most streams between two hosts. A live move needs up to three, and one for each volume. */
+const MAX_STREAMS = 128;
 
 /** Options for the streams of copies. */
 export interface CopyStreamsOptions extends Pick<StorageStreamsOptions, 'node' | 'transport' | 'log' | 'place'> {
@@ -35,7 +37,7 @@ export class CopyStreams {
   constructor(options: CopyStreamsOptions) {
     this.#options = options;
     this.#streams = new StorageStreams({
-      ...{ ...options, protocol: RANGES_PROTOCOL, olderProtocol: VOLUME_PROTOCOL, maxStreams: 8 },
+      ...{ ...options, protocol: RANGES_PROTOCOL, olderProtocol: VOLUME_PROTOCOL, maxStreams: MAX_STREAMS },
       onStream: (stream, from) => void this.#accept(stream, from),
     });
   }

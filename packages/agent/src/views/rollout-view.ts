@@ -1,10 +1,12 @@
 /** Rollouts in the form for clients. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
+import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guard';
 import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout';
 import { isThrough, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { relocate } from '@n3x/core/scheduler/relocation';
 
 /** What keeps this host from going on, whatever the limits of the rollout. Empty when nothing does. */
 function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): string {
@@ -69,11 +71,24 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
   return { ...shown, total: hosts.length, steps, waitsFor: whatItWaitsFor(state, rollout, all, nowMs) };
 }
 
+/** What the reboot of a host would mean for its running VMs, if its turn came now. */
+function guestsOf(state: ClusterState, { spec }: Rollout, { hostId }: RolloutHost): RolloutHostView['guests'] {
+  const guests: NonNullable<RolloutHostView['guests']> = { live: [], restart: [] };
+  for (const vm of state.vmsOnHost(hostId)) {
+    if (vm.power !== 'running' || vm.deleting) continue;
+    const goal = spec.drainSeconds > 0 && liveObstacle(vm) === undefined ? relocate(state, vm, 'drain') : undefined;
+    const isLive = goal !== undefined && 'host' in goal && liveObstacle(vm, goal.host) === undefined;
+    guests[isLive ? 'live' : 'restart'].push(vm.name);
+  }
+  return { live: guests.live.sort(), restart: guests.restart.sort() };
+}
+
 function hostView(state: ClusterState, parent: Rollout, one: RolloutHost): RolloutHostView {
   const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, vms, mayStop, yields, ...shown } =
     one;
   const reachable = state.host(one.hostId)?.reachable === true;
-  return { ...shown, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
+  const guests = parent.state === 'planned' && one.way === 'reboot' ? { guests: guestsOf(state, parent, one) } : {};
+  return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
 }
 
 /** A rollout with its hosts, in the order of their turns. */

@@ -7,6 +7,7 @@ import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n
 import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
+import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { countedUse } from '@n3x/core/machine/project/quota';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
@@ -51,6 +52,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     phase: status.phase,
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
+    liveObstacle: liveObstacle(vm) ?? '',
     ports: portsOf(vm),
   };
 }

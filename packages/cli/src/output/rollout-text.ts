@@ -148,6 +148,22 @@ function ruleFields({ spec }: RolloutView): (readonly [string, string | undefine
   ];
 }
 
+/** What the reboots of a plan mean for running VMs. */
+function guestsText({ hosts }: RolloutDetail): string {
+  const names = (way: 'live' | 'restart'): string =>
+    hosts
+      .flatMap(({ guests }) => guests?.[way] ?? [])
+      .sort()
+      .join(', ');
+  const [live, restart] = [names('live'), names('restart')];
+  return live + restart === ''
+    ? ''
+    : `\n${renderFields([
+        ['VMs that move live', live],
+        ['VMs that restart', restart],
+      ])}`;
+}
+
 /** Everything about one rollout. */
 export function rolloutDetails(rollout: RolloutDetail, paint: Paint, nowMs: number, wide: boolean): string {
   const { state, createdAtMs, finishedAtMs } = rollout;
@@ -162,7 +178,7 @@ export function rolloutDetails(rollout: RolloutDetail, paint: Paint, nowMs: numb
     ['Created', `${formatTime(createdAtMs)} (${formatAge(createdAtMs, nowMs)} ago)`],
     ['Ended', finishedAtMs === undefined ? undefined : formatTime(finishedAtMs)],
   ]);
-  return `${fields}\n${rolloutHostTable(rollout, paint, nowMs, wide)}`;
+  return `${fields}\n${rolloutHostTable(rollout, paint, nowMs, wide)}${guestsText(rollout)}`;
 }
 
 /** What changes on which hosts. Hosts with the same changes share a paragraph. */

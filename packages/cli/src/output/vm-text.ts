@@ -15,6 +15,7 @@ import { filesText, keysText, sourceText } from './guest-text.ts';
 import { careFields } from './health-text.ts';
 import { machineFields } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
+import { moveFields } from './move-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
 import { standbyText } from './standby-text.ts';
@@ -253,7 +254,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Clone of', vm.clonedFrom?.name],
     ['Former name', vm.renamed?.from],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
-    ['Last move', vm.moveFailure === undefined ? undefined : `failed: ${printable(vm.moveFailure.message)}`],
+    ...moveFields(vm),
     ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],
     ['Source', sourceText(vm.spec.source)],
     ['Vcpu', String(needs.vcpu)],

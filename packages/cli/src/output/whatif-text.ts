@@ -16,7 +16,8 @@ const COLUMNS: readonly Column<VmAnswer>[] = [
   { head: 'TO', cell: ({ hosts }) => hosts.join(' or ') },
   {
     head: 'DOWN FOR',
-    cell: ({ downMs, unknown }) => (downMs === null ? '' : [rangeText(downMs), ...unknown].join(' + ')),
+    cell: ({ downMs, unknown, isLive }) =>
+      isLive ? 'moves live' : downMs === null ? '' : [rangeText(downMs), ...unknown].join(' + '),
   },
   { head: 'RUNNER', cell: runnerText },
   { head: 'NOTE', cell: ({ message }) => message },

@@ -5,6 +5,7 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Deadline } from '../client/deadline.ts';
 import type { Context } from '../context.ts';
 import { CommandFailure } from '../output/error-report.ts';
+import { arrivalOf, arrivalText, moveText } from '../output/move-text.ts';
 import { tellKills } from './kills.ts';
 import { poll } from './poll.ts';
 import { startProgress } from './progress.ts';
@@ -15,12 +16,15 @@ function judge(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' {
   const hasLeft = vm.assignment?.epoch !== before.assignment?.epoch;
   if (!hasLeft) return vm.moving === undefined ? 'stayed' : 'moving';
   if (vm.power === 'stopped') return 'arrived';
+  const { state } = arrivalOf(vm) ?? {};
+  if (state !== undefined && state !== 'lost') return state === 'resumed' ? 'arrived' : 'moving';
   return vm.phase === 'running' ? 'arrived' : 'moving';
 }
 
 /** Waits until the VM runs on another host, and gives its last state. Rejects with `CommandFailure` when it stays. */
 export async function waitForMove(context: Context, before: VmView, deadline: Deadline): Promise<VmView> {
-  const { name } = before;
+  const { name, moving } = before;
+  const isLiveOnly = moving !== undefined && 'step' in moving && moving.live?.only === true;
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   let last = before;
   const look = async (): Promise<VmView | undefined> => {
@@ -30,7 +34,15 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
       throw new CommandFailure(ERROR_CODES.conflict, `vm ${name} was deleted by someone else`);
     }
     const way = vm.movingTo === undefined ? '' : ` -> ${vm.movingTo}`;
-    progress.update(`${name}: ${stateText(vm)}${way}`);
+    const how = moveText(vm);
+    // The caller has told why a move was cold from its beginning.
+    const isNews = how !== undefined && how !== moveText(before);
+    progress.update(`${name}: ${stateText(vm)}${way}${isNews ? `: ${how}` : ''}`);
+    if (isLiveOnly && arrivalOf(vm)?.state === 'lost' && vm.assignment?.epoch !== before.assignment?.epoch) {
+      throw new CommandFailure(ERROR_CODES.driver, `vm ${name} has moved ${arrivalText(vm)}`, {
+        hint: `n3xctl vm logs ${name}`,
+      });
+    }
     switch (judge(before, vm)) {
       case 'arrived':
         return vm;
@@ -40,7 +52,7 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
           hint: `n3xctl vm logs ${name}`,
         });
       case 'stayed': {
-        const why = vm.moveFailure?.message ?? 'the other host cannot run it any more';
+        const why = vm.moveFailure?.message ?? 'its move was cancelled, or the other host cannot run it any more';
         throw new CommandFailure(ERROR_CODES.refused, `vm ${name} stays on ${vm.hostName ?? 'no host'}: ${why}`, {
           hint: `n3xctl events --kind vm --name ${name}`,
         });

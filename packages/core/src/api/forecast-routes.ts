@@ -24,6 +24,8 @@ export const vmFateSchema = z.object({
   remedy: z.string(),
   /** For a VM that leaves a dead host: `to` is `ready`, `copies` the runner from a ready host, or `builds` it. */
   runner: z.enum(['ready', 'copies', 'builds']).optional(),
+  /** Set when it moves without a restart. */
+  isLive: z.literal(true).optional(),
 });
 /** What would become of a VM. */
 export type VmFate = z.infer<typeof vmFateSchema>;

@@ -1,6 +1,7 @@
 /** Routes that move VMs: drains, migrations and rebalancing. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { DRAIN_DEADLINE_MAX_SECONDS, drainModeSchema, drainParallelSchema, drainSchema } from '../model/drain.ts';
+import { MOVE_WISHES } from '../model/live.ts';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { routeTable } from './route.ts';
@@ -128,7 +129,7 @@ export const MOVE_ROUTES = routeTable('hosts', {
     tag: 'vms',
     summary: 'Move a VM to another host, by default the best one',
     description:
-      'This is a cold migration. The new host builds the VM while it still runs on the old one. The VM is then stopped, ' +
+      'Without `way`, the VM moves live if it can. Otherwise the new host builds it while it runs, and it is then stopped, ' +
       'removed from the old host and started on the new one. The hard placement rules apply.',
     access: { action: 'operate', resource: 'vm', verb: 'migrate' },
     dryRun: true,
@@ -138,6 +139,7 @@ export const MOVE_ROUTES = routeTable('hosts', {
       host: nameSchema.optional(),
       /** Also move the VMs on its host that it has an affinity to. */
       together: z.boolean().default(false),
+      ...MOVE_WISHES,
     }),
     answer: {
       type: 'json',

@@ -74,6 +74,8 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
   hostName: z.string().nullable(),
   /** Name of the host that it is moving to; absent when it is not moving. */
   movingTo: z.string().optional(),
+  /** Why it cannot move live. Empty when it can. */
+  liveObstacle: z.string().optional(),
   /** What happens to it when its host is lost, with the default filled in. */
   failover: failoverSchema,
   /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */

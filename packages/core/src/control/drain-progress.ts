@@ -7,7 +7,8 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import type { Drain } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
-import { displacedBy, isLeaving, MOVE_RETRY_MS, moveOf } from '../model/move.ts';
+import { liveText } from '../model/live-text.ts';
+import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move.ts';
 import { isFenced, type Vm } from '../model/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { LOOKS_PER_HOST } from './moves.ts';
@@ -56,6 +57,7 @@ function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
   if (move?.step === 'copy') {
     return { name, state: 'moving', to, text: `its volumes are being copied: ${copiedText(vm, move)}` };
   }
+  if (move?.live !== undefined) return { name, state: 'moving', to, text: `moves ${liveText(move)}` };
   if (isLeaving(vm)) return { name, state: 'moving', to, text: 'is being stopped and removed here' };
   return { name, state: 'moving', to, text: `keeps running until ${to ?? 'its target'} has built it` };
 }
@@ -82,7 +84,7 @@ function look(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedV
     return { name, state: vm.spec.failover === 'stay' ? 'stuck' : 'waiting', to: null, text };
   }
   const failure = vm.moveFailure;
-  if (failure !== undefined && wallMs >= failure.atMs && wallMs < failure.atMs + MOVE_RETRY_MS) {
+  if (failure !== undefined && delaysDrain(failure, wallMs)) {
     return { name, state: 'stuck', to: null, text: `failed to move and will be tried again: ${failure.message}` };
   }
   const mode = host.drain?.mode ?? 'drain';

@@ -12,7 +12,7 @@ import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Drain, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
-import { MOVE_RETRY_MS, type MoveCause, moveOf } from '../model/move.ts';
+import { delaysDrain, type MoveCause, moveOf } from '../model/move.ts';
 import type { Vm } from '../model/vm.ts';
 import { PassLoads } from '../scheduler/loads.ts';
 import { type Relocation, relocate } from '../scheduler/relocation.ts';
@@ -98,7 +98,7 @@ function inTurn(vms: readonly Vm[], drain: Drain, left: number, wallMs: number):
 
 /** A VM whose last move failed recently, with the reason. */
 function triedInVain({ name, moveFailure: failure }: Vm, wallMs: number): string | undefined {
-  const isRecent = failure !== undefined && wallMs >= failure.atMs && wallMs < failure.atMs + MOVE_RETRY_MS;
+  const isRecent = failure !== undefined && delaysDrain(failure, wallMs);
   return isRecent ? `${name} (failed to move: ${failure.message})` : undefined;
 }
 

@@ -3,6 +3,7 @@
  * host gets one VM first, and the others when a guest is ready there.
  */
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { liveObstacle } from '../machine/move/obstacles.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { OVERDUE_MAX, type RolloutControl } from '../machine/rollout/commands.ts';
@@ -15,6 +16,7 @@ import type { Host } from '../model/host.ts';
 import type { Rollout } from '../model/rollout.ts';
 import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout-host.ts';
 import type { Vm } from '../model/vm.ts';
+import { isDisposable } from '../model/vm.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
 
 /** Times on the leader's monotonic clock. Each lasts for as long as every pass asks for it. */
@@ -116,12 +118,15 @@ export function nextReturn(
   if (busy >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
   const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
   const own = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
-  const better = own.filter((vm) => mayMove(state, vm) && isBetterOn(state, vm, host));
+  // A live move costs no restart, so it needs no gain.
+  const isLive = (vm: Vm): boolean => liveObstacle(vm, host) === undefined;
+  const better = own.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
   let waits = false;
   for (const vm of [...better, ...(isProven ? [] : firstGuests(state, all, one, own))]) {
     const { name, uid, assignment } = vm;
     if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
     if (staysPut(vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
+    if (!isDisposable(vm) && !isLive(vm)) continue;
     if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
     if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;
     const hold = setHold(state, [vm]);

@@ -128,7 +128,8 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
   if (preemptedFor !== undefined) return { ...moves, ...preempted };
   if (host.name === from) return { ...fate, outcome: 'stays', ...stuckOn(state, vm, host) };
-  if (state.hostByName(from)?.reachable !== false) return { ...moves, message: '' };
+  const isLive = vm.arrival?.epoch === vm.assignment?.epoch;
+  if (state.hostByName(from)?.reachable !== false) return { ...moves, message: '', ...(isLive && { isLive }) };
   const message = vmVolumes(vm).length > 0 ? dataAfterLoss(vm) : '';
   return { ...moves, message, runner: runnerAfterLoss(state, vm, host) };
 }

@@ -8,12 +8,15 @@ import { LOOKS_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import { ownFailover } from '../control/snapshots.ts';
 import type { Command } from '../machine/command.ts';
 import { unstartedVms } from '../machine/move/starts.ts';
+import { snapshotsOf } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import { DRAIN_PARALLEL, isDraining } from '../model/drain.ts';
 import type { Host } from '../model/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
+import { isArriving } from '../model/live.ts';
 import { isLeaving, moveOf } from '../model/move.ts';
+import { isPending } from '../model/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
 import { memberName } from '../model/vm-set.ts';
 import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
@@ -34,15 +37,29 @@ function nextReport(state: ClusterState, vm: Vm): Command | undefined {
   if (move === undefined) return isLeaving(vm) ? removed : undefined;
   if (move.step === 'leave') return { ...removed, moveIndex: move.index };
   const target = { name, uid, index: move.index, hostId: move.targetId ?? 0 };
-  if (move.step === 'prepare') return { type: 'vmMoveBuilt', ...target };
+  if (move.step === 'prepare') return { type: 'vmMoveBuilt', ...target, runner: vm.status.bootedRunner };
+  if (move.step === 'stream') return { type: 'vmHandedOver', ...target, pid: vm.status.pid ?? 0 };
   return { type: 'vmMoveCopied', ...target, volumes: vmVolumes(vm).map(({ uid, writer }) => ({ uid, epoch: writer })) };
 }
 
 /** The report that a VM is ready, if it is on its way to that. */
-function readyReport({ name, uid, assignment, status }: Vm): Command | undefined {
+function readyReport(vm: Vm): Command | undefined {
+  const { name, uid, assignment, status } = vm;
+  if (assignment && isArriving(vm))
+    return { type: 'vmArrived', name, uid, hostId: assignment.hostId, index: assignment.epoch };
   if (assignment === null || (status.phase !== 'building' && status.phase !== 'starting')) return undefined;
   const report = { name, uid, epoch: assignment.epoch, status: { ...status, phase: 'running' as const } };
   return { type: 'vmReport', hostId: assignment.hostId, reports: [report] };
+}
+
+/** The reports that a live move waits for. */
+function awaitedReports(state: ClusterState, vm: Vm): Command[] {
+  if (moveOf(vm)?.live === undefined) return [];
+  const pending = vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume).filter(isPending));
+  const ends = pending.map(
+    ({ id, hostId }): Command => ({ type: 'snapshotFailed', hostId, id, failure: 'a forecast' }),
+  );
+  return ends.concat(readyReport(vm) ?? []);
 }
 
 /** Names of all members of the sets that have one on this host. */
@@ -116,6 +133,7 @@ export class Play {
       // Hosts are slower than the leader.
       if (state.table('vm').version === version) {
         const vms = [...state.indexes.moving].flatMap((name) => state.vm(name) ?? []);
+        yield* this.#apply(vms.flatMap((vm) => awaitedReports(state, vm)));
         yield* this.#apply(vms.flatMap((vm) => nextReport(state, vm) ?? []));
         const starting = new Set([...awaited.flatMap((name) => state.vm(name) ?? []), ...unstartedVms(state)]);
         yield* this.#apply([...starting].flatMap((vm) => readyReport(vm) ?? []));

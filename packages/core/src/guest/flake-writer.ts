@@ -23,7 +23,7 @@ import { HYPERVISOR_SUPPORT, hasRoomForSettings } from './hypervisor-support.ts'
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
-import { afterTapUp, type LabelledMount, mountsByLabel, RUNNER_MODULE } from './runner-modules.ts';
+import { afterTapUp, type LabelledMount, LIVE_MODULE, mountsByLabel, RUNNER_MODULE } from './runner-modules.ts';
 import { SECRETS_MODULE } from './secrets.ts';
 import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
 import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
@@ -85,6 +85,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     file('identity', IDENTITY_MODULE),
     file('runner', RUNNER_MODULE),
     file('settings', SETTINGS_MODULE),
+    file('live', LIVE_MODULE),
     lastingOptions(input),
     portsOfFirewalld(source),
     ...(routes.length === 0 ? [] : [afterTapUp(routes)]),

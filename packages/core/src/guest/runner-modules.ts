@@ -1,6 +1,7 @@
 /** Modules that replace parts of microvm.nix and NixOS with the way n3x does them. */
 import { z } from 'zod';
 import { stateVersionSchema } from '../model/built.ts';
+import { START_ARGUMENTS } from '../model/live.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 import { SETTINGS_DISK } from './settings.ts';
@@ -84,6 +85,16 @@ in
           ln -s \${builtins.unsafeDiscardStringContext config.system.build.toplevel} $out/share/microvm/system
       '';
     })
+  );
+}
+`;
+
+/** The text of `nix/guest-live.nix`, which users import into their own flakes. A test compares both. */
+export const LIVE_MODULE = `# Lets n3x move this guest while it runs. n3xd writes the file before each start.
+{ config, lib, ... }:
+{
+  microvm.extraArgsScript = lib.mkIf (config.microvm.hypervisor == "qemu") (
+    lib.mkDefault "if [ -e ${START_ARGUMENTS} ]; then read -r words <${START_ARGUMENTS}; echo $words; fi"
   );
 }
 `;

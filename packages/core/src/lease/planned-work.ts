@@ -3,6 +3,7 @@ import { inForce } from '../machine/in-force.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
+import { moveOf } from '../model/move.ts';
 import { restartLeaseSeconds } from '../model/restart-lease.ts';
 import type { RestartCause } from '../model/restarting.ts';
 import { isFenced } from '../model/vm.ts';
@@ -46,6 +47,8 @@ export function needsLease(state: ClusterState, hostId: NodeId): boolean {
   for (const { spec, power, status } of state.vmsOnHost(hostId)) {
     if (isFenced(spec) && (power === 'running' || status.pid !== undefined)) return true;
   }
+  // A receiver starts under the lease of its own host.
+  for (const vm of state.vmsMovingTo(hostId)) if (isFenced(vm.spec) && moveOf(vm)?.live !== undefined) return true;
   return false;
 }
 

@@ -19,6 +19,7 @@ import { type FormatRange, reads } from './format-range.ts';
 import { addCatalogueImages } from './image/image.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
+import { settleStreams } from './move/stream.ts';
 import { outdated, stillHolds } from './permit.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
@@ -56,6 +57,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
   const work = (): Verdict => {
     const verdict = judge(tx, command.type, command, { cluster, term });
     addCatalogueImages(tx);
+    settleStreams(tx);
     settleDevices(tx, command.type === 'vmRemoved');
     return verdict;
   };

@@ -97,6 +97,15 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'hostJoin', path: ['facts', 'qemu'], since: 6, before: 'omit' },
   { command: 'hostReport', path: ['facts', 'gpus'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'gpus'], since: 6, before: 'omit' },
+  { command: 'hostReport', path: ['facts', 'processor'], since: 6, before: 'omit' },
+  { command: 'hostJoin', path: ['facts', 'processor'], since: 6, before: 'omit' },
+  { command: 'vmReport', path: ['reports', '*', 'status', 'bootState'], since: 6, before: 'omit' },
+  { command: 'vmMoveBuilt', path: ['runner'], since: 6, before: 'omit' },
+  ...(['vmMove', 'vmMoveTogether'] as const).flatMap((command): FieldSince[] => [
+    { command, path: ['way'], since: 6, before: 'refuse', isNew: (move) => hasParts(move) && move['way'] === 'live' },
+    { command, path: ['way'], since: 6, before: 'omit', isNew: (move) => hasParts(move) && move['way'] === 'cold' },
+    { command, path: ['mibPerSecond'], since: 6, before: 'omit' },
+  ]),
   { command: 'backupRestore', path: ['identity'], since: 6, before: 'refuse' },
   ...ofOwnDisk('volumeCreate', ['volume']),
   ...(['vmCreate', 'vmUpdate', 'vmAdopt', 'vmSetCreate', 'vmSetUpdate', 'backupRestore'] as const).flatMap(

@@ -1,4 +1,6 @@
 /** VMs whose host lost its lease: which ones it freezes, and when a frozen one may go on. */
+
+import { moveOf } from './move.ts';
 import { isFenced, type Vm, vmVolumes } from './vm.ts';
 
 /** Reason in the status of a VM that the dead-man's switch has frozen. */
@@ -20,7 +22,8 @@ function wishOf(vm: Vm): string {
 /** What to remember of a VM that is taken off its host; undefined when no process of it can go on there. */
 export function takenFrom(vm: Vm): Vm['takenFrom'] {
   const { assignment, moving, power, status } = vm;
-  const mayGoOn = assignment !== null && moving === undefined && power === 'running' && freezes(vm);
+  const runsOn = moving === undefined || moveOf(vm)?.live !== undefined;
+  const mayGoOn = assignment !== null && runsOn && power === 'running' && freezes(vm);
   return mayGoOn && vmVolumes(vm).every(({ created }) => created) && status.halt === undefined
     ? { ...assignment, wish: wishOf(vm) }
     : undefined;
@@ -35,7 +38,7 @@ export function formerEpoch(vm: Vm, hostId: number): number | undefined {
   return former?.hostId === hostId && former.wish === wishOf(vm) && !vm.deleting ? former.epoch : undefined;
 }
 
-/** Index of the entry that gave the VM its host; 0 without one. It is later than the epoch if the VM went back. */
+/** Index of the entry that gave the VM its host; 0 without one. It is later than the epoch if the VM went back, or moved live. */
 export function assignedAt({ assignment, decision }: Vm): number {
   return assignment === null ? 0 : Math.max(assignment.epoch, decision?.index ?? 0);
 }

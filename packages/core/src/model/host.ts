@@ -5,6 +5,7 @@ import { BRIDGES_MAX } from './bridge.ts';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
 import { hostTroubleSchema } from './host-trouble.ts';
+import { processorSchema } from './live.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
 import { qemuFactsSchema } from './qemu.ts';
@@ -59,6 +60,8 @@ export const hostFactsSchema = z.strictObject({
   sources: sourceRefsSchema.optional(),
   /** Absent if it cannot run VMs that boot their own system. */
   qemu: qemuFactsSchema.optional(),
+  /** Absent if it cannot take part in live moves. */
+  processor: processorSchema.optional(),
   /** Its graphics cards, as text for people. Absent if it has none. */
   gpus: z.array(z.string().max(64)).max(16).optional(),
 });

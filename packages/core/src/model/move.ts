@@ -1,8 +1,9 @@
 /**
  * Moves of VMs between hosts. A move is a field of the VM. Its host stops the VM and removes it, and the assignment
- * ends only when that host confirms this. So a move never runs a VM twice.
+ * ends only when that host confirms this. So a move never runs a VM twice. `live.ts` has moves without a stop.
  */
 import { z } from 'zod';
+import { liveMoveSchema } from './live.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { weighingSchema } from './weighing.ts';
 
@@ -14,9 +15,9 @@ export type MoveCause = z.infer<typeof moveCauseSchema>;
 /**
  * Progress of a move. `prepare`: the VM still runs, and the target reserves room and builds it. `leave`: its host stops
  * and removes it. `copy`: only its volumes are left on the host, and the target copies them. After that the target has
- * the VM.
+ * the VM. A live move goes from `prepare` to `stream`: the VM still runs, and the target receives its volumes and memory.
  */
-export const moveStepSchema = z.enum(['prepare', 'leave', 'copy']);
+export const moveStepSchema = z.enum(['prepare', 'leave', 'copy', 'stream']);
 /** Progress of a move. */
 export type MoveStep = z.infer<typeof moveStepSchema>;
 
@@ -39,6 +40,10 @@ export const movingSchema = z.discriminatedUnion('cause', [
     weighing: weighingSchema.optional(),
     /** Bytes of its volumes that the target has copied, as last reported. Absent before the first report. */
     copiedBytes: z.int().min(0).optional(),
+    /** Set while it is a live move. */
+    live: liveMoveSchema.optional(),
+    /** Why a running VM does not move live, unless its user wanted that. */
+    whyCold: z.string().max(256).optional(),
   }),
 ]);
 /** A VM that is leaving its host. */
@@ -53,6 +58,8 @@ export const moveFailureSchema = z.strictObject({
   message: z.string().max(256),
   /** Wall clock of the failure. Drains and plans leave the VM alone for a while after it. */
   atMs: z.number(),
+  /** For a live move: the index at which it began. */
+  liveIndex: z.int().min(1).optional(),
 });
 
 /** Most VMs that move together. */
@@ -77,7 +84,18 @@ export function displacedBy({ moving }: MayMove): string | undefined {
 
 /** Whether its host must stop and remove it. */
 export function isLeaving({ moving }: MayMove): boolean {
-  return moving !== undefined && (!('step' in moving) || moving.step !== 'prepare');
+  return moving !== undefined && (!('step' in moving) || moving.step === 'leave' || moving.step === 'copy');
+}
+
+/** Its move, while that sends the running guest. */
+export function streamOf(vm: MayMove): Move | undefined {
+  const move = moveOf(vm);
+  return move?.step === 'stream' ? move : undefined;
+}
+
+/** Whether a drain must leave a VM alone after this failure. After a live move, it tries a cold one immediately. */
+export function delaysDrain({ atMs, liveIndex }: z.infer<typeof moveFailureSchema>, wallMs: number): boolean {
+  return liveIndex === undefined && wallMs >= atMs && wallMs < atMs + MOVE_RETRY_MS;
 }
 
 /** Id of the host that reserves room for it. */

@@ -8,6 +8,7 @@ import { decisionSchema } from './decision.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
 import { killedSchema } from './killed.ts';
 import { SHAPES } from './link-profile.ts';
+import { arrivalSchema, bootStateSchema } from './live.ts';
 import { moveFailureSchema, movingSchema } from './move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from './names.ts';
 import { placementSchema } from './placement.ts';
@@ -175,6 +176,8 @@ export const vmStatusSchema = z.strictObject({
   halt: haltSchema.optional(),
   /** Set when its last stop on this host had to kill it. */
   killed: killedSchema.optional(),
+  /** Set while it has a process that can move live. */
+  bootState: bootStateSchema.optional(),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;
@@ -249,6 +252,8 @@ export const vmSchema = z.strictObject({
   stoppedOn: z.int().min(1).optional(),
   /** Why the last move failed; absent when it succeeded. */
   moveFailure: moveFailureSchema.optional(),
+  /** How its last live move ended. */
+  arrival: arrivalSchema.optional(),
   /**
    * Set while it is stopped because it needs more than its project's quotas allow. Says which quota, and by how much.
    */

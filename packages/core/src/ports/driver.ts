@@ -8,10 +8,12 @@ import type { BootIdentity } from '../model/boot.ts';
 import type { Built, Pin } from '../model/built.ts';
 import type { NamedMapping } from '../model/device.ts';
 import type { Killed } from '../model/killed.ts';
+import type { BootState } from '../model/live.ts';
 import type { Evaluated } from '../model/revision.ts';
 import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm.ts';
 import type { SeenAddress } from '../model/vm-address.ts';
 import type { AttachedVolume } from '../model/volume.ts';
+import type { Incoming, LiveAction, Transfer } from './live.ts';
 import type { Mark } from './mark.ts';
 
 /** Most restart times that a driver keeps per VM. */
@@ -48,6 +50,8 @@ export interface DriverVm {
   };
   /** The result of this build on the VM's previous host. The same result must run here. */
   readonly made?: Built & { readonly evaluated?: Evaluated };
+  /** Set for a live move: even a runner that n3xd writes itself must be the one in `made`. */
+  readonly isExact?: true;
   /** Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. */
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
@@ -90,7 +94,11 @@ export type DriverAction =
       readonly cdroms?: Cdroms;
       /** Its devices and folders on this host. The driver takes them back when the process has ended. */
       readonly devices?: readonly NamedMapping[];
+      /** Set if its process should be able to move live. */
+      readonly bootState?: BootState;
+      readonly incoming?: Incoming;
     }
+  | LiveAction
   /** Change the CD-ROMs of its process, if it has one. The images are on this host. */
   | { readonly type: 'insert'; readonly name: string; readonly uid: string; readonly cdroms: Cdroms }
   /** Give its process, if it has one, these volumes of `source` as disks. They are checked and stamped as for a start. */
@@ -196,6 +204,9 @@ export interface ObservedVm {
   readonly thawedAtMs?: number;
   /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
+  /** Set while it has a process that can move live. */
+  readonly bootState?: BootState;
+  readonly transfer?: Transfer;
 }
 
 /** How a process exited. `atMs` counts as in {@link ObservedVm}. */

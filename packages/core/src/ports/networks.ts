@@ -20,6 +20,8 @@ export interface GuestLink {
   readonly shape?: Shape;
   /** All that it may reach outside its network. Undefined: everything. */
   readonly outside?: readonly OutsideTraffic[];
+  /** Set while its guest still runs on another host, and moves here live. Switches must not hear of it yet. */
+  readonly isIncoming?: true;
 }
 
 /** Connections to machines outside a network. */

@@ -7,6 +7,7 @@ import { devicesComment } from '../guest/devices.ts';
 import { interfaceFiles, openMacvtaps, portsOf } from '../guest/interfaces.ts';
 import { CDROMS, EFI_VOLUME, machineVolumes, TPM_VOLUME } from '../model/boot-limits.ts';
 import { usedDevices } from '../model/device-uses.ts';
+import { START_ARGUMENTS } from '../model/live.ts';
 import { CONTROL_SOCKET, cdromNames, type Machine, qemuOptions, TPM_SOCKET, vsockDevice } from './qemu-arguments.ts';
 
 /** The file with {@link HostPrograms}, in the VM's state directory. Scripts that run as root never read it. */
@@ -24,7 +25,7 @@ export interface HostPrograms {
 
 const PATH = '/run/current-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** Interfaces of Hyper-V that need nothing of the host's processor (QEMU's "Hyper-V Enlightenments"). */
-const HYPER_V = ',hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
+export const HYPER_V = ',hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-time,hv-vpindex,hv-synic,hv-stimer';
 
 /** The text of {@link PROGRAMS_FILE}. */
 export function programsText(programs: HostPrograms): string {
@@ -95,7 +96,7 @@ export function writeRunner(machine: Machine): Record<string, string> {
     boot.firmware === 'bios' ? '' : FIRST_VARIABLES,
     boot.tpm ? START_TPM : '',
     openMacvtaps(ports),
-    `exec "$qemu" "$@"${options.join('')}\n`,
+    `exec "$qemu" "$@"${options.join('')} \\\n  $(cat ${START_ARGUMENTS} 2>/dev/null)\n`,
   ];
   return {
     'bin/microvm-run': run.join(''),

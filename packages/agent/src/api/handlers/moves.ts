@@ -109,7 +109,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     const message = `VM ${name} has no host to leave: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
-  const { host, together } = call.body;
+  const { host, together, ...wishes } = call.body;
   const by = call.backend.local().hostId ?? 0;
   const company = together ? companyMove(before, vm, host, by) : undefined;
   if (company !== undefined && ifModifiedIndex !== undefined && ifModifiedIndex !== vm.modifiedIndex) {
@@ -117,11 +117,14 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     throw new N3xError('N3X_CONFLICT', message, { details: { name, modifiedIndex: vm.modifiedIndex } });
   }
   const { changed, index } = await call.command(
-    company ?? {
-      ...{ type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate' },
-      ...targetOf(before, vm, host, by),
-      ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
-    },
+    company
+      ? { ...company, ...wishes }
+      : {
+          ...wishes,
+          ...{ type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate' },
+          ...targetOf(before, vm, host, by),
+          ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+        },
   );
   const state = await call.stateAt(index);
   const after = knownVm(state, name);

@@ -16,7 +16,7 @@ import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
-const PREFIX = 'n3x-copy-';
+export const PREFIX = 'n3x-copy-';
 const ANSWER_MS = 10_000;
 /**
  * Unit of the copy in bytes: one sector, so that no write of a guest lies inside a unit. For zeros written there, some
@@ -30,6 +30,9 @@ const jobsSchema = z.array(
     device: z.string(),
     status: z.string(),
     paused: z.boolean(),
+    /** Bytes that are done, and those with the ones that are left. */
+    offset: z.number(),
+    len: z.number(),
     'io-status': z.string(),
     error: z.string().optional(),
   }),
@@ -46,7 +49,8 @@ export interface DiskMirror {
   offer(bytes: number, use: (path: string) => Promise<unknown>): Promise<void>;
 }
 
-async function ownJobs(control: Conversation): Promise<Job[]> {
+/** The jobs of n3x. */
+export async function ownJobs(control: Conversation): Promise<Job[]> {
   const all = jobsSchema.parse(await control.execute('query-block-jobs', ANSWER_MS));
   return all.filter(({ device }) => device.startsWith(PREFIX));
 }
@@ -61,7 +65,7 @@ async function endedJobs(control: Conversation): Promise<Job[]> {
 }
 
 /** Whether every target has caught up with its disk. Rejects if a job has failed or ended. */
-async function areReady(control: Conversation, count: number): Promise<boolean> {
+export async function areReady(control: Conversation, count: number): Promise<boolean> {
   const jobs = await ownJobs(control);
   const ended = jobs.find(({ status }) => status === 'concluded');
   if (ended !== undefined || jobs.length !== count) throw new Error(ended?.error ?? 'somebody has cancelled its job');

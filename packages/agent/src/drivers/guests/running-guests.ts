@@ -2,12 +2,14 @@
 
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import { isUnderWay } from '@n3x/core/ports/live';
 import { rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
+import { readLive } from '../microvm/live-file.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
 
@@ -57,6 +59,9 @@ export class RunningGuests implements Guests {
   hold<T>(name: string, work: (guest: RunningGuest | undefined) => Promise<T>): Promise<T> {
     return this.turns.run(name, async () => {
       const pid = await this.#pid(name);
+      if (pid !== undefined && isUnderWay((await readLive(this.#layout, name)).transfer)) {
+        throw new DriverFailure('HostError', `${name} is in a live move: try again when that has ended`, true);
+      }
       const result = await work(pid === undefined ? undefined : await this.#guest(name, pid));
       const now = await this.#pid(name);
       if (now === undefined || now === pid) return result;

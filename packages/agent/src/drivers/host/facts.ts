@@ -48,6 +48,8 @@ export interface FactInput {
   readonly pools?: readonly PoolFacts[];
   /** From `findQemu`. */
   readonly qemu?: HostFacts['qemu'];
+  /** From `findProcessor`. */
+  readonly processor?: HostFacts['processor'];
   readonly exec?: Exec;
   /** From the configuration. */
   readonly features?: readonly string[];
@@ -85,6 +87,7 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
     n3xVersion: input.n3xVersion,
     commandFormats: [...input.commandFormats],
     ...(input.qemu && { qemu: input.qemu }),
+    ...(input.processor && { processor: input.processor }),
     ...(input.pools === undefined ? {} : { pools: [...input.pools] }),
   };
 }

@@ -25,6 +25,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { ofFamily } from './addresses.ts';
+import { greetArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
 import {
@@ -124,8 +125,16 @@ export class NetworkDriver implements NetworkPort {
   }
 
   keep(networks: HostNetworks): void {
+    greetArrivals(this.#exec, this.#wanted ?? NO_NETWORKS, networks).catch((error) =>
+      this.#options.journal.log('warn', 'network.notAnnounced', { message: describeError(error) }),
+    );
     this.#wanted = networks;
     void this.#watcher.observe();
+  }
+
+  /** Resolves after a look, which connects new taps. */
+  observe(): Promise<void> {
+    return this.#watcher.observe();
   }
 
   hold(address: string, untilMs: number): void {
@@ -339,11 +348,16 @@ export class NetworkDriver implements NetworkPort {
       const loose = looseGuests(found, lan, bridge, this.#maker);
       await this.#changeTaps(loose.flatMap(({ tap }) => portCommands(tap, bridge, this.#maker)));
       await Promise.all(
-        loose.map(({ mac }, slot) =>
-          announce(this.#exec, bridge, mac, slot, this.#maker).catch((error) =>
-            this.#options.journal.log('warn', 'network.notAnnounced', { address: mac, message: describeError(error) }),
+        loose
+          .filter(({ isIncoming }) => !isIncoming)
+          .map(({ mac }, slot) =>
+            announce(this.#exec, bridge, mac, slot, this.#maker).catch((error) =>
+              this.#options.journal.log('warn', 'network.notAnnounced', {
+                address: mac,
+                message: describeError(error),
+              }),
+            ),
           ),
-        ),
       );
     }
     const taps = lans.flatMap(({ guests }) => guests.map(({ tap }) => tap)).filter((tap) => found.links.has(tap));

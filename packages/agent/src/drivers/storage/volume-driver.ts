@@ -1,9 +1,11 @@
 /** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
 
+import { join } from 'node:path';
 import { volumeProblem } from '@n3x/core/host/volumes/gate';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { Incoming } from '@n3x/core/ports/live';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import type { FoundVolumes, VolumeAction, VolumeOutcome, VolumePort } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -20,11 +22,13 @@ import { logReceived } from './copy/range-receiver.ts';
 import { ImageStore } from './images/image-store.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
 import type { Pool } from './pools/pool.ts';
+import { IMAGE_FILE } from './pools/pool-driver.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
 import type { PoolReads } from './pools/pool-reads.ts';
 import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
+import { createLiveCopy, type LiveCopy } from './volumes/live-copy.ts';
 import { measurePools } from './volumes/pool-sizes.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
@@ -146,6 +150,27 @@ export class VolumeDriver implements VolumePort {
     }
     for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
     if (volumes.length > 0) void this.observe();
+  }
+
+  /** The same for the receiver of a live move, which gets new copies. */
+  async attachCopies(
+    vm: Pick<DriverVm, 'epoch' | 'volumes'>,
+    incoming: Incoming,
+    linkOf: (image: string) => string,
+  ): Promise<LiveCopy[]> {
+    const copies: LiveCopy[] = [];
+    for (const volume of vm.volumes ?? []) {
+      const { base, usedBytes = 0 } = incoming.copies[volume.uid] ?? {};
+      const copy = await createLiveCopy(this.store, volume, vm.epoch, {
+        usedBytes,
+        base: await baseIn(this.snapshots, base),
+      });
+      const path = join(copy.image.directory, IMAGE_FILE);
+      await this.#options.own(path);
+      await this.store.link(linkOf(`${volume.name}.img`), path);
+      copies.push(copy);
+    }
+    return copies;
   }
 
   /** The raw file or device of an image, which runners can read and not write. Rejects with `ImageMissing`. */

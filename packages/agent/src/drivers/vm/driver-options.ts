@@ -11,6 +11,7 @@ import type { HostQemu } from '../host/qemu.ts';
 import type { SecretDisks } from '../microvm/secrets-link.ts';
 import type { PoolMarks } from '../storage/pools/pool-marks.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
+import type { LiveCluster } from './live/session.ts';
 import type { SupervisorKind } from './supervise/supervisor.ts';
 
 /** How the driver builds. Can change at runtime. */
@@ -53,7 +54,12 @@ export interface MicrovmDriverOptions extends BuildSettings {
   /** Recognises the disk of `stateDir`. */
   readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
   /** Prepares volumes for a start. */
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'imagePath' | 'store' | 'snapshots' | 'images'>;
+  readonly volumes: Pick<
+    VolumeDriver,
+    'attach' | 'attachCopies' | 'observe' | 'imagePath' | 'store' | 'snapshots' | 'images'
+  >;
+  /** For live moves. */
+  readonly cluster?: () => LiveCluster | undefined;
   readonly secrets?: SecretDisks;
   /** The host's hardware, and the directory for the records of what VMs have of it. */
   readonly devices?: DeviceHost & { readonly directory: string };

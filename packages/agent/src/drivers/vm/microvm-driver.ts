@@ -10,6 +10,7 @@ import {
   type DriverPort,
   type DriverVm,
   type KeptSources,
+  type ObservedVm,
 } from '@n3x/core/ports/driver';
 import { exec } from '../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../base/failure.ts';
@@ -38,6 +39,7 @@ import type { BuildSettings, MicrovmDriverOptions } from './driver-options.ts';
 import { FrozenVms } from './frozen-vms.ts';
 import { shutDownGuests } from './host-going-down.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
+import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
 import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
@@ -77,6 +79,8 @@ export class MicrovmDriver implements DriverPort {
   #watched: readonly DriverVm[] = [];
   readonly choice: SupervisorChoice;
   readonly guests: RunningGuests;
+  readonly transfers: Transfers;
+  #found: readonly ObservedVm[] = [];
   /** Measures the host, and the VMs that n3x manages on it. */
   readonly usage = new UsageMeter(() => this.#observer.processes);
 
@@ -93,6 +97,12 @@ export class MicrovmDriver implements DriverPort {
     const onChange = () => this.observeAgain();
     this.#devices = options.devices && new VmDevices({ ...options.devices, ...lending, onChange });
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker));
+    this.transfers = new Transfers({
+      ...{ layout, journal, volumes: options.volumes, cluster: () => options.cluster?.() },
+      supervisorOf: (marker) => this.#supervisorOf(marker),
+      // A paused guest must not wait for a look at all VMs.
+      onChange: () => this.#abort.signal.aborted || this.#report(this.#found),
+    });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
       options.journal.log('warn', event, fields);
     this.#direct = new DirectSupervisor({
@@ -124,8 +134,7 @@ export class MicrovmDriver implements DriverPort {
       supervisorOf: (marker) => this.#supervisorOf(marker),
       frozen: this.#frozen,
       exec,
-      onObserved: (vms) =>
-        options.onObserved(vms.map((vm) => this.#room.explained(this.#devices?.explained(vm) ?? vm))),
+      onObserved: (vms) => this.#report(vms),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
     });
   }
@@ -144,13 +153,19 @@ export class MicrovmDriver implements DriverPort {
     return new MicrovmDriver(options, layout, choice);
   }
 
+  #report(vms: readonly ObservedVm[]): void {
+    this.#found = vms;
+    const explained = vms.map((vm) => this.#room.explained(this.#devices?.explained(vm) ?? vm));
+    this.#options.onObserved(explained.map((vm) => this.transfers.explained(vm)));
+  }
+
   #makeActions(settings: BuildSettings): VmActions {
     const slots = new Slots(settings.maxBuilds);
     const options = this.#options;
     const nix = new Nix(settings.nix);
     const allQemus = () => [...(options.member?.()?.state.hosts() ?? [])].flatMap(({ facts }) => facts?.qemu ?? []);
     return new VmActions({
-      ...{ nix, allQemus, qemu: options.qemu, kvm: options.kvm },
+      ...{ nix, allQemus, qemu: options.qemu, kvm: options.kvm, transfers: this.transfers },
       get fence() {
         return options.fence;
       },
@@ -436,6 +451,7 @@ export class MicrovmDriver implements DriverPort {
    */
   async shutDownGuests(): Promise<boolean> {
     this.#abort.abort();
+    await this.transfers.close();
     return await shutDownGuests({
       ...{ frozen: this.#frozen, journal: this.#options.journal, watched: this.#watched },
       idle: () => this.#queue.idle(),
@@ -451,7 +467,7 @@ export class MicrovmDriver implements DriverPort {
     this.#observer.stop();
     this.usage.close();
     await this.#buildersGone;
-    await Promise.all([this.#queue.idle(), this.sources.idle()]);
+    await Promise.all([this.#queue.idle(), this.sources.idle(), this.transfers.close()]);
     await this.#direct.close();
   }
 

@@ -2,6 +2,7 @@
 
 import type { EvaluatedTap } from '@n3x/core/model/revision';
 import type { DriverVm, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
@@ -10,6 +11,7 @@ import { Watcher } from '../../base/watcher.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import { readCdroms } from '../microvm/cdroms-file.ts';
 import type { Layout, Left } from '../microvm/layout.ts';
+import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { readForwards } from '../microvm/runner.ts';
 import { readTaps } from '../microvm/taps-file.ts';
@@ -145,11 +147,15 @@ export class Observer {
     const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     let process: RunningProcess | undefined;
+    let live: Pick<ObservedVm, 'bootState' | 'transfer'> = {};
     if (claim.kind === 'managed') {
       const supervisor = supervisorOf(claim.marker);
       process = await supervisor.inspect(name, claim.marker);
+      live = await observeLive(layout, name, process?.pid);
       if (this.#looks % TEND_EVERY === 0) {
-        if (process !== undefined && !frozen.has(name)) void this.#stalled.ask(process.pid);
+        // That may let the guest go on.
+        if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer))
+          void this.#stalled.ask(process.pid);
         await supervisor.tend(name);
       }
       // The check itself may have found that a run has ended.
@@ -173,7 +179,8 @@ export class Observer {
     }
     process ??= endingOf(claim.marker);
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
-    const condition = process === undefined ? UNASKED : this.#condition(name, claim.marker, process.pid);
+    const isAwaited = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
+    const condition = process === undefined || isAwaited ? UNASKED : this.#condition(name, claim.marker, process.pid);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
     const { evaluated, lastExit } = marker;
     const noted = await readBuilt(layout, name);
@@ -186,6 +193,7 @@ export class Observer {
       ...(process === undefined
         ? {}
         : { process: { pid: process.pid, startedAtMs: startOf(marker.run ?? process, layout) } }),
+      ...live,
       ready: condition.ready,
       ...(condition.unhealthy ? { unhealthy: true } : {}),
       ...(condition.said === undefined ? {} : { said: condition.said }),

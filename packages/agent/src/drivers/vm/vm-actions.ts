@@ -1,4 +1,4 @@
-/** The driver's actions on one VM: build, start, insert, plug, stop, remove. Each may be repeated. */
+/** The driver's actions on one VM: build, start, insert, plug, send, resume, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
 import type { NixSystem } from '@n3x/core/model/names';
@@ -21,6 +21,7 @@ import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
 import type { FrozenVms } from './frozen-vms.ts';
+import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
@@ -30,14 +31,15 @@ export const ADDRESSES = 'addresses.json';
 
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'imagePath'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'imagePath'>;
+  readonly transfers: Transfers;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
   /** The switch of the present membership. */
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
   readonly checkStateDirectory: () => Promise<void>;
-  readonly builder: Pick<VmBuilder, 'make'>;
+  readonly builder: Pick<VmBuilder, 'make' | 'obtain'>;
   /** The supervisor for new starts. */
   readonly supervisor: Supervisor;
   /** The supervisor of a running VM. */
@@ -73,6 +75,10 @@ export class VmActions {
         return await this.#insert(action);
       case 'plug':
         return await this.#plug(action);
+      case 'send':
+        return await this.#context.transfers.send(action);
+      case 'resume':
+        return await this.#context.transfers.resume(action);
       case 'stop':
         return await this.#stop(action);
       case 'remove':
@@ -114,7 +120,11 @@ export class VmActions {
     const boot = bootOf(source);
     if (boot === undefined) return await this.#context.builder.make(vm, signal);
     const { makeRunner } = await import('./boot/machines.ts');
-    return { built: await makeRunner(this.#context, vm, boot, signal), resources: { vcpu, memoryMib } };
+    const built = await makeRunner(this.#context, vm, boot, signal);
+    // Another version of n3xd may have written the runner that the guest has booted with.
+    const other = vm.isExact === true && vm.made?.runner !== built.runner ? vm.made : undefined;
+    const isHere = other !== undefined && (await this.#context.builder.obtain(vm.name, other.runner, signal));
+    return { built: isHere ? asBuilt(other) : built, resources: { vcpu, memoryMib } };
   }
 
   /** Makes an earlier build `current` again if it still exists. The flake's link names what it was built from. */
@@ -187,8 +197,8 @@ export class VmActions {
   }
 
   async #start(action: Extract<DriverAction, { type: 'start' }>, firings: number): Promise<void> {
-    const { vm, restarts, cdroms = [] } = action;
-    const { layout, supervisorOf } = this.#context;
+    const { vm, restarts, incoming } = action;
+    const { layout, supervisorOf, transfers, volumes } = this.#context;
     const marker = await layout.managed(vm.name, vm.uid);
     if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
       if (marker.run?.restarts !== restarts) {
@@ -204,7 +214,22 @@ export class VmActions {
     await refuseWithoutKvm(vm.name, runner);
     await this.#refuseLostVolumes(vm.name, marker);
     await refusePortsInUse(vm, await readForwards(runner));
-    await this.#context.volumes.attach(vm, (image) => layout.path(vm.name, image));
+    await transfers.prepareStart(action, runner, marker);
+    const linkOf = (image: string): string => layout.path(vm.name, image);
+    if (incoming === undefined) {
+      await volumes.attach(vm, linkOf);
+      return await this.#equip(action, runner, firings);
+    }
+    await transfers.receive(vm, incoming, async () => {
+      const copies = await volumes.attachCopies(vm, incoming, linkOf);
+      await this.#equip(action, runner, firings);
+      return copies;
+    });
+  }
+
+  /** Gives a VM all that it needs beside its volumes, and launches it. */
+  async #equip(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
+    const { vm, cdroms = [] } = action;
     await attachSecrets(this.#context, vm);
     const boot = bootOf(vm.spec.source);
     if (boot !== undefined) await (await import('./boot/machines.ts')).prepareStart(this.#context, vm, boot);
@@ -276,7 +301,9 @@ export class VmActions {
       if (frozen.has(name) && vm?.epoch !== claim.marker.epoch) return 0;
       return (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 + Math.max(0, frozen.lostMs(name) - lostMs);
     };
-    await supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs);
+    await this.#context.transfers.stop({ name, uid }, () =>
+      supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs),
+    );
     await detachSecrets(this.#context, name);
     await this.#context.devices?.stopped(name);
   }

@@ -1,8 +1,25 @@
 /** The verb that moves one VM. */
+
+import { parseSizeMib } from '@n3x/core/model/quantity';
+import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
+import { arrivalText } from '../../output/move-text.ts';
+import { printable } from '../../output/table.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
+
+interface Options extends Readonly<Partial<Record<'cancel' | 'together' | 'live' | 'cold', true>>> {
+  readonly to?: string;
+  readonly bandwidth?: string;
+  readonly wait?: boolean;
+}
+
+function parseBandwidth(text: string): number {
+  const size = parseSizeMib(text.replace(/\/s$/, ''));
+  if (size.ok && size.mib >= 1 && size.mib <= 1_048_576) return size.mib;
+  throw new UsageError(`--bandwidth ${printable(text)}: give bytes per second from 1M to 1T, such as 100M`);
+}
 
 /** `vm migrate NAME --cancel [--wait]`. */
 async function cancel(context: Context, name: string, waits: boolean): Promise<void> {
@@ -18,11 +35,7 @@ async function cancel(context: Context, name: string, waits: boolean): Promise<v
 }
 
 /** `vm migrate NAME [--to HOST] [--wait]`, or `--cancel` to take it back. */
-export async function migrate(
-  context: Context,
-  [name = '']: readonly string[],
-  options: { readonly to?: string; readonly cancel?: true; readonly together?: true; readonly wait?: boolean },
-): Promise<void> {
+export async function migrate(context: Context, [name = '']: readonly string[], options: Options): Promise<void> {
   context.refuseStale();
   if (options.cancel === true) return await cancel(context, name, options.wait === true);
   const deadlines = waitDeadlines(context, options.wait === true);
@@ -32,16 +45,20 @@ export async function migrate(
     body: {
       ...(options.to === undefined ? {} : { host: options.to }),
       ...(options.together === true ? { together: true } : {}),
+      ...((options.live ?? options.cold) && { way: options.live ? 'live' : 'cold' }),
+      ...(options.bandwidth === undefined ? {} : { mibPerSecond: parseBandwidth(options.bandwidth) }),
     },
   });
   const waits = options.wait === true && answer.vm.moving !== undefined;
+  const move = answer.vm.moving !== undefined && 'step' in answer.vm.moving ? answer.vm.moving : undefined;
+  if (move?.whyCold !== undefined) NOTE(`${name} restarts for this move, because ${printable(move.whyCold)}`);
   const vm = waits ? await waitForMove(context, answer.vm, deadlines.whole) : answer.vm;
   const to = answer.vm.movingTo;
   const others = answer.together.length === 0 ? '' : ` together with ${answer.together.join(', ')}`;
   const done = waits
-    ? 'moved'
+    ? `moved ${arrivalText(vm) ?? ''}`.trim()
     : answer.changed
-      ? `moves${to === undefined ? ' off its host' : ` to ${to}`}${others}`
+      ? `moves${move?.live === undefined ? '' : ' live'}${to === undefined ? ' off its host' : ` to ${to}`}${others}`
       : 'unchanged';
   await context.show({ ...answer, vm }, { names: [name], text: () => vmLine(vm, done) });
 }

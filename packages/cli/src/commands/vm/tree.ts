@@ -326,14 +326,30 @@ function addPlacement(add: AddVerb): void {
     destructive: true,
     means: 'move',
     work: { until: 'the VM runs on its new host' },
-    examples: ['n3xctl vm migrate web --wait', 'n3xctl vm migrate web --to n2', 'n3xctl vm migrate web --cancel'],
-    notes: 'The new host builds the guest while the VM keeps running. Then the VM stops here and starts there.',
+    examples: [
+      'n3xctl vm migrate web --wait',
+      'n3xctl vm migrate web --to n2 --live',
+      'n3xctl vm migrate web --cancel',
+    ],
+    notes:
+      'The guest keeps running if it can move live: `n3xctl vm show` says so. Otherwise it stops here and starts there.',
     load: async () => (await import('./migrate.ts')).migrate,
   })
     .argument(...VM)
     .option('--to <host>', 'the new host (default: the best one)')
     .option('--together', 'also move the VMs that this one must stay near (--near)')
-    .addOption(new Option('--cancel', 'cancel a move; the VM stays on its host').conflicts(['to', 'together']));
+    .option('--live', 'refuse if the guest would have to stop')
+    .addOption(new Option('--cold', 'shut the guest down, and boot it there').conflicts(['live', 'bandwidth']))
+    .option('--bandwidth <size>', 'most bytes per second for a live move, such as 100M')
+    .addOption(
+      new Option('--cancel', 'cancel a move; the VM stays on its host').conflicts([
+        'to',
+        'together',
+        'live',
+        'cold',
+        'bandwidth',
+      ]),
+    );
   add({
     name: 'place',
     description: 'assign a pending VM to a host',

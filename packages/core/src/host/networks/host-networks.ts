@@ -2,6 +2,7 @@
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host.ts';
 import { FAMILIES, type Family } from '../../model/ip.ts';
+import { moveOf } from '../../model/move.ts';
 import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network.ts';
 import { fits, type GuestSelector, isEverybody, type NetworkRule } from '../../model/network-rule.ts';
 import { forwardsItself, type Vm } from '../../model/vm.ts';
@@ -34,7 +35,8 @@ function guestsOf(state: ClusterState, hostId: number) {
   // Flakes may choose the same name. The tap belongs to the VM that runs.
   const taps = new Set<string>();
   const running = ({ status }: Vm) => (status.pid === undefined ? 1 : 0);
-  for (const vm of [...state.vmsOnHost(hostId)].sort((a, b) => running(a) - running(b))) {
+  const incoming = [...state.vmsMovingTo(hostId)].filter((vm) => moveOf(vm)?.live !== undefined);
+  for (const vm of [...state.vmsOnHost(hostId)].sort((a, b) => running(a) - running(b)).concat(incoming)) {
     for (const { on, given, tap, mac } of connected(state, vm)) {
       if (taps.has(tap)) continue;
       taps.add(tap);
@@ -46,6 +48,7 @@ function guestsOf(state: ClusterState, hostId: number) {
         mac,
         addresses: [ips.map(({ address }) => address), leaseOf(vm, given) ?? []].flat(),
         ...outsideOf(vm, on),
+        ...(incoming.includes(vm) && { isIncoming: true }),
         ...(vm.shape === undefined ? {} : { shape: vm.shape }),
       });
       for (const { gateway, prefix } of ips) if (gateway !== undefined) known.add(`${gateway}/${prefix}`);

@@ -41,7 +41,11 @@ export function purposeOf(action: DriverAction): string {
     case 'build':
       return `${action.vm.uid}/${action.vm.generation}/${action.vm.epoch}`;
     case 'start':
+      if (action.incoming !== undefined) return `${action.vm.uid}/incoming/${action.vm.epoch}`;
       return `${action.vm.uid}/${action.vm.generation}/${action.restarts}`;
+    case 'send':
+    case 'resume':
+      return `${action.uid}/${action.move}`;
     case 'insert':
       return `${action.uid}/${action.cdroms.join()}`;
     case 'plug':

@@ -45,8 +45,20 @@ export function stepToPrepared(
   const managed = observed?.managed;
   const isBuilt = managed?.epoch === move.index && managed.builtGeneration >= buildGeneration(vm);
   if (isBuilt && observed?.currentRunner !== undefined)
-    return { built: { type: 'vmMoveBuilt', hostId, name, uid, index: move.index } };
-  const build: DriverAction = { type: 'build', vm: driverVm(vm, move.index) };
+    return {
+      built: {
+        type: 'vmMoveBuilt',
+        hostId,
+        name,
+        uid,
+        index: move.index,
+        ...(move.live && { runner: observed.currentRunner }),
+      },
+    };
+  const build: DriverAction = {
+    type: 'build',
+    vm: { ...driverVm(vm, move.index), ...(move.live && { isExact: true }) },
+  };
   const failure = backoff.attempt(name, 'build', purposeOf(build))?.failure;
   if (failure === undefined) return { action: build };
   return { built: cannotPrepare(hostId, vm, move, `${failure.reason}: ${failure.message}`) };

@@ -14,6 +14,7 @@
 import type { Command } from '../../machine/command.ts';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { inForce } from '../../machine/in-force.ts';
+import { bootStateOn } from '../../machine/move/obstacles.ts';
 import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -37,6 +38,7 @@ import { recentRestarts } from './ended.ts';
 import { type Gate, seenUpdating } from './gate.ts';
 import { withLateVolumes } from './late-volumes.ts';
 import { awaitsReturn, mayThaw, SEEN_FROZEN } from './lease-lost.ts';
+import { type LiveReport, type LiveStep, liveStep, receiverHold, targetStep } from './live.ts';
 import { portsInUse, type VmPortsInUse } from './ports-in-use.ts';
 import { cannotPrepare, stepToPrepared, type VmMoveBuilt } from './prepare.ts';
 import { ownerOf, renamingStatus } from './renamed.ts';
@@ -78,6 +80,8 @@ export interface Reconciliation {
   readonly removed: readonly VmRemoved[];
   /** VMs that are moving here and are built, or cannot be built. */
   readonly built: readonly VmMoveBuilt[];
+  /** News of live moves. */
+  readonly live: readonly LiveReport[];
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
   /** Sources that the log must name before a build begins. */
@@ -113,6 +117,7 @@ function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, { bootMs
     ...(startedAgain === 0 ? {} : { startedAgain }),
     ...(halt === undefined ? {} : { halt }),
     ...(own?.killed === undefined ? {} : { killed: own.killed }),
+    ...(own?.bootState === undefined ? {} : { bootState: own.bootState }),
   };
 }
 
@@ -161,6 +166,15 @@ function seenWhile(vm: Vm, action: DriverAction, found: ObservedVm | undefined, 
   return runsOn ? seenUpdating({ phase, reason, message }, seen) : seen;
 }
 
+/** Actions that change no phase. */
+const QUIET: ReadonlySet<DriverAction['type']> = new Set(['insert', 'plug', 'send', 'resume']);
+
+function withBootState({ state, hostId }: ReconcileInput, vm: Vm, action: DriverAction): DriverAction {
+  if (action.type !== 'start') return action;
+  const bootState = bootStateOn(state, vm, hostId);
+  return bootState === undefined ? action : { ...action, bootState };
+}
+
 /** Runs one reconciliation for one host. */
 export function reconcile(input: ReconcileInput): Reconciliation {
   const { state, hostId, inFlight, backoff, nowMs } = input;
@@ -169,13 +183,14 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   const reports: VmReport[] = [];
   const removed: VmRemoved[] = [];
   const built: VmMoveBuilt[] = [];
+  const live: LiveReport[] = [];
   const back: VmDataFound[] = [];
   const ports: VmPortsInUse[] = [];
   const sources: VmSourcesFound[] = [];
   const act = (vm: Vm, action: DriverAction | undefined): void => {
     const next = action === undefined ? undefined : withSources(input, vm, action);
     if (next?.type === 'vmSourcesFound') sources.push(next);
-    else if (next !== undefined) actions.push(withDevices(input, next));
+    else if (next !== undefined) actions.push(withBootState(input, vm, withDevices(input, next)));
   };
   const observed = new Map(input.observed.map((vm) => [vm.name, vm]));
   const misnamed = new Map<string, ObservedVm>();
@@ -201,6 +216,12 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     const report = { name: vm.name, uid: vm.uid, epoch, status };
     if (gate !== undefined) reports.push({ ...report, gate });
     else if (!same(vm.status, statusIn(state, hostId, report))) reports.push(report);
+  };
+
+  const follow = (vm: Vm, step: LiveStep): void => {
+    if (step.action !== undefined) actions.push(step.action);
+    if (step.report !== undefined) live.push(step.report);
+    if (step.seen !== undefined) report(vm, vm.assignment?.epoch ?? 0, step.seen);
   };
 
   /**
@@ -254,10 +275,11 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     if (found !== undefined && mayThaw(vm, found, input.lease)) thaw.push(vm.name);
     // Whatever else is due waits, because a frozen guest cannot shut down. Without a working switch it never could.
     const waitsFrozen = found?.frozen === true && !foreign && found.managed?.epoch === epoch;
+    const ofMove = liveStep(input, vm, found);
     if (waitsFrozen && input.lease.problem === null) report(vm, epoch, SEEN_FROZEN);
     else if (underWay !== undefined) {
-      // An action on an earlier VM with this name says nothing about this one, and a CD-ROM or a disk changes no phase.
-      if (uidOf(underWay) === vm.uid && underWay.type !== 'insert' && underWay.type !== 'plug')
+      // An action on an earlier VM with this name says nothing about this one.
+      if (uidOf(underWay) === vm.uid && !QUIET.has(underWay.type))
         report(vm, epoch, seenWhile(vm, underWay, found, backoff));
     } else if (backoff.stale(vm.name)) {
       // The observation is older than the end of the VM's last action.
@@ -265,6 +287,8 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       // An earlier VM of the same name is still here.
       clear(found);
       if (found.managed !== undefined && isFromLostFuture(state, found.managed.epoch)) report(vm, epoch, LEFT_OVER);
+    } else if (ofMove !== undefined) {
+      follow(vm, ofMove);
     } else if (vm.releasing === true) {
       // The shell of the host removes the marks. The VM keeps running.
       if (found?.managed === undefined) removed.push({ type: 'vmRemoved', hostId, name: vm.name, uid: vm.uid, epoch });
@@ -298,11 +322,17 @@ export function reconcile(input: ReconcileInput): Reconciliation {
       if (isFromLostFuture(state, found.managed.epoch)) built.push(cannotPrepare(hostId, vm, move, LEFT_OVER.message));
       continue;
     }
+    if (move.step === 'stream') {
+      follow(vm, targetStep(input, vm, move, found));
+      continue;
+    }
     const step = stepToPrepared(hostId, vm, move, found, backoff);
     act(vm, step.action);
     // The VM stops when this host reports the build, so that waits until most of its data is here.
     const waits = step.built?.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
-    if (step.built !== undefined && !waits) built.push(step.built);
+    const held = step.built?.runner === undefined ? undefined : receiverHold(input, vm);
+    if (held?.phase === 'failed') built.push(cannotPrepare(hostId, vm, move, held.message));
+    if (step.built !== undefined && !waits && held === undefined) built.push(step.built);
   }
   const host = state.host(hostId);
   for (const found of input.observed) {
@@ -318,6 +348,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
     reports,
     removed,
     built,
+    live,
     back,
     ports,
     sources,

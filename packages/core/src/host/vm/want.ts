@@ -9,6 +9,7 @@ import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes 
 import { ownPins } from '../../model/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
+import { isUnderWay } from '../../ports/live.ts';
 import type { VolumeHold } from '../volumes/gate.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
@@ -112,9 +113,14 @@ function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: n
   return due ? { action, seen: status } : { seen: status };
 }
 
-/** The order to stop a VM. A guest that is still frozen by then cannot answer, so it is killed immediately. */
+/** The order to stop a VM. A guest that is still frozen, or paused for a live move, cannot answer, so it is killed immediately. */
 export function stopOf(name: string, uid: string, timeoutSeconds: number, observed: ObservedVm): DriverAction {
-  return { type: 'stop', name, uid, timeoutSeconds: observed.frozen === true ? 0 : timeoutSeconds };
+  return {
+    type: 'stop',
+    name,
+    uid,
+    timeoutSeconds: observed.frozen === true || isUnderWay(observed.transfer) ? 0 : timeoutSeconds,
+  };
 }
 
 /** Stops the VM if necessary, then removes it. Undefined once nothing of it is left. */

@@ -8,7 +8,7 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
  * for it. A VM on a mirror waits, because the log decides which side may write.
  */
 export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
-  if (action.type !== 'start') return false;
+  if (action.type !== 'start' || action.incoming !== undefined) return false;
   const vm = state.vm(action.vm.name);
   if (vm === undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined)) return false;
   return observed.some(({ name, managed }) => name === vm.name && (managed?.startedGeneration ?? 0) > 0);

@@ -7,6 +7,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { graceMsOnHost } from '../../machine/vm/grace.ts';
 import { freezes } from '../../model/frozen.ts';
 import type { HostFacts } from '../../model/host.ts';
+import { streamOf } from '../../model/move.ts';
 import type { ClusterSources } from '../../model/sources.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
@@ -110,7 +111,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
     if (this.#observed === null) return;
-    const { actions, thaw, reports, removed, built, back, ports, sources, unwanted } = reconcile({
+    const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = reconcile({
       state,
       hostId: this.host.id,
       observed: withoutOthers(state, this.host.id, this.#observed),
@@ -137,7 +138,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);
       this.host.offer(`vmReport/${at}`, { type: 'vmReport', hostId: this.host.id, reports: part });
     }
-    for (const command of [...removed, ...back, ...ports, ...sources, ...built]) {
+    for (const command of [...removed, ...back, ...ports, ...sources, ...built, ...live]) {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
   }
@@ -215,12 +216,14 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   #watch(state: ClusterState): void {
-    const vms = [...state.vmsOnHost(this.host.id)].flatMap((vm) => {
-      if (vm.assignment === null) return [];
+    const incoming = [...state.vmsMovingTo(this.host.id)].filter((vm) => streamOf(vm) !== undefined);
+    const vms = [...state.vmsOnHost(this.host.id), ...incoming].flatMap((vm) => {
+      const epoch = incoming.includes(vm) ? streamOf(vm)?.index : vm.assignment?.epoch;
+      if (epoch === undefined) return [];
       // An older build, to which the host may go back until then, would never thaw it.
       const isFrozen = inForce(state, 6) && freezes(vm);
       const freezing = isFrozen ? ({ freezes: true, graceMs: graceMsOnHost(state, vm) } as const) : {};
-      return [{ vm: { ...driverVm(vm, vm.assignment.epoch), ...freezing }, power: vm.power }];
+      return [{ vm: { ...driverVm(vm, epoch), ...freezing }, power: vm.power }];
     });
     const watched = vms
       .map(

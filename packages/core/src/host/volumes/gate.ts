@@ -21,6 +21,8 @@ export interface VolumeView {
   readonly failed?: readonly FailedPool[] | undefined;
   /** Why the last attempt to create a volume, or to turn a copy into the volume, failed. */
   failure(uid: string): ActionFailure | undefined;
+  /** Whether an action on a volume is in progress. */
+  isBusy?(uid: string): boolean;
 }
 
 /** Why a VM does not start yet, or must not start. */

@@ -12,8 +12,9 @@
 import type { Command } from '../../machine/command.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
+import { isArriving } from '../../model/live.ts';
 import { poolEngine } from '../../model/mirror.ts';
-import { isLeaving } from '../../model/move.ts';
+import { isLeaving, streamOf } from '../../model/move.ts';
 import { vmVolumes } from '../../model/vm.ts';
 import { type HostVolume, madeAt } from '../../model/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
@@ -71,6 +72,12 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
 function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): boolean {
   if (volume.place?.alone === true && volume.usedBytes !== undefined) return false;
   return vm === undefined ? !('deleting' in volume && volume.deleting === true) : !hasRunWithCopy(vm);
+}
+
+/** Whether a live move has the volume on this host. Its receiver may open the copy again, so even its name must stay. */
+function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
+  const vm = volumeOf(state, uid)?.vm;
+  return vm !== undefined && (streamOf(vm)?.targetId === hostId || isArriving(vm));
 }
 
 /** Runs one reconciliation for one host. */
@@ -132,7 +139,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   // One action per volume. The first one wins, and later ones are found again if they are still needed.
   const uids = new Set<string>();
   const first = actions.filter(({ volume: { uid } }) => !uids.has(uid) && uids.add(uid));
-  return { actions: first, proposals };
+  return { actions: first.filter(({ volume }) => !isReceived(state, hostId, volume.uid)), proposals };
 }
 
 /** The reports about volumes on this host. */

@@ -86,6 +86,10 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     return this.#attempts.get(uid)?.failure;
   }
 
+  isBusy(uid: string): boolean {
+    return [...this.running.values()].some(({ volume }) => volume.uid === uid);
+  }
+
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'volumeDone') this.#done(input.token, input.outcome, nowMs);
     if (input.type !== 'volumesObserved') return;

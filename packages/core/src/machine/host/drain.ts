@@ -2,7 +2,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Drain, isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
-import { moveOf } from '../../model/move.ts';
+import { isLeaving, moveOf } from '../../model/move.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
@@ -66,8 +66,7 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
 export function stopEmptying(tx: Transaction, host: Host, reason: string): void {
   for (const vm of [...tx.state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const move = moveOf(vm);
-    if (move === undefined || move.step !== 'prepare' || (move.cause !== 'drain' && move.cause !== 'evacuate'))
-      continue;
+    if (move === undefined || isLeaving(vm) || (move.cause !== 'drain' && move.cause !== 'evacuate')) continue;
     giveUp(tx, vm, reason);
   }
 }

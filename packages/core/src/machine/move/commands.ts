@@ -1,5 +1,6 @@
 /** Commands that move VMs between hosts. */
 import { z } from 'zod';
+import { liveProgressSchema, MOVE_WISHES } from '../../model/live.ts';
 import { moveCauseSchema, TOGETHER_MAX } from '../../model/move.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { volumeUidSchema } from '../../model/volume.ts';
@@ -11,6 +12,9 @@ export const REBALANCE_MAX = 64;
 
 /** One move of a plan. Valid only while the VM has the assignment from `epoch`. */
 const plannedMoveSchema = z.strictObject({ name: vmNameSchema, uid, epoch, targetId: hostId });
+
+/** A host, and the move that it reports on. */
+const OF_MOVE = { hostId, name: vmNameSchema, uid, index: z.int() } as const;
 
 /** Commands that move VMs between hosts. */
 export const MOVE_COMMANDS = [
@@ -26,6 +30,7 @@ export const MOVE_COMMANDS = [
     ifModifiedIndex: z.int().optional(),
     /** The comparison of hosts that led to the target; absent when a user named the target. */
     weighing: weighingSchema.optional(),
+    ...MOVE_WISHES,
   }),
   /** Moves VMs with an affinity to each other off their host together: all of them or none. */
   z.strictObject({
@@ -36,6 +41,7 @@ export const MOVE_COMMANDS = [
       .array(z.strictObject({ name: vmNameSchema, uid, epoch, weighing: weighingSchema.optional() }))
       .min(2)
       .max(TOGETHER_MAX),
+    ...MOVE_WISHES,
   }),
   /** The target of a move has built the VM, or failed to. `index` is the index at which the move began. */
   z.strictObject({
@@ -45,6 +51,24 @@ export const MOVE_COMMANDS = [
     uid,
     index: z.int(),
     failure: z.string().max(256).optional(),
+    /** For a live move: the runner that it has. */
+    runner: z.string().max(512).optional(),
+  }),
+  /** One of the two hosts of a live move reports progress, or ends the move with a failure. */
+  z.strictObject({
+    type: z.literal('vmMoveStreaming'),
+    ...OF_MOVE,
+    progress: liveProgressSchema.optional(),
+    failure: z.string().max(256).optional(),
+  }),
+  /** The source of a live move has let go, and the paused process `pid` on the target has the whole guest. */
+  z.strictObject({ type: z.literal('vmHandedOver'), ...OF_MOVE, pid: z.int() }),
+  /** A guest that was handed over goes on, or its process has ended. */
+  z.strictObject({
+    type: z.literal('vmArrived'),
+    ...OF_MOVE,
+    pauseMs: z.int().min(0).optional(),
+    isLost: z.literal(true).optional(),
   }),
   /** The target of a move reports its progress with the VM's volumes. */
   z.strictObject({

@@ -6,6 +6,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
+import { liveText } from '../../model/live-text.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
@@ -21,6 +22,7 @@ import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
 import { failingHosts, withStartOwed } from './starts.ts';
+import { beginStream, wayOf } from './stream.ts';
 
 const FOR: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host is drained',
@@ -62,7 +64,9 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   }
   if (vm.deleting) return refused(vm, 'is being deleted: it moves nowhere');
   if (vm.moving !== undefined) {
-    if (targetId !== undefined && moveTargetId(vm) === targetId) return unchanged({ hostId: targetId });
+    const { live } = moveOf(vm) ?? {};
+    const isSameWay = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
+    if (targetId !== undefined && moveTargetId(vm) === targetId && isSameWay) return unchanged({ hostId: targetId });
     const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(tx.state, moveTargetId(vm))}`;
     const what = displacedBy(vm) === undefined ? moves : 'makes room';
     return refused(vm, `${what} already: wait until it has`);
@@ -96,18 +100,21 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
     const misfit = unfit(vm, target, against, hint);
     if (misfit !== undefined) return misfit;
   }
+  const { only, ...way } = wayOf(tx.state, vm, [source, target], command);
+  if (only === true) return refused(vm, `cannot move live, because ${way.whyCold}`);
   if (together !== undefined && together !== 'judged') return done();
   // A stopped VM needs no build, and an evacuation does not wait for one.
   const step = vm.power === 'running' && cause !== 'evacuate' ? 'prepare' : 'leave';
   const moving: Move = {
-    ...{ cause, step, index: tx.index, sinceMs: tx.atMs },
+    ...{ cause, step, index: tx.index, sinceMs: tx.atMs, ...way },
     ...(target === undefined ? {} : { targetId: target.id }),
     ...(command.weighing === undefined ? {} : { weighing: command.weighing }),
   };
   const { moveFailure: _failure, ...rest } = vm;
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
-    const message = `is to move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; it runs on until that has built it`;
+    const how = way.live === undefined ? 'it runs on until that has built it' : 'it keeps running';
+    const message = `is to move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; ${how}`;
     tx.event(aboutVm(name), 'MovePlanned', message);
   } else {
     leave(tx, { ...rest, moving }, moving);
@@ -122,7 +129,7 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   const message = `moves off ${from}${to} ${FOR[move.cause]}`;
   const owed = withStartOwed(tx.state, vm, move);
   tx.putVmStatus({ ...owed, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
-  tx.event(aboutVm(vm.name), 'Moving', message);
+  tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }
 
 /** `vmMove`. */
@@ -168,6 +175,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
     giveUp(tx, vm, against);
     return done();
   }
+  if (move.live !== undefined) return beginStream(tx, vm, move, command.runner);
   leave(tx, vm, move);
   return done();
 }

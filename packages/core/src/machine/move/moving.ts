@@ -5,6 +5,7 @@ import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { liveObstacle } from './obstacles.ts';
 
 /** Why a VM must not be moved for this cause, as text to follow its name; undefined when it may. */
 export function staysPut(vm: Vm, cause: MoveCause): { readonly reason: string; readonly message: string } | undefined {
@@ -16,7 +17,7 @@ export function staysPut(vm: Vm, cause: MoveCause): { readonly reason: string; r
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
     return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
   }
-  if (cause === 'rebalance' && !isDisposable(vm)) {
+  if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(vm) !== undefined) {
     const message = 'has volumes, and no data is copied to even out the hosts: move it with n3xctl vm migrate';
     return { reason: 'HasData', message };
   }

@@ -40,7 +40,7 @@ export function loadsBeside(
 /** `vmMoveTogether`. All VMs may go or none does. After that, each one is built and leaves on its own. */
 export function applyVmMoveTogether(
   tx: Transaction,
-  { moves, cause, targetId }: MoveCommand<'vmMoveTogether'>,
+  { moves, cause, targetId, way, mibPerSecond }: MoveCommand<'vmMoveTogether'>,
 ): Verdict {
   const group: Vm[] = [];
   for (const { name } of moves) {
@@ -69,11 +69,11 @@ export function applyVmMoveTogether(
     return no(ERROR_CODES.refused, `${group.length} VMs wait: ${hold.message}`, { set: hold.set });
   const judge = loadsBeside(tx.state, tx.state.indexes, group, sourceId, targetId);
   for (const move of moves) {
-    const verdict = beginMove(tx, { ...move, cause, targetId }, { judge });
+    const verdict = beginMove(tx, { ...move, cause, targetId, way, mibPerSecond }, { judge });
     if (!verdict.ok) return verdict;
   }
   for (const move of moves) {
-    const verdict = beginMove(tx, { ...move, cause, targetId }, 'judged');
+    const verdict = beginMove(tx, { ...move, cause, targetId, way, mibPerSecond }, 'judged');
     assert(verdict.ok, `${move.name} cannot move after all`);
   }
   return done({ epoch: tx.index, hostId: targetId });

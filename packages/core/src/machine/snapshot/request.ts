@@ -1,6 +1,7 @@
 /** Requests for snapshots. The host with the data takes each one later, and reports it. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isLeaving } from '../../model/move.ts';
+import { isArriving } from '../../model/live.ts';
+import { isLeaving, streamOf } from '../../model/move.ts';
 import { poolAbilities, poolFailure } from '../../model/pool.ts';
 import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
@@ -82,7 +83,8 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   const volumes = volumesIn(subject);
   if (volumes.length === 0) return 'it has no volumes that n3x manages';
   if (vm?.deleting === true) return 'the VM is being deleted';
-  if (vm !== undefined && isLeaving(vm)) return 'the VM is changing hosts: try again when it has arrived';
+  if (vm !== undefined && (isLeaving(vm) || streamOf(vm) !== undefined || isArriving(vm)))
+    return 'the VM is changing hosts: try again when it has arrived';
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
   // Its host would look for the guest under the new name, and take the volumes for idle.
   if (runs && isRenaming(vm)) return 'the VM restarts under its new name: try again when it runs';

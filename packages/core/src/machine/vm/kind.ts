@@ -5,6 +5,7 @@ import { applyVmMigrateCancel } from '../move/cancel.ts';
 import { MOVE_COMMANDS } from '../move/commands.ts';
 import { applyVmMoveCopied, applyVmMoveCopying } from '../move/copy.ts';
 import { applyClusterRebalance, applyVmMove, applyVmMoveBuilt, applyVmMoveCancel } from '../move/move.ts';
+import { applyVmArrived, applyVmHandedOver, applyVmMoveStreaming } from '../move/stream.ts';
 import { applyVmMoveTogether } from '../move/together.ts';
 import { PLACEMENT_COMMANDS } from '../placement/commands.ts';
 import { applyVmAssign, applyVmPlace, applyVmPreempt, applyVmUnplaceable } from '../placement/placement.ts';
@@ -47,6 +48,9 @@ export const VM = kind({
     vmMoveBuilt: { since: 2, needs: 'host', apply: applyVmMoveBuilt },
     vmMoveCopying: { since: 2, needs: 'host', apply: applyVmMoveCopying },
     vmMoveCopied: { since: 2, needs: 'host', apply: applyVmMoveCopied },
+    vmMoveStreaming: { since: 6, needs: 'host', apply: applyVmMoveStreaming },
+    vmHandedOver: { since: 6, needs: 'host', apply: applyVmHandedOver },
+    vmArrived: { since: 6, needs: 'host', apply: applyVmArrived },
     vmMoveCancel: { since: 2, needs: 'server', apply: applyVmMoveCancel },
     vmMigrateCancel: { since: 2, needs: 'operate', apply: applyVmMigrateCancel },
     clusterRebalance: { since: 2, needs: 'operate', apply: applyClusterRebalance },

@@ -27,7 +27,10 @@ function moveTo(host: string, { name, project, hostName }: VmView): View {
       needs: 'vm.place',
       run: () => call('placeVm', input),
     });
-  const confirm = { verb: `vm migrate --to ${host}`, effect: `The guest shuts down, and boots on ${host}.` };
+  const confirm = {
+    verb: `vm migrate --to ${host}`,
+    effect: `The guest moves live if it can. Otherwise it shuts down, and boots on ${host}.`,
+  };
   return action({
     ...subject,
     label: 'Migrate',

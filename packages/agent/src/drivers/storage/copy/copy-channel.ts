@@ -122,6 +122,11 @@ export class CopyChannel {
     }
   }
 
+  /** Gives the stream back, paused. The other side must have sent nothing after the last frame that was read. */
+  release(): Duplex {
+    return this.#duplex.pause().removeAllListeners('data');
+  }
+
   /** Ends the stream immediately in both directions. Pending operations reject with `error`. */
   destroy(error?: Error): void {
     if (error !== undefined) this.#queue.length = 0;

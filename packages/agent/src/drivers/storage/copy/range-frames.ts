@@ -37,7 +37,17 @@ export const MAX_QUESTION_BYTES = 1 + READ_BLOCKS * ENTRY_BYTES;
 export const MAX_ANSWER_BYTES = 1 + READ_BYTES + READ_BLOCKS + TAG_BYTES;
 
 /** The first byte of each payload. The kinds of copy-frames.ts are lower. */
-export const KIND = { open: 16, facts: 17, map: 18, ranges: 19, read: 20, blocks: 21, close: 22, closed: 23 } as const;
+export const KIND = {
+  open: 16,
+  facts: 17,
+  map: 18,
+  ranges: 19,
+  read: 20,
+  blocks: 21,
+  close: 22,
+  closed: 23,
+  live: 24,
+} as const;
 /** What the source says about a block. Only the bytes of a `data` block are sent. */
 export const VERDICT = { same: 0, zero: 1, data: 2 } as const;
 
@@ -71,12 +81,16 @@ const SCHEMAS = {
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),
   closed: z.object({}),
+  /** In place of `open`: the stream belongs to a live move. The source repeats this if it agrees. */
+  live: z.object({ vm: z.string(), move: z.int(), purpose: z.string() }),
 };
 type Messages = { [Kind in keyof typeof SCHEMAS]: z.infer<(typeof SCHEMAS)[Kind]> };
 const PARSERS: { [Kind in keyof Messages]: z.ZodType<Messages[Kind]> } = SCHEMAS;
 
 /** The target's first message. */
 export type Opening = Messages['open'];
+/** One of the streams of a live move. */
+export type LiveLink = Messages['live'];
 /** The source's first answer. */
 export type ImageFacts = Messages['facts'];
 /** The part of an image from the offset of the question up to `end`. */

@@ -156,7 +156,7 @@ async function prepare(receiving: Receiving, facts: ImageFacts): Promise<Receipt
 }
 
 /** Whether a clone of the base can become the image. A clone cannot shrink, and a guest would see its old tail. */
-async function fits({ driver, directory }: PooledImage, imageBytes: number): Promise<boolean> {
+export async function fits({ driver, directory }: PooledImage, imageBytes: number): Promise<boolean> {
   const size = await driver.size(directory);
   return size !== undefined && size.bytes <= imageBytes;
 }

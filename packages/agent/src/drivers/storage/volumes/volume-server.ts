@@ -8,7 +8,7 @@ import type { Pace } from '../../../base/pace.ts';
 import { sendChunks } from '../copy/chunk-sender.ts';
 import { CopyChannel, IDLE_MS } from '../copy/copy-channel.ts';
 import { CHUNK_BYTES, chunksOf, decodeCopyFrame, encodeCopyFrame } from '../copy/copy-frames.ts';
-import { decode, KIND, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
+import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
 import { type Sending, sendRanges } from '../copy/range-sender.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from './volume-store.ts';
@@ -28,6 +28,8 @@ export interface VolumeServerOptions {
   readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
   /** An image of this host; undefined when the reader is not to get it. */
   readonly imageFor?: (readerId: NodeId, id: string) => Promise<PooledImage> | undefined;
+  /** What takes a stream of a live move; undefined when nothing waits for it. */
+  readonly liveLink?: (readerId: NodeId, link: LiveLink) => ((duplex: Duplex) => void) | undefined;
   /** Speed limit for data that leaves this host. */
   readonly pace: Pace;
   readonly journal: JournalPort;
@@ -75,6 +77,7 @@ export class VolumeServer {
     try {
       const first = await channel.next();
       if (first === undefined) throw new Refusal('the request names no volume', false);
+      if (first[0] === KIND.live) return this.#passOn(channel, readerId, decode('live', first));
       const opening = first[0] === KIND.open ? decode('open', first) : undefined;
       const wanted = opening?.image ?? {};
       await this.#counted('snapshot' in wanted ? 'snapshots' : 'imageId' in wanted ? 'images' : 'volumes', () =>
@@ -92,6 +95,18 @@ export class VolumeServer {
   close(): void {
     this.#closed = true;
     for (const channel of this.#channels) channel.destroy(new Error('this host no longer serves volumes'));
+  }
+
+  /** The reader may be a moment ahead of this host, and then asks again. */
+  #passOn(channel: CopyChannel, readerId: NodeId, link: LiveLink): void {
+    const take = this.#options.liveLink?.(readerId, link);
+    if (take === undefined) {
+      channel.destroy();
+      return;
+    }
+    const duplex = channel.release();
+    duplex.write(encode('live', link));
+    take(duplex);
   }
 
   async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {

@@ -294,7 +294,7 @@ export class VolumeStore {
   }
 
   /** Makes an image ready for a runner. A device has a new owner after each boot, so this precedes every start. */
-  async openForRunner({ driver, directory }: FoundVolume): Promise<void> {
+  async openForRunner({ driver, directory }: Pick<FoundVolume, 'driver' | 'directory'>): Promise<void> {
     const path = await driver.open(directory);
     // The runners' user can write to the directory. So follow only links that the driver has just checked.
     if (driver instanceof DirectoryPool) return;

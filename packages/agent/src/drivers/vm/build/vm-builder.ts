@@ -44,7 +44,7 @@ export class VmBuilder {
   /** The runner of a VM. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
     const { made } = vm;
-    const isHere = made !== undefined && (await this.#obtain(vm.name, made.runner, signal));
+    const isHere = made !== undefined && (await this.obtain(vm.name, made.runner, signal));
     if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
@@ -59,7 +59,7 @@ export class VmBuilder {
   }
 
   /** Whether a runner is in the store, or could be brought there without an evaluation. */
-  async #obtain(name: string, runner: string, signal: AbortSignal): Promise<boolean> {
+  async obtain(name: string, runner: string, signal: AbortSignal): Promise<boolean> {
     const { fetchPath, layout, nix } = this.#context;
     const directory = layout.directory(name);
     // Nix unpacks in place, so a copy that was cut off leaves a part of the files.

@@ -1,0 +1,49 @@
+/** What the processor of this host can give a guest (qemu-cpu-models(7), and `query-cpu-definitions` in qemu-qmp-ref(7)). */
+
+import { parseJson } from '@n3x/core/base/json';
+import { EMULATED, type Processor } from '@n3x/core/model/live';
+import { z } from 'zod';
+import { readFile } from '../../base/disk.ts';
+import { type Exec, exec } from '../../base/exec.ts';
+
+/** The best first. Hosts must agree on the order. Each name has a version, so that no other QEMU changes its meaning. */
+const MODELS: Readonly<Record<string, readonly string[]>> = {
+  GenuineIntel: [
+    ...['Icelake-Server-v2', 'Cascadelake-Server-v3', 'Skylake-Server-v3', 'Skylake-Client-v3', 'Broadwell-v4'],
+    ...['Haswell-v4', 'IvyBridge-v2', 'SandyBridge-v2', 'Westmere-v2', 'Westmere-v1', 'Nehalem-v2', 'Nehalem-v1'],
+  ],
+  AuthenticAMD: ['EPYC-Milan-v1', 'EPYC-Rome-v4', 'EPYC-Rome-v1', 'EPYC-v2', 'EPYC-v1'],
+};
+
+const answerSchema = z.object({
+  return: z.array(z.object({ name: z.string(), 'unavailable-features': z.array(z.string()).optional() })),
+});
+
+/** Those of a vendor's models that lack no feature here. Empty if QEMU does not answer. */
+export async function usableModels(
+  qemu: string,
+  accelerator: 'kvm' | 'tcg',
+  vendor: string,
+  run: Exec = exec,
+): Promise<string[]> {
+  const requests = ['qmp_capabilities', 'query-cpu-definitions', 'quit'].map((execute) => JSON.stringify({ execute }));
+  // QEMU drops the requests of a client whose input has ended, so that stays open for as long as QEMU reads it.
+  const script = '{ echo "$2"; while echo; do sleep 0.1; done; } | "$0" -M none -accel "$1" -display none -qmp stdio';
+  const options = { timeoutMs: 30_000, keepBytes: 1_048_576 };
+  const { stdout } = await run(['sh', '-c', script, qemu, accelerator, requests.join('')], options);
+  const all = stdout.split('\n').flatMap((line) => answerSchema.safeParse(parseJson(line)).data?.return ?? []);
+  return (MODELS[vendor] ?? []).filter((model) =>
+    all.some((one) => one.name === model && one['unavailable-features']?.length === 0),
+  );
+}
+
+/** Undefined on other architectures than x86_64. `qemu` is the host's own, if it has one. */
+export async function findProcessor(hasKvm: boolean, qemu: string | undefined): Promise<Processor | undefined> {
+  if (process.arch !== 'x64') return undefined;
+  if (!hasKvm) return { id: EMULATED, models: [] };
+  const text = await readFile('/proc/cpuinfo', 'utf8');
+  const field = (name: string): string =>
+    new RegExp(`^${name}\\s*: +([A-Za-z0-9]{1,14})`, 'm').exec(text)?.[1] ?? 'unknown';
+  const id = ['vendor_id', 'cpu family', 'model'].map(field).join('-');
+  return { id, models: qemu === undefined ? [] : await usableModels(qemu, 'kvm', field('vendor_id')) };
+}

@@ -1,0 +1,52 @@
+/** `live.json`, in a VM's state directory: what its process has booted on, and its part in a live move. */
+
+import { parseJson } from '@n3x/core/base/json';
+import { bootStateSchema } from '@n3x/core/model/live';
+import type { ObservedVm } from '@n3x/core/ports/driver';
+import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../base/atomic-file.ts';
+import { readFile, rm } from '../../base/disk.ts';
+import { unlessGone } from '../../base/files.ts';
+import type { Layout } from './layout.ts';
+
+const FILE = 'live.json';
+const fileSchema = z.object({
+  bootState: bootStateSchema.optional(),
+  /** Only the daemon that began a transfer can go on with it. So for any other one it is broken. */
+  transfer: z
+    .object({ move: z.int(), side: z.enum(['sender', 'receiver']), phase: z.enum(['broken', 'resumed']) })
+    .optional(),
+});
+type LiveNote = z.infer<typeof fileSchema>;
+
+/** Arguments of QEMU for things that exist only on this host. A module may add them without n3x. */
+const BOUND = /\0(?:-netdev\0user\b|-fsdev\0|-device\0(?:vhost-user|vfio|usb-host))/;
+
+/** Empty without the file. */
+export async function readLive(layout: Layout, name: string): Promise<LiveNote> {
+  const text = await layout.readFile(name, FILE);
+  return text === undefined ? {} : (fileSchema.safeParse(parseJson(text)).data ?? {});
+}
+
+/** Changes the record. Durable when it resolves. An empty one needs no room on the disk. */
+export async function noteLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
+  const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
+  if (text === '{}') await rm(layout.path(name, FILE), { force: true });
+  else await writeFileAtomically(layout.path(name, FILE), `${text}\n`, 0o644);
+}
+
+/** The record as a driver reports it. Only its process proves that a runner passes on the arguments of a receiver. */
+export async function observeLive(
+  layout: Layout,
+  name: string,
+  pid: number | undefined,
+): Promise<Pick<ObservedVm, 'bootState' | 'transfer'>> {
+  const { bootState, transfer } = await readLive(layout, name);
+  const words = bootState && pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
+  const canMove = words?.includes(`\0unix:${MOVE_SOCKET},`) === true && !BOUND.test(words);
+  return {
+    ...(bootState && canMove && { bootState }),
+    ...(transfer && { transfer: { ...transfer, problem: 'n3xd has restarted' } }),
+  };
+}

@@ -1,0 +1,49 @@
+/** The copies of volumes that the receiver of a live move fills. */
+
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import type { HostVolume } from '@n3x/core/model/volume';
+import { DriverFailure } from '../../../base/failure.ts';
+import { needRoom } from '../copy/copy-link.ts';
+import { writeReceipt } from '../copy/copy-receipt.ts';
+import type { CopyImage } from '../copy/copy-store.ts';
+import { fits } from '../copy/range-receiver.ts';
+import type { Receiving } from '../images/upload.ts';
+import type { VolumeStore } from './volume-store.ts';
+
+/** Such a copy. */
+export interface LiveCopy {
+  readonly volume: HostVolume;
+  readonly image: CopyImage;
+  /** Whether it has begun as a snapshot of its volume. Otherwise it is empty. */
+  readonly isBased: boolean;
+}
+
+/** Creates one in its full size, with the move as its epoch. Rejects with a `DriverFailure` or a system error. */
+export async function createLiveCopy(
+  store: VolumeStore,
+  volume: HostVolume,
+  move: number,
+  { base, usedBytes }: { readonly base: Receiving['base']; readonly usedBytes: number },
+): Promise<LiveCopy> {
+  const image = await store.openCopy(volume, move);
+  if (image === undefined || image.isWhole) {
+    throw new DriverFailure('CopyBroken', `volume ${volume.name} was received for this move before`, false);
+  }
+  const { driver, directory } = image;
+  const imageBytes = volume.sizeMib * 1_048_576;
+  const isBased = base?.driver === driver && !isMachineVolume(volume) && (await fits(base, imageBytes));
+  const isShared = isBased && (await driver.abilities()).snapshots === 'instant';
+  needRoom(`volume ${volume.name}`, volume.pool, (await driver.room()).freeBytes, isShared ? 0 : usedBytes);
+  await image.claim({ ...volume, epoch: move, imageBytes });
+  if (isBased) {
+    await driver.clone({ from: base.directory, to: directory });
+    await driver.grow(directory, imageBytes);
+    // With this, a copy by ranges keeps the image that QEMU has open.
+    await writeReceipt(directory, { format: 1, imageBytes, base: base.ref, doneBytes: 0 });
+  } else await driver.create(directory, imageBytes);
+  if ((await driver.size(directory))?.bytes !== imageBytes) {
+    throw new DriverFailure('Unsupported', `pool ${volume.pool} rounds the size of volume ${volume.name}`, false);
+  }
+  await store.openForRunner(image);
+  return { volume, image, isBased };
+}

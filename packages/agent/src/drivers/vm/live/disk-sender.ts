@@ -1,0 +1,150 @@
+/**
+ * Sends the volumes of a running guest with QEMU's mirror jobs. They copy in the background, so a slow or silent target
+ * does not hold up the guest's writes.
+ */
+
+import type { HostVolume } from '@n3x/core/model/volume';
+import { isFull } from '../../../base/files.ts';
+import { Pace } from '../../../base/pace.ts';
+import { pause } from '../../../base/waiting.ts';
+import { areReady, detachMirrors, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
+import { CopyChannel } from '../../storage/copy/copy-channel.ts';
+import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
+import { sendRanges } from '../../storage/copy/range-sender.ts';
+import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
+import { PATIENCE_MS, type Peer } from './peer.ts';
+import type { Drive, Qemu } from './qemu.ts';
+import { MIB, type Sending } from './sending.ts';
+
+const LOOK_MS = 100;
+/** The disks count as in step with this many bytes left. The guest's pause includes them. */
+const BACKLOG_BYTES = 8 * MIB;
+/** Time in ms without a new low of the backlog: until the guest's writes must wait for the target, and until the move fails. */
+const [BRAKE_MS, STUCK_MS] = [5_000, 60_000];
+
+type Disk = HostVolume & Drive & { readonly id: string };
+
+/** The jobs of one move. `removeMirrors` removes them. */
+export class DiskSender {
+  readonly #sending: Sending;
+  readonly #qemu: Qemu;
+  readonly #peer: Peer;
+  readonly #disks: readonly Disk[];
+  #hasBraked = false;
+
+  constructor(sending: Sending, qemu: Qemu, peer: Peer, drives: readonly (HostVolume & Drive)[]) {
+    this.#sending = sending;
+    this.#qemu = qemu;
+    this.#peer = peer;
+    this.#disks = drives.map((drive, at) => ({ ...drive, id: `${PREFIX}${at}` }));
+  }
+
+  /** Resolves when the target is in step. Its copies of the `based` volumes have most of the data already. */
+  async copy(based: readonly string[]): Promise<void> {
+    const [qemu, peer] = [this.#qemu, this.#peer];
+    // QEMU serves no device during the handshake.
+    peer.patienceMs = PATIENCE_MS.short;
+    for (const { id, uid } of this.#disks) {
+      const server = { type: 'unix', path: await this.#sending.offer(uid) };
+      const holes = { discard: 'unmap', 'detect-zeroes': 'unmap' };
+      await qemu.ask('blockdev-add', { driver: 'nbd', 'node-name': id, export: uid, server, ...holes });
+    }
+    peer.patienceMs = PATIENCE_MS.long;
+    const similar = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
+    // A paused job notes each write. So it later repairs whatever the comparison has read too early.
+    for (const disk of similar) {
+      await this.#mirror(disk, 'none');
+      await qemu.ask('job-pause', { id: disk.id });
+    }
+    const lift = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
+    while ((await ownJobs(qemu.control)).some(({ status }) => status !== 'paused' && status !== 'standby'))
+      await this.#rest();
+    lift();
+    peer.say({ word: 'compare' });
+    for (const disk of similar) await this.#sending.session.within(this.#compare(disk));
+    await peer.hear('compared');
+    for (const disk of this.#disks) {
+      await (similar.includes(disk) ? qemu.ask('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
+    }
+    if (this.#disks.length > 0) await this.#catchUp();
+    for (const { id } of this.#disks) await qemu.ask('block-job-set-speed', { device: id, speed: 0 });
+  }
+
+  /** Call this now and then during the copy of the memory. Rejects if a job has failed. */
+  async keepUp(): Promise<void> {
+    if ((await this.#look()).leftBytes > 4 * BACKLOG_BYTES) await this.#brake();
+  }
+
+  /** Sends the rest of a paused guest. */
+  async finish(): Promise<void> {
+    if (this.#disks.length > 0) await detachMirrors(this.#qemu.control, this.#disks.length);
+  }
+
+  #rest(): Promise<void> {
+    return pause(LOOK_MS, this.#sending.session.signal);
+  }
+
+  async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
+    const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
+    await this.#qemu.ask('blockdev-mirror', {
+      ...{ 'job-id': id, device, target: id, sync, speed: Math.ceil(this.#sending.order.mibPerSecond * MIB * share) },
+      ...{ 'on-source-error': 'stop', 'on-target-error': 'stop', 'auto-dismiss': false },
+    });
+  }
+
+  async #compare(disk: Disk): Promise<void> {
+    const sending = this.#sending;
+    const image = await sending.order.store.find(disk);
+    if (image === undefined) throw new Error(`its volume ${disk.name} is gone`);
+    const channel = new CopyChannel(await sending.link(`compare-${disk.uid}`), MAX_QUESTION_BYTES);
+    const { key } = decode('open', (await channel.next()) ?? Buffer.of());
+    const pace = new Pace(sending.order.mibPerSecond);
+    const check = async (): Promise<void> => sending.tell('disks', pace.passedBytes, disk.bytes);
+    // Other pools know the data of an image only while nobody writes to it.
+    const isUnmapped = !(image.driver instanceof DirectoryPool);
+    await sendRanges({ channel, image, pace, check, isUnmapped }, Buffer.from(key, 'hex'), undefined);
+    await channel.close();
+  }
+
+  async #look(): Promise<{ isReady: boolean; doneBytes: number; leftBytes: number }> {
+    const { control } = this.#qemu;
+    const { to } = this.#sending.order;
+    const isReady = await areReady(control, this.#disks.length).catch((cause: unknown) => {
+      throw new Error(isFull(cause) ? `the pool of ${to} is full` : `the copy of its disks to ${to} broke off`, {
+        cause,
+      });
+    });
+    const jobs = await ownJobs(control);
+    const doneBytes = jobs.reduce((sum, { offset }) => sum + offset, 0);
+    return { isReady, doneBytes, leftBytes: jobs.reduce((sum, { len }) => sum + len, 0) - doneBytes };
+  }
+
+  async #catchUp(): Promise<void> {
+    const wholeBytes = this.#disks.reduce((sum, { bytes }) => sum + bytes, 0);
+    let best = { doneBytes: 0, leftBytes: wholeBytes, atMs: performance.now() };
+    for (;;) {
+      await this.#rest();
+      const { isReady, doneBytes, leftBytes } = await this.#look();
+      if (isReady && leftBytes <= BACKLOG_BYTES) return;
+      this.#sending.tell('disks', doneBytes, doneBytes + leftBytes);
+      // A job learns its size only after its start, so all of the first round counts as progress.
+      const isBetter = leftBytes < best.leftBytes || (doneBytes > best.doneBytes && doneBytes < wholeBytes);
+      if (isBetter) best = { doneBytes, leftBytes, atMs: performance.now() };
+      if (performance.now() - best.atMs > BRAKE_MS && doneBytes > best.doneBytes) await this.#brake();
+      if (performance.now() - best.atMs > STUCK_MS) {
+        throw new Error('the copy of its disks does not catch up: try when it writes less, or with more bandwidth');
+      }
+    }
+  }
+
+  /** Makes each write of the guest wait for the target. QEMU can do that since 8.2. */
+  async #brake(): Promise<void> {
+    if (this.#hasBraked) return;
+    this.#hasBraked = true;
+    if (!JSON.stringify(await this.#qemu.ask('query-commands')).includes('"block-job-change"')) return;
+    this.#peer.patienceMs = PATIENCE_MS.short;
+    for (const { id } of this.#disks) {
+      await this.#qemu.ask('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });
+    }
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * The words between the two daemons of a live move, in their order:
+ *
+ *     target   ready      its QEMU waits, with these CPU features. The `based` volumes have begun as snapshots
+ *     source   compare    QEMU notes all writes from now on, so those may be brought up to date
+ *     target   compared
+ *     source   memory     the disks are in step, and the memory follows
+ *     source   letGo      everything is sent, and only the log can let the guest go on here
+ */
+
+import type { Duplex } from 'node:stream';
+import { z } from 'zod';
+import { CopyChannel } from '../../storage/copy/copy-channel.ts';
+import { framed, parse } from '../../storage/copy/copy-frames.ts';
+import { KIND } from '../../storage/copy/range-frames.ts';
+import type { Session } from './session.ts';
+
+const wordSchema = z.object({
+  word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'memory', 'letGo']),
+  features: z.record(z.string(), z.number()).default({}),
+  based: z.array(z.string()).default([]),
+  pausedMs: z.number().min(0).max(3_600_000).default(0),
+  problem: z.string().default(''),
+});
+type Word = z.infer<typeof wordSchema>;
+
+const WORD_BYTES = 16_384;
+const BEAT_MS = 250;
+/** Silence in ms that ends a move: while the guest may have to wait for the other host, and otherwise. */
+export const PATIENCE_MS = { short: 2_000, long: 15_000 } as const;
+
+/** The other daemon. Its failure or its silence ends the session. */
+export class Peer {
+  patienceMs: number = PATIENCE_MS.long;
+  readonly #link: Duplex;
+  readonly #session: Session;
+  readonly #heard = new Map<Word['word'], PromiseWithResolvers<Word>>();
+  /** Counted in beats, so that a stall of this process is not held against the other. */
+  #silentMs = 0;
+
+  constructor(link: Duplex, name: string, session: Session) {
+    this.#link = link;
+    this.#session = session;
+    const timer = setInterval(() => {
+      this.say({ word: 'beat' });
+      this.#silentMs += BEAT_MS;
+      if (this.#silentMs > this.patienceMs) session.end(`nothing came from ${name} for ${this.patienceMs / 1000} s`);
+    }, BEAT_MS);
+    session.own(() => {
+      clearInterval(timer);
+      this.say({ word: 'failed', problem: session.problem.slice(0, 256) });
+      setTimeout(() => link.destroy(), BEAT_MS).unref();
+    });
+    void this.#listen(name)
+      .catch(() => undefined)
+      .then(() => session.end(`its link to ${name} broke`));
+  }
+
+  say(word: z.input<typeof wordSchema>): void {
+    if (this.#link.writable) this.#link.write(framed(KIND.live, Buffer.from(JSON.stringify(word))));
+  }
+
+  /** Rejects when the session ends first. */
+  hear(word: Word['word']): Promise<Word> {
+    return this.#session.within(this.#slot(word).promise);
+  }
+
+  #slot(word: Word['word']): PromiseWithResolvers<Word> {
+    const slot = this.#heard.get(word) ?? Promise.withResolvers<Word>();
+    this.#heard.set(word, slot);
+    return slot;
+  }
+
+  async #listen(name: string): Promise<void> {
+    const channel = new CopyChannel(this.#link, WORD_BYTES);
+    for (let payload = await channel.next(); payload !== undefined; payload = await channel.next()) {
+      const heard = parse(wordSchema, payload.subarray(1));
+      this.#silentMs = 0;
+      if (heard.word === 'failed') this.#session.end(`${name} says: ${heard.problem}`);
+      else this.#slot(heard.word).resolve(heard);
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/** The target's side of a live move. */
+
+import type { Duplex } from 'node:stream';
+import { describeError } from '@n3x/core/base/errors';
+import { open } from '../../../base/disk.ts';
+import { pause } from '../../../base/waiting.ts';
+import { connectOwned } from '../../microvm/owned-socket.ts';
+import { pathOf } from '../../microvm/qemu-monitor.ts';
+import { CopyChannel } from '../../storage/copy/copy-channel.ts';
+import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
+import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
+import { type Received, receiveRanges } from '../../storage/copy/range-receiver.ts';
+import type { LiveCopy } from '../../storage/volumes/live-copy.ts';
+import { Peer } from './peer.ts';
+import { Qemu, reaches } from './qemu.ts';
+import { relay } from './relay.ts';
+import type { Guest, Session } from './session.ts';
+
+const [DISKS_SOCKET, MEMORY_SOCKET] = ['receive-disks.sock', 'receive-memory.sock'];
+/** Time limits in ms: for the source to accept a link, and for the work after it has let go. */
+const [DIAL_MS, FINISH_MS] = [20_000, 20_000];
+/** Time in ms between two syncs of a copy. The last one is part of the guest's pause, and must find little to do. */
+const SYNC_MS = 500;
+
+/** The order to receive a guest. */
+export interface ReceiveOrder {
+  readonly guest: Guest;
+  readonly source: VolumeSource;
+  readonly copies: readonly LiveCopy[];
+  /** Resolves when the host could run the guest. */
+  prepare(): Promise<unknown>;
+  onCompared(uid: string, received: Received, beganMs: number): void;
+}
+
+async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
+  const { duplex } = await source.open();
+  // The last word needs a moment.
+  session.own(() => setTimeout(() => duplex.destroy(), 250).unref());
+  const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES);
+  await channel.send(encode('live', { vm: guest.name, move: session.transfer.move, purpose }));
+  const answer = await channel.next();
+  if (answer === undefined) throw new Error('it has closed the link');
+  decode('live', answer);
+  return channel.release();
+}
+
+/** The source accepts no link before it has applied the same entry. */
+async function dial(order: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
+  let lastError: unknown = 'it does not answer';
+  const timer = setTimeout(
+    () => session.end(`${order.source.name} sends nothing: ${describeError(lastError)}`),
+    DIAL_MS,
+  );
+  try {
+    for (; ; await pause(200, session.signal)) {
+      session.signal.throwIfAborted();
+      const link = await session.within(dialOnce(order, session, purpose)).catch((error: unknown) => {
+        lastError = error;
+      });
+      if (link) return link;
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function compare(
+  order: ReceiveOrder,
+  session: Session,
+  { volume: { uid, pool }, image }: LiveCopy,
+): Promise<void> {
+  const duplex = await dial(order, session, `compare-${uid}`);
+  const source = { name: order.source.name, open: () => Promise.resolve({ duplex, hasRanges: true }) };
+  const [wanted, beganMs] = [{ uid, move: session.transfer.move }, performance.now()];
+  const received = await CopyLink.use(`volume ${uid}`, { source, signal: session.signal }, (link) =>
+    receiveRanges({ link, image, pool, wanted, trustMs: 0, onDurable: () => Promise.resolve() }),
+  );
+  order.onCompared(uid, received, beganMs);
+}
+
+/** Syncs a copy now and then, and once more after `last`. The file stays open, so no failed write goes unnoticed. */
+async function keepSynced({ image }: LiveCopy, session: Session, last: AbortSignal): Promise<void> {
+  await using file = await open(await image.driver.open(image.directory), 'r');
+  const over = AbortSignal.any([last, session.signal]);
+  for (let isLast = false; !isLast; ) {
+    await pause(SYNC_MS, over);
+    session.signal.throwIfAborted();
+    isLast = last.aborted;
+    await file.datasync();
+  }
+}
+
+/** Resolves when the guest is whole here, and its source has let go. The guest stays paused. */
+export async function receive(order: ReceiveOrder, session: Session): Promise<void> {
+  const { guest, copies } = order;
+  const join = async (link: Duplex, socket: string): Promise<void> =>
+    relay(link, await connectOwned(guest.name, pathOf(guest.pid, socket), guest.pid), session);
+  const qemu = await Qemu.open(guest, session);
+  const last = new AbortController();
+  const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, last.signal)));
+  synced.catch((error: unknown) => session.end(error));
+  await qemu.enable('late-block-activate');
+  await qemu.ask('nbd-server-start', { addr: { type: 'unix', data: { path: DISKS_SOCKET } } });
+  const drives = await qemu.drives(copies.map(({ volume }) => volume));
+  for (const { uid, node } of drives) {
+    await qemu.ask('block-export-add', { type: 'nbd', id: `n3x-${uid}`, 'node-name': node, name: uid, writable: true });
+  }
+  await qemu.ask('migrate-incoming', { uri: `unix:${MEMORY_SOCKET}` });
+
+  const peer = new Peer(await dial(order, session, 'words'), order.source.name, session);
+  const memory = await dial(order, session, 'memory');
+  const links: Duplex[] = [];
+  for (const { uid } of drives) links.push(await dial(order, session, uid));
+  for (const link of links) await join(link, DISKS_SOCKET);
+  const based = copies.filter(({ isBased }) => isBased);
+  peer.say({ word: 'ready', features: await qemu.features(), based: based.map(({ volume }) => volume.uid) });
+  await peer.hear('compare');
+  for (const copy of based) await session.within(compare(order, session, copy));
+  // Only the hand-over makes a copy count. So its record need not wait, and is no part of the pause.
+  const isPrepared = session.limit(600_000, 'its pool or its network does not answer');
+  for (const { image } of copies) await session.within(image.finish());
+  await session.within(order.prepare());
+  isPrepared();
+  peer.say({ word: 'compared' });
+
+  // A newer QEMU does nothing else from this connection until its first bytes, so the disks must come before it.
+  await peer.hear('memory');
+  await join(memory, MEMORY_SOCKET);
+  const { pausedMs } = await peer.hear('letGo');
+  session.pausedAtMs = performance.now() - pausedMs;
+  const isFinished = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
+  await qemu.until(reaches('completed'), 5);
+  await qemu.ask('nbd-server-stop');
+  last.abort();
+  await session.within(synced);
+  isFinished();
+  session.signal.throwIfAborted();
+  session.tell({ phase: 'whole' });
+}

@@ -1,0 +1,104 @@
+/** The source's side of a live move. */
+
+import { bootMs } from '../../../base/boot-clock.ts';
+import { removeMirrors } from '../../guests/disk-mirrors.ts';
+import { withControl } from '../../guests/guest-pause.ts';
+import { DiskSender } from './disk-sender.ts';
+import { PATIENCE_MS, Peer } from './peer.ts';
+import { Qemu, reaches } from './qemu.ts';
+import { MIB, type Sending } from './sending.ts';
+import type { Guest } from './session.ts';
+
+/** Time limits in ms: for the target to clone its replicas and start, for memory that does not flow, and for the pause. */
+const [READY_MS, STUCK_MS, PAUSE_MS] = [600_000, 30_000, 10_000];
+/** Time in ms that the last memory may take. It rises each time that the guest's size has been sent. Then the move fails. */
+const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000];
+/** QEMU's own limit is 128 MiB per second. */
+const UNLIMITED_MIB = 1_048_576;
+const ENDED = ['none', 'completed', 'failed', 'cancelled'];
+
+/** QEMU accepts a smaller CPU, and the guest crashes later. */
+function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, number>, to: string): void {
+  for (const [place, bits] of Object.entries(own)) {
+    const missing = (bits & ~(theirs[place] ?? 0)) >>> 0;
+    if (missing === 0) continue;
+    throw new Error(
+      `the guest has CPU features that ${to} lacks (CPUID ${place}: 0x${missing.toString(16)}): move it cold`,
+    );
+  }
+}
+
+/** Resolves when QEMU has paused the guest for the rest. */
+async function sendMemory(sending: Sending, qemu: Qemu, disks: DiskSender): Promise<void> {
+  await qemu.enable('pause-before-switchover', 'auto-converge');
+  await qemu.ask('migrate-set-parameters', {
+    'max-bandwidth': (sending.order.mibPerSecond || UNLIMITED_MIB) * MIB,
+    ...{ 'downtime-limit': DOWNTIMES_MS[0], 'cpu-throttle-initial': 30, 'cpu-throttle-increment': 20 },
+  });
+  await qemu.ask('migrate', { uri: `unix:${await sending.offer('memory')}` });
+  let [sentBytes, sentAtMs, lookedAtMs] = [0, performance.now(), 0];
+  await qemu.until(async (migration) => {
+    if (reaches('pre-switchover')(migration)) return true;
+    const nowMs = performance.now();
+    if (nowMs - sentAtMs > STUCK_MS) throw new Error(`${sending.order.to} takes no more memory`);
+    if (migration.ram === undefined || nowMs - lookedAtMs < 500) return false;
+    lookedAtMs = nowMs;
+    const { total, remaining, transferred } = migration.ram;
+    if (transferred > sentBytes) [sentBytes, sentAtMs] = [transferred, nowMs];
+    sending.tell('memory', total - remaining, total);
+    const downtimeMs = DOWNTIMES_MS[Math.floor(transferred / total)];
+    if (downtimeMs === undefined) {
+      throw new Error(
+        'the guest changes its memory faster than that is copied: try when it is quieter, or with more bandwidth',
+      );
+    }
+    await qemu.ask('migrate-set-parameters', { 'downtime-limit': downtimeMs });
+    await disks.keepUp();
+    return false;
+  });
+}
+
+/** Resolves when the source has let go. After a rejection it has not, and never will. */
+export async function send(sending: Sending): Promise<void> {
+  const { session, order } = sending;
+  // The guard of a snapshot keeps that socket until it has let the guest go on.
+  await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, () => Promise.resolve()));
+  const qemu = await Qemu.open(order.guest, session);
+  const status = await qemu.status();
+  if (status !== 'running') throw new Error(`its guest does not execute (${status})`);
+  const drives = await qemu.drives(order.volumes);
+
+  const isReady = session.limit(READY_MS, `${order.to} did not get ready`);
+  const peer = new Peer(await sending.link('words'), order.to, session);
+  const { features, based } = await peer.hear('ready');
+  isReady();
+  refuseSmallerCpu(await qemu.features(), features, order.to);
+  const disks = new DiskSender(sending, qemu, peer, drives);
+  await disks.copy(based);
+
+  peer.patienceMs = PATIENCE_MS.short;
+  peer.say({ word: 'memory' });
+  await sendMemory(sending, qemu, disks);
+  session.limit(PAUSE_MS, `the guest stood still for ${PAUSE_MS / 1000} s`);
+  await disks.finish();
+  await qemu.ask('migrate-continue', { state: 'pre-switchover' });
+  const { downtime: pausedMs = 0 } = await qemu.until(reaches('completed'), 5);
+  if (!order.hasQuorum()) throw new Error('the cluster had no quorum for the hand-over');
+  session.signal.throwIfAborted();
+  session.tell({ phase: 'letGo', sinceMs: bootMs() });
+  peer.say({ word: 'letGo', pausedMs });
+}
+
+/** Undoes all that any sender has done, and lets the guest go on. Its links must be closed, or QEMU may wait for them. */
+export async function takeBack(guest: Guest): Promise<void> {
+  using qemu = await Qemu.open(guest);
+  await qemu.ask('migrate_cancel');
+  const deadline = performance.now() + STUCK_MS;
+  await qemu.until(async ({ status }) => {
+    if (performance.now() > deadline) throw new Error(`its migration is still ${status}`);
+    return ENDED.includes(status) && (await qemu.status()) !== 'finish-migrate';
+  });
+  await qemu.resume();
+  // The note of the transfer stands for that of the pause.
+  await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
+}

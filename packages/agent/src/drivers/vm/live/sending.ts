@@ -1,0 +1,91 @@
+/** What the parts of a sender share. */
+
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { LiveProgress } from '@n3x/core/model/live';
+import type { HostVolume } from '@n3x/core/model/volume';
+import { rm } from '../../../base/disk.ts';
+import { pathOf } from '../../microvm/qemu-monitor.ts';
+import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
+import { isDrive } from './qemu.ts';
+import { relay } from './relay.ts';
+import type { Guest, Session } from './session.ts';
+
+/** Bytes in a MiB. */
+export const MIB = 1_048_576;
+/** Shortest time in ms between two reports of progress. Each is an entry in the log. */
+const TELL_MS = 2_000;
+
+/** The order to send a guest. */
+export interface SendOrder {
+  readonly guest: Guest;
+  /** Name of the target. */
+  readonly to: string;
+  readonly volumes: readonly HostVolume[];
+  readonly store: Pick<VolumeStore, 'find'>;
+  /** 0 means no limit. */
+  readonly mibPerSecond: number;
+  hasQuorum(): boolean;
+  /** Gives a file to the user of QEMU. */
+  own(path: string): Promise<void>;
+}
+
+/** An order at work, with the links that its target opens. */
+export class Sending {
+  readonly order: SendOrder;
+  readonly session: Session;
+  readonly #links: ReadonlyMap<string, PromiseWithResolvers<Duplex>>;
+  readonly #taken = new Set<string>();
+  #toldMs = 0;
+
+  constructor(order: SendOrder, session: Session) {
+    this.order = order;
+    this.session = session;
+    const ofDisks = order.volumes.filter(isDrive).flatMap(({ uid }) => [uid, `compare-${uid}`]);
+    this.#links = new Map(['words', 'memory', ...ofDisks].map((purpose) => [purpose, Promise.withResolvers<Duplex>()]));
+  }
+
+  /** What takes the link for a purpose. Each is taken once. */
+  linkTaker(purpose: string): ((link: Duplex) => void) | undefined {
+    const slot = this.#links.get(purpose);
+    if (slot === undefined || this.#taken.has(purpose) || this.session.signal.aborted) return undefined;
+    this.#taken.add(purpose);
+    return (link) => {
+      // The last word needs a moment.
+      this.session.own(() => setTimeout(() => link.destroy(), 250).unref());
+      slot.resolve(link);
+    };
+  }
+
+  /** Waits for a link. Rejects when the session ends. */
+  link(purpose: string): Promise<Duplex> {
+    return this.session.within(
+      this.#links.get(purpose)?.promise ?? Promise.reject(new Error(`no link for ${purpose}`)),
+    );
+  }
+
+  /** Lets QEMU connect to a link once. Returns the socket's name in its directory. */
+  async offer(purpose: string): Promise<string> {
+    const link = await this.link(purpose);
+    const name = `send-${purpose}.sock`;
+    const path = pathOf(this.order.guest.pid, name);
+    await rm(path, { force: true });
+    const server = createServer((local) => {
+      server.close();
+      relay(link, local, this.session);
+    });
+    await once(server.listen(path), 'listening');
+    this.session.own(() => server.close());
+    await this.order.own(path);
+    return name;
+  }
+
+  /** Reports progress, now and then. */
+  tell(part: LiveProgress['part'], doneBytes: number, totalBytes: number): void {
+    if (part === this.session.transfer.progress?.part && performance.now() - this.#toldMs < TELL_MS) return;
+    this.#toldMs = performance.now();
+    const [doneMib, totalMib] = [Math.max(0, Math.floor(doneBytes / MIB)), Math.floor(totalBytes / MIB)];
+    this.session.tell({ progress: { part, doneMib, totalMib } });
+  }
+}

@@ -1,0 +1,79 @@
+/** One side of one live move, for as long as this daemon runs. */
+
+import { describeError } from '@n3x/core/base/errors';
+import type { Transfer } from '@n3x/core/ports/live';
+import type { Pace } from '../../../base/pace.ts';
+import type { VolumeSource } from '../../storage/copy/copy-link.ts';
+
+/** What a live move needs of the cluster. */
+export interface LiveCluster {
+  source(hostId: number): VolumeSource;
+  hasQuorum(): boolean;
+  /** Resolves once new taps are on their networks. */
+  connectTaps(): Promise<void>;
+  /** The host's limit for copies. */
+  readonly pace: Pace;
+}
+
+/** The process of a VM. */
+export interface Guest {
+  readonly name: string;
+  readonly pid: number;
+}
+
+/** It owns all sockets and timers of its transfer. */
+export class Session {
+  transfer: Transfer;
+  /** Resolves when its work has ended. Never rejects. */
+  done: Promise<void> = Promise.resolve();
+  /** When the guest stopped on its source, on the clock of `performance.now()`. */
+  pausedAtMs: number | undefined;
+  readonly #ending = new AbortController();
+  readonly signal = this.#ending.signal;
+  readonly #owned: (() => unknown)[] = [];
+  readonly #onChange: () => void;
+
+  constructor(move: number, side: Transfer['side'], onChange: () => void) {
+    this.transfer = { move, side, phase: 'copying' };
+    this.#onChange = onChange;
+  }
+
+  /** Why it has ended. */
+  get problem(): string {
+    return describeError(this.signal.reason);
+  }
+
+  /** Reports news to the loop. */
+  tell(news: Partial<Transfer>): void {
+    this.transfer = { ...this.transfer, ...news };
+    this.#onChange();
+  }
+
+  /** Calls `close` at its end. */
+  own(close: () => unknown): void {
+    if (this.signal.aborted) close();
+    else this.#owned.push(close);
+  }
+
+  /** Closes all that it owns. The first cause counts. */
+  end(cause: unknown): void {
+    this.#ending.abort(typeof cause === 'string' ? new Error(cause) : cause);
+    for (const close of this.#owned.splice(0)) close();
+  }
+
+  /** Like `work`, but rejects when the session ends. */
+  within<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.own(() => reject(this.signal.reason));
+      work.then(resolve, reject);
+    });
+  }
+
+  /** Ends the session after `ms`, unless the result is called first. */
+  limit(ms: number, problem: string): () => void {
+    const timer = setTimeout(() => this.end(problem), ms);
+    const lift = (): void => clearTimeout(timer);
+    this.own(lift);
+    return lift;
+  }
+}

@@ -1,0 +1,279 @@
+/** The live moves of a host. The code for their two sides loads on demand. */
+
+import type { Duplex } from 'node:stream';
+import { describeError } from '@n3x/core/base/errors';
+import { type BootState, EMULATED, START_ARGUMENTS } from '@n3x/core/model/live';
+import { bootOf } from '@n3x/core/model/vm-source';
+import type { DriverAction, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { JournalPort } from '@n3x/core/ports/journal';
+import { type Incoming, isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
+import { emulatedMemoryKib, startArguments } from '@n3x/core/runner/start-arguments';
+import { readFile, rm } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { unlessGone } from '../../../base/files.ts';
+import { readProcess } from '../../../base/process-identity.ts';
+import { pause } from '../../../base/waiting.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { noteLive, readLive } from '../../microvm/live-file.ts';
+import type { Marker } from '../../microvm/marker.ts';
+import type { LiveLink } from '../../storage/copy/range-frames.ts';
+import { logReceived } from '../../storage/copy/range-receiver.ts';
+import type { VolumeDriver } from '../../storage/volume-driver.ts';
+import type { LiveCopy } from '../../storage/volumes/live-copy.ts';
+import { consoleEnd } from '../console/console.ts';
+import type { Supervisor } from '../supervise/supervisor.ts';
+import { type Guest, type LiveCluster, Session } from './session.ts';
+
+/** Time in ms to wait for the end of a killed process. */
+const KILL_MS = 5_000;
+/** A runner that asks for the host's processor. Any other has a model that its user chose. */
+const HOST_CPU = /cpu(?:'? '?|=)host\b/;
+
+/** What they need of the driver. */
+export interface TransfersContext {
+  readonly layout: Layout;
+  readonly volumes: Pick<VolumeDriver, 'store' | 'attach' | 'observe'>;
+  readonly journal: JournalPort;
+  supervisorOf(marker: Marker): Supervisor;
+  cluster(): LiveCluster | undefined;
+  /** Called when {@link Transfers.explained} has news. */
+  onChange(): void;
+}
+
+type Start = Extract<DriverAction, { type: 'start' }>;
+type LinkTaker = ((link: Duplex) => void) | undefined;
+
+/** Methods for one VM must be called in its turn. They reject with a `DriverFailure` or a system error. */
+export class Transfers {
+  readonly #context: TransfersContext;
+  readonly #sessions = new Map<string, Session>();
+  readonly #senders = new WeakMap<Session, { readonly targetId: number; take(purpose: string): LinkTaker }>();
+  #isClosed = false;
+
+  constructor(context: TransfersContext) {
+    this.#context = context;
+  }
+
+  /** A VM with what this daemon knows of its transfer. */
+  explained(vm: ObservedVm): ObservedVm {
+    const transfer = this.#sessions.get(vm.name)?.transfer;
+    return transfer !== undefined && transfer.move === vm.transfer?.move ? { ...vm, transfer } : vm;
+  }
+
+  /** What takes a link from another host. Only the target of a running transfer gets anything. */
+  linkTaker(hostId: number, { vm, move, purpose }: LiveLink): LinkTaker {
+    const session = this.#sessions.get(vm);
+    const sender = session?.transfer.move === move ? this.#senders.get(session) : undefined;
+    return sender?.targetId === hostId ? sender.take(purpose) : undefined;
+  }
+
+  /** Comes first in a start. It writes the runner's arguments. */
+  async prepareStart({ vm, bootState: wanted, incoming }: Start, runner: string, marker: Marker): Promise<void> {
+    const { layout } = this.#context;
+    await this.#forget(vm.name);
+    const script = wanted === undefined ? '' : await readFile(`${runner}/bin/microvm-run`, 'utf8');
+    let bootState = script.includes(START_ARGUMENTS) && !script.includes('memory-backend') ? wanted : undefined;
+    if (incoming === undefined && bootState !== undefined) {
+      const { processor, cpu } = bootState;
+      const memoryKib = emulatedMemoryKib(marker.evaluated?.memoryMib ?? vm.spec.memoryMib);
+      bootState = {
+        processor,
+        ...(cpu && HOST_CPU.test(script) && { cpu }),
+        ...(processor === EMULATED && { memoryKib }),
+      };
+    }
+    if (incoming !== undefined && bootState === undefined)
+      throw new DriverFailure('Unsupported', 'its runner cannot receive', false);
+    if (incoming !== undefined) this.#begin(vm.name, vm.epoch, 'receiver');
+    await noteLive(layout, vm.name, {
+      bootState,
+      transfer: incoming && { move: vm.epoch, side: 'receiver', phase: 'broken' },
+    });
+    await this.#writeArguments(vm, bootState, incoming !== undefined);
+  }
+
+  async #writeArguments(
+    { name, spec }: DriverVm,
+    bootState: BootState | undefined,
+    isReceiver: boolean,
+  ): Promise<void> {
+    const { layout } = this.#context;
+    if (bootState === undefined) return await rm(layout.path(name, START_ARGUMENTS), { force: true });
+    const words = startArguments(bootState, isReceiver, bootOf(spec.source)?.os);
+    await layout.writeFile(name, START_ARGUMENTS, `${words.join(' ')}\n`);
+  }
+
+  /** Starts a receiver with `start`, and fills it in the background. Its transfer tells of a failure. */
+  async receive(vm: DriverVm, { sourceId }: Incoming, start: () => Promise<LiveCopy[]>): Promise<void> {
+    const { journal, volumes } = this.#context;
+    const session = this.#sessions.get(vm.name) ?? this.#begin(vm.name, vm.epoch, 'receiver');
+    const fail = async (error: unknown): Promise<void> => {
+      session.end(error);
+      const lastWords = await this.#lastWords(vm).catch(() => '');
+      this.#broken(vm.name, session, lastWords);
+      await this.#kill(vm).catch((cause: unknown) => this.#notUndone(vm.name, cause));
+    };
+    try {
+      const { receive } = await import('./receiver.ts');
+      const [cluster, copies] = [this.#cluster(), await start()];
+      const [guest, source] = [await this.#running(vm), cluster.source(sourceId)];
+      const prepare = () => Promise.all([cluster.connectTaps(), volumes.observe()]);
+      session.done = receive(
+        {
+          guest,
+          copies,
+          source,
+          prepare,
+          onCompared: (volume, ...how) => logReceived(journal, { volume, from: source.name }, ...how),
+        },
+        session,
+      ).catch(fail);
+    } catch (error) {
+      await fail(error);
+    }
+  }
+
+  /** The action `send`. */
+  async send(action: Extract<LiveAction, { type: 'send' }>): Promise<void> {
+    const {
+      layout,
+      volumes: { store },
+    } = this.#context;
+    const { name, move, targetId, volumes } = action;
+    if (isUnderWay((await readLive(layout, name)).transfer)) return;
+    const [{ send, takeBack }, { Sending }] = [await import('./sender.ts'), await import('./sending.ts')];
+    const [guest, { source, hasQuorum, pace }] = [await this.#running(action), this.#cluster()];
+    await noteLive(layout, name, { transfer: { move, side: 'sender', phase: 'broken' } });
+    const session = this.#begin(name, move, 'sender');
+    const [to, mibPerSecond] = [source(targetId).name, action.mibPerSecond ?? pace.mibPerSecond];
+    const sending = new Sending(
+      { guest, to, volumes, store, mibPerSecond, hasQuorum, own: (path) => layout.own(path) },
+      session,
+    );
+    this.#senders.set(session, { targetId, take: (purpose) => sending.linkTaker(purpose) });
+    session.done = send(sending).catch(async (error: unknown) => {
+      session.end(error);
+      this.#broken(name, session);
+      // It has not let go, so no other host can get the guest, and this needs no quorum.
+      await takeBack(guest).catch((cause: unknown) => this.#notUndone(name, cause));
+    });
+  }
+
+  /** The action `resume`. */
+  async resume(action: Extract<LiveAction, { type: 'resume' }>): Promise<void> {
+    const { layout } = this.#context;
+    const { name, uid, move } = action;
+    const [{ transfer }, { run }] = await Promise.all([readLive(layout, name), layout.managed(name, uid)]);
+    // The supervisor would take longer to say this, and the guest waits.
+    const pid = run?.pid != null && (await readProcess(run.pid))?.startTicks === run.startTicks ? run.pid : undefined;
+    if (transfer?.move !== move || !isUnderWay(transfer) || pid === undefined) return;
+    if (transfer.side === 'receiver') return await this.#arrive({ name, pid }, action);
+    await this.#forget(name);
+    await (await import('./sender.ts')).takeBack({ name, pid });
+    await noteLive(layout, name, { transfer: undefined });
+  }
+
+  async #arrive(guest: Guest, action: Extract<LiveAction, { type: 'resume' }>): Promise<void> {
+    const { layout, volumes } = this.#context;
+    const { name, move, isReady } = action;
+    const session = this.#sessions.get(name);
+    session?.end('it has arrived');
+    const settle = async (): Promise<void> => {
+      for (const volume of action.volumes) await volumes.store.accept(volume, move);
+      await volumes.attach({ ...action, epoch: move }, (image) => layout.path(name, image));
+    };
+    // QEMU may open its images again. After a delay, their links may be from before the copies became volumes.
+    const pausedAtMs = session?.pausedAtMs;
+    if (pausedAtMs === undefined || performance.now() - pausedAtMs > KILL_MS) await settle();
+    using qemu = await (await import('./qemu.ts')).Qemu.open(guest);
+    const atMs = await qemu.resume();
+    await settle();
+    await rm(layout.path(name, START_ARGUMENTS), { force: true });
+    await layout.noteMarker(name, (marker) => ({
+      ...marker,
+      run: marker.run && { ...marker.run, readySeen: isReady },
+    }));
+    await noteLive(layout, name, { transfer: { move, side: 'receiver', phase: 'resumed' } });
+    await volumes.observe();
+    session?.tell({ phase: 'resumed', pauseMs: pausedAtMs && Math.round(atMs - pausedAtMs) });
+  }
+
+  /** Runs the `stop` of a VM. A process that may be paused for a move is killed before, and that is no news for users. */
+  async stop(vm: Pick<DriverVm, 'name' | 'uid'>, stop: () => Promise<void>): Promise<void> {
+    const { layout } = this.#context;
+    if (isUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
+    await this.#forget(vm.name);
+    await stop();
+    await noteLive(layout, vm.name, { bootState: undefined, transfer: undefined });
+  }
+
+  /** Breaks off all transfers, because the daemon ends. It waits a moment for guests to go on. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const waiting = new AbortController();
+    const ends = [...this.#sessions.keys()].map((name) => this.#forget(name, 'n3xd was stopped'));
+    await Promise.race([Promise.all(ends), pause(KILL_MS, waiting.signal)]);
+    waiting.abort();
+  }
+
+  #begin(name: string, move: number, side: Transfer['side']): Session {
+    const session = new Session(move, side, () => this.#context.onChange());
+    this.#sessions.set(name, session);
+    if (this.#isClosed) session.end('n3xd was stopped');
+    return session;
+  }
+
+  async #forget(name: string, why = 'the move has ended'): Promise<void> {
+    const session = this.#sessions.get(name);
+    session?.end(why);
+    await session?.done;
+    this.#sessions.delete(name);
+  }
+
+  #broken(vm: string, session: Session, more = ''): void {
+    const problem = `${session.problem}${more}`;
+    this.#context.journal.log('warn', 'microvm.transferBroken', { vm, side: session.transfer.side, message: problem });
+    session.tell({ phase: 'broken', problem });
+  }
+
+  /** The loop has the same done again when the move has ended. */
+  #notUndone(vm: string, error: unknown): void {
+    this.#context.journal.log('debug', 'microvm.transferNotUndone', { vm, message: describeError(error) });
+  }
+
+  #cluster(): LiveCluster {
+    const cluster = this.#context.cluster();
+    if (cluster === undefined) throw new DriverFailure('HostError', 'this host belongs to no cluster', true);
+    return cluster;
+  }
+
+  async #pid({ name, uid }: Pick<DriverVm, 'name' | 'uid'>): Promise<number | undefined> {
+    const marker = await this.#context.layout.managed(name, uid);
+    return (await this.#context.supervisorOf(marker).inspect(name, marker))?.pid;
+  }
+
+  async #running(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<Guest> {
+    const pid = await this.#pid(vm);
+    if (pid === undefined) throw new DriverFailure('HostError', 'its QEMU has ended', true);
+    return { name: vm.name, pid };
+  }
+
+  /** A receiver's console has only QEMU's own words, and goes with it. */
+  async #lastWords({ name }: DriverVm): Promise<string> {
+    const text = await consoleEnd(this.#context.layout.directory(name), 0);
+    const [, words] = /^\S+: (?!warning:)(.+)$/m.exec(text) ?? [];
+    return words === undefined ? '' : ` (${words})`;
+  }
+
+  async #kill(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<void> {
+    const pid = await this.#pid(vm);
+    if (pid === undefined) return;
+    await this.#context.layout.noteMarker(vm.name, (marker) => ({
+      ...marker,
+      run: marker.run && { ...marker.run, stopping: true },
+    }));
+    await unlessGone(Promise.resolve().then(() => process.kill(pid, 'SIGKILL')));
+    const limit = AbortSignal.timeout(KILL_MS);
+    while (!limit.aborted && (await this.#pid(vm)) !== undefined) await pause(50, limit);
+  }
+}

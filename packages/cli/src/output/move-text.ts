@@ -1,0 +1,35 @@
+/** The moves of a VM, in words. */
+
+import type { VmView } from '@n3x/core/api/schemas';
+import { liveText } from '@n3x/core/model/live-text';
+import { printable } from './table.ts';
+
+/** How its current move goes. */
+export function moveText({ moving }: VmView): string | undefined {
+  const text = moving !== undefined && 'step' in moving ? liveText(moving) : undefined;
+  return text && printable(text);
+}
+
+/** The live move that has brought it to its host. */
+export function arrivalOf({ arrival, assignment }: VmView): VmView['arrival'] {
+  return arrival?.epoch === assignment?.epoch ? arrival : undefined;
+}
+
+/** How that move has ended. */
+export function arrivalText(vm: VmView): string | undefined {
+  const { state, pauseMs } = arrivalOf(vm) ?? {};
+  if (state === 'paused') return 'live; the guest is paused until its new host lets it go on';
+  if (state === 'lost') return 'live, but its process ended on the new host';
+  return state && `live${pauseMs === undefined ? '' : `, with a pause of ${pauseMs} ms`}`;
+}
+
+/** The lines of `vm show`. */
+export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
+  const { liveObstacle, moveFailure, moving, status } = vm;
+  const cpu = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
+  const live = liveObstacle === '' ? `possible${cpu}` : liveObstacle && `no, because ${printable(liveObstacle)}`;
+  return [
+    moving === undefined ? ['Live move', live] : ['Move', moveText(vm)],
+    ['Last move', moveFailure === undefined ? arrivalText(vm) : `failed: ${printable(moveFailure.message)}`],
+  ];
+}

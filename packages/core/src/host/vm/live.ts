@@ -1,0 +1,174 @@
+/**
+ * The rules of both hosts in a live move. A guest that may be paused goes on only where the applied state assigns it, and
+ * only after the stream has ended there. A host that loses patience asks the log to end the move, and waits.
+ */
+
+import type { MoveCommand } from '../../machine/move/commands.ts';
+import { streamWaits } from '../../machine/move/stream.ts';
+import { commonBase } from '../../machine/snapshot/find.ts';
+import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { isArriving } from '../../model/live.ts';
+import { isLeaving, type Move, streamOf } from '../../model/move.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
+import { lineOf } from '../../model/volume.ts';
+import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
+import { isUnderWay } from '../../ports/live.ts';
+import type { ObservedNetwork } from '../../ports/networks.ts';
+import { imageHold } from '../images/gate.ts';
+import { networkHold } from '../networks/host-networks.ts';
+import type { VolumeHold, VolumeView } from '../volumes/gate.ts';
+import { type BackoffView, purposeOf } from './backoff.ts';
+import { withCdroms } from './cdroms.ts';
+import { secretHold } from './secret-gate.ts';
+import type { Seen } from './seen.ts';
+import { type Clocks, driverVm } from './want.ts';
+
+/** Time in ms that a source waits for the hand-over after it has let go. */
+const HAND_OVER_MS = 5_000;
+
+/** A host's report about a live move. */
+export type LiveReport = MoveCommand<'vmMoveStreaming' | 'vmHandedOver' | 'vmArrived'>;
+
+/** What to do for a VM in a live move. Empty: wait. */
+export interface LiveStep {
+  readonly action?: DriverAction | undefined;
+  readonly report?: LiveReport;
+  readonly seen?: Seen;
+}
+
+interface Turn extends Clocks {
+  readonly state: ClusterState;
+  readonly hostId: number;
+  readonly backoff: BackoffView;
+  readonly volumes: VolumeView;
+  readonly networks: ReadonlyMap<string, ObservedNetwork>;
+}
+
+function about({ hostId }: Turn, { name, uid }: Vm, index: number) {
+  return { hostId, name, uid, index };
+}
+
+function failed(turn: Turn, vm: Vm, { index }: Move, why: string): LiveStep {
+  const failure = `on ${turn.state.host(turn.hostId)?.name}, ${why}`.slice(0, 256);
+  return { report: { type: 'vmMoveStreaming', ...about(turn, vm, index), failure } };
+}
+
+/** Each side gets one attempt. */
+function once(turn: Turn, vm: Vm, move: Move, action: DriverAction): LiveStep {
+  const attempt = turn.backoff.attempt(vm.name, action.type, purposeOf(action));
+  return attempt === undefined ? { action } : failed(turn, vm, move, attempt.failure?.message ?? 'it did not begin');
+}
+
+/** The source never starts the VM during the stream, because the target may be about to get it. */
+function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefined): LiveStep {
+  const transfer = found?.transfer?.move === move.index ? found.transfer : undefined;
+  if (transfer?.phase === 'letGo') {
+    const isLate = turn.bootMs - (transfer.sinceMs ?? 0) >= HAND_OVER_MS;
+    return isLate ? failed(turn, vm, move, 'the hand-over did not come in time') : {};
+  }
+  if (found?.process === undefined || found.process.pid !== vm.status.pid)
+    return failed(turn, vm, move, 'its QEMU has ended');
+  if (transfer === undefined) {
+    const { name, uid, volumes = [] } = driverVm(vm, move.index);
+    const { index, targetId = 0, live } = move;
+    return once(turn, vm, move, {
+      type: 'send',
+      name,
+      uid,
+      volumes,
+      targetId,
+      move: index,
+      mibPerSecond: live?.mibPerSecond,
+    });
+  }
+  const { phase, progress, problem = '' } = transfer;
+  if (phase === 'broken') return failed(turn, vm, move, problem);
+  if (progress === undefined || same(progress, move.live?.progress)) return {};
+  return { report: { type: 'vmMoveStreaming', ...about(turn, vm, move.index), progress } };
+}
+
+/** Undefined if that has failed, and the VM must stop anyway. */
+function resumeStep({ backoff, nowMs }: Turn, vm: Vm, move: number): LiveStep | undefined {
+  const { name, uid, volumes = [] } = driverVm(vm, move);
+  const action: DriverAction = {
+    type: 'resume',
+    name,
+    uid,
+    move,
+    volumes,
+    isReady: vm.status.reason !== 'NotReadyInTime',
+  };
+  const attempt = backoff.attempt(name, 'resume', purposeOf(action));
+  if (attempt === undefined) return { action };
+  const mustStop = vm.deleting || vm.power === 'stopped' || isLeaving(vm) || vm.restarts !== vm.status.observedRestarts;
+  if (mustStop) return undefined;
+  const message = `may be paused after a live move: ${attempt.failure?.message ?? 'it does not go on'}`;
+  return {
+    seen: { phase: 'unhealthy', reason: 'NotResumed', message },
+    ...(nowMs >= attempt.notBeforeMs && { action }),
+  };
+}
+
+/** The step for a VM that is assigned to this host. Undefined when no live move concerns it. */
+export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): LiveStep | undefined {
+  const stream = streamOf(vm);
+  const epoch = vm.assignment?.epoch ?? 0;
+  const transfer = found?.process !== undefined && found.managed?.epoch === epoch ? found.transfer : undefined;
+  if (transfer !== undefined && isUnderWay(transfer) && transfer.move !== stream?.index) {
+    return resumeStep(turn, vm, transfer.move);
+  }
+  if (stream !== undefined) return sourceStep(turn, vm, stream, found);
+  if (!isArriving(vm)) return undefined;
+  const pause = transfer?.pauseMs === undefined ? {} : { pauseMs: transfer.pauseMs };
+  return { report: { type: 'vmArrived', ...about(turn, vm, epoch), ...(transfer ? pause : { isLost: true }) } };
+}
+
+/** Why the target of a live move is not ready for the stream; undefined when it is. */
+export function receiverHold({ state, hostId, networks, lease }: Turn, vm: Vm): Omit<VolumeHold, 'reason'> | undefined {
+  if (streamWaits(state, vm)) return { phase: 'building', message: 'waits for a snapshot' };
+  if (isFenced(vm.spec) && lease.nowMs >= lease.untilMs) {
+    return { phase: lease.isBroken === true ? 'failed' : 'building', message: lease.problem ?? 'waits for a lease' };
+  }
+  return imageHold(state, vm, hostId) ?? networkHold(state, vm, networks) ?? secretHold(state, vm, hostId);
+}
+
+function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
+  const { state, hostId, volumes } = turn;
+  const { bootState } = vm.status;
+  if (bootState === undefined) return failed(turn, vm, move, 'nothing says what it has booted on');
+  // The removal of an old image would take the new copy with it.
+  if (vmVolumes(vm).some(({ uid }) => volumes.isBusy?.(uid))) return {};
+  const copies = vmVolumes(vm).map((volume) => {
+    const base = commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1);
+    return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
+  });
+  const incoming = { sourceId: vm.assignment?.hostId ?? 0, copies: Object.fromEntries(copies) };
+  const start: DriverAction = {
+    type: 'start',
+    vm: driverVm(vm, move.index),
+    restarts: vm.restarts,
+    bootState,
+    incoming,
+  };
+  return once(
+    turn,
+    vm,
+    move,
+    withCdroms(turn, vm, undefined, { action: start, seen: { phase: 'starting', reason: '', message: '' } }).action ??
+      start,
+  );
+}
+
+/** The step for a VM that streams to this host. */
+export function targetStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefined): LiveStep {
+  if (found?.managed?.epoch !== move.index) return failed(turn, vm, move, 'its build is gone');
+  const { transfer, process } = found;
+  // There is never a second receiver: the hand-over to the first one may still be on its way into the log.
+  if (transfer?.move !== move.index) return receiverStart(turn, vm, move);
+  if (transfer.phase === 'copying' && process !== undefined) return {};
+  if (transfer.phase === 'whole' && process !== undefined) {
+    return { report: { type: 'vmHandedOver', ...about(turn, vm, move.index), pid: process.pid } };
+  }
+  return failed(turn, vm, move, transfer.problem ?? 'its QEMU has ended');
+}

@@ -1,0 +1,143 @@
+/**
+ * The log's part of a live move. Exactly one entry ends the step `stream`: the hand-over, or anything else that ends the
+ * move. Hosts let a paused guest go on only after they have applied that entry.
+ */
+
+import { assert } from '../../base/assert.ts';
+import type { Host } from '../../model/host.ts';
+import { isArriving } from '../../model/live.ts';
+import { type Move, streamOf, withoutMove } from '../../model/move.ts';
+import { isPending } from '../../model/snapshot.ts';
+import { isDisposable, type Vm, vmVolumes } from '../../model/vm.ts';
+import { aboutVm, hostNameOf } from '../about.ts';
+import { inForce } from '../in-force.ts';
+import type { Entry } from '../kind.ts';
+import { assign, unfit } from '../placement/assign.ts';
+import { misfits } from '../placement/fit.ts';
+import { snapshotsOf } from '../snapshot/find.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import type { MoveCommand } from './commands.ts';
+import { giveUp, loadsWithout, withMove } from './moving.ts';
+import { liveObstacle } from './obstacles.ts';
+import { withStartOwed, withStartSeen } from './starts.ts';
+
+/** How a move begins. With `only` and `whyCold`, it must not begin. */
+export function wayOf(
+  state: ClusterState,
+  vm: Vm,
+  [source, target]: readonly [Host, Host | undefined],
+  { cause, way, mibPerSecond }: Pick<MoveCommand<'vmMove'>, 'cause' | 'way' | 'mibPerSecond'>,
+): Pick<Move, 'live' | 'whyCold'> & { readonly only?: true } {
+  // Balance is not worth the downtime of a copy.
+  const only = way === 'live' || (cause === 'rebalance' && !isDisposable(vm)) ? ({ only: true } as const) : undefined;
+  if (!inForce(state, 6) || way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
+  const hasFailed = cause === 'drain' && (vm.moveFailure?.liveIndex ?? 0) > (source.drain?.index ?? 0);
+  const whyCold = hasFailed ? vm.moveFailure?.message : liveObstacle(vm, target);
+  if (whyCold !== undefined) return { whyCold: whyCold.slice(0, 256), ...only };
+  return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
+}
+
+/** Whether the stream must wait. A snapshot pauses its guest, and would let it go on after a hand-over. */
+export function streamWaits(state: ClusterState, vm: Vm): boolean {
+  return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
+}
+
+function fail(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string): Verdict {
+  const message = `its live move to ${hostNameOf(tx.state, targetId)} was given up: ${why}`.slice(0, 256);
+  giveUp(tx, { ...vm, moveFailure: { hostId: targetId, message, atMs: tx.atMs, liveIndex: index } }, message);
+  return done();
+}
+
+/** The target has `runner`, and is ready. If the VM has changed meanwhile, the move goes on as a cold one, or ends. */
+export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string | undefined): Verdict {
+  if (streamWaits(tx.state, vm)) return unchanged();
+  const target = tx.state.host(move.targetId ?? 0);
+  const differs =
+    runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
+  const why = liveObstacle(vm, target) ?? differs;
+  const { live, ...cold } = move;
+  if (why !== undefined && live?.only === true) return fail(tx, vm, move, why);
+  tx.put({ ...vm, moving: why === undefined ? { ...move, step: 'stream' } : { ...cold, whyCold: why.slice(0, 256) } });
+  if (why === undefined) tx.event(aboutVm(vm.name), 'MovingLive', `is copied to ${target?.name} while it runs`);
+  return done();
+}
+
+/** `vmMoveStreaming`. */
+export function applyVmMoveStreaming(tx: Transaction, command: MoveCommand<'vmMoveStreaming'>): Verdict {
+  const { hostId, progress, failure } = command;
+  const { vm, move } = withMove(tx.state, command) ?? {};
+  if (vm === undefined || move?.step !== 'stream') return unchanged();
+  if (hostId !== move.targetId && hostId !== vm.assignment?.hostId) return unchanged();
+  if (failure !== undefined) return fail(tx, vm, move, failure);
+  if (progress === undefined) return unchanged();
+  tx.put({ ...vm, moving: { ...move, live: { ...move.live, progress } } });
+  return done();
+}
+
+/**
+ * `vmHandedOver`. The index of the move becomes the VM's epoch. The receiver and its copies have had that stamp from their
+ * beginning, so the guest waits for no further write.
+ */
+export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHandedOver'>, { cluster }: Entry): Verdict {
+  const { vm, move } = withMove(tx.state, command) ?? {};
+  const target = tx.state.host(command.hostId);
+  if (vm === undefined || move?.step !== 'stream' || target === undefined || target.id !== move.targetId)
+    return unchanged();
+  const misfit = unfit(vm, target, misfits(vm, target, loadsWithout(tx.state, vm)));
+  if (misfit?.ok === false) return fail(tx, vm, move, misfit.error.message);
+  const { index: epoch, cause, weighing } = move;
+  const place = { hostId: target.id, host: target.name, since: tx.index, move: epoch };
+  const volumes = vm.volumes?.map((one) => ({ ...one, place, former: one.place, writer: epoch }));
+  const rest = withoutMove(withStartOwed(tx.state, vm, move));
+  const free = tx.put<Vm>({ ...rest, ...(volumes && { volumes }), assignment: null });
+  const how = `, live from ${hostNameOf(tx.state, vm.assignment?.hostId)}`;
+  const verdict = assign(tx, cluster, free, target, how, { maker: 'move', cause, weighing });
+  const assigned = tx.state.vm(vm.name);
+  assert(verdict.ok && assigned !== undefined, `${target.name} takes ${vm.name}, since it was found to fit`);
+  const assignment = { hostId: target.id, epoch };
+  tx.put<Vm>({
+    ...assigned,
+    assignment,
+    status: { ...vm.status, pid: command.pid },
+    arrival: { epoch, state: 'paused' },
+  });
+  return done(assignment);
+}
+
+/** `vmArrived`. */
+export function applyVmArrived(tx: Transaction, command: MoveCommand<'vmArrived'>): Verdict {
+  const { name, uid, hostId, index: epoch, pauseMs } = command;
+  const vm = tx.state.vm(name);
+  if (vm?.uid !== uid || vm.assignment?.hostId !== hostId || vm.assignment.epoch !== epoch || !isArriving(vm)) {
+    return unchanged();
+  }
+  const host = hostNameOf(tx.state, hostId);
+  if (command.isLost === true) {
+    const { pid: _, ...status } = vm.status;
+    const message = `its process on ${host} ended just after its live move. Its volumes there are complete`;
+    tx.putVmStatus({ ...vm, arrival: { epoch, state: 'lost' } }, { ...status, phase: 'starting' });
+    tx.event(aboutVm(name), 'LiveMoveLost', message, 'warning');
+    return done();
+  }
+  const arrival = { epoch, state: 'resumed', ...(pauseMs === undefined ? {} : { pauseMs }) } as const;
+  tx.put<Vm>({ ...withStartSeen(vm, vm.status), arrival });
+  tx.event(
+    aboutVm(name),
+    'MovedLive',
+    `runs on ${host}${pauseMs === undefined ? '' : ` after a pause of ${pauseMs} ms`}`,
+  );
+  return done();
+}
+
+/** Ends the streams of VMs that the entry has stopped, restarted, changed or deleted. It follows every command. */
+export function settleStreams(tx: Transaction): void {
+  if (tx.state.indexes.moving.size === 0) return;
+  for (const { before, object: vm } of [...tx.changesSoFar()]) {
+    if (vm?.kind !== 'vm' || before?.kind !== 'vm') continue;
+    const move = streamOf(vm);
+    const isSame = vm.generation === before.generation && vm.restarts === before.restarts && !vm.deleting;
+    if (move !== undefined && !isSame) fail(tx, vm, move, 'it was stopped, restarted or changed meanwhile');
+  }
+}

@@ -1,0 +1,79 @@
+/** What the log knows of live moves. docs/decisions/live-migration.md has the protocol. */
+
+import { z } from 'zod';
+
+/** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
+export const START_ARGUMENTS = 'n3x.args';
+/** The processor of a host without KVM. */
+export const EMULATED = 'emulated';
+
+/** Such a word may become an argument of QEMU on another host. */
+const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
+
+/** The processor of a host. */
+export const processorSchema = z.strictObject({
+  /** Vendor, family and model, as in `GenuineIntel-6-190`, or {@link EMULATED}. */
+  id: wordSchema,
+  /** The CPU models of QEMU that it can give a guest, the best first. Empty on a host without QEMU. */
+  models: z.array(wordSchema).max(32),
+});
+/** The processor of a host. */
+export type Processor = z.infer<typeof processorSchema>;
+
+/** What a guest has booted on, beside its runner. Each receiver repeats it. */
+export const bootStateSchema = z.strictObject({
+  /** The id of its first host's processor. */
+  processor: wordSchema,
+  /** Its CPU model. Absent: it sees that processor itself. */
+  cpu: wordSchema.optional(),
+  /** Its memory, where that differs from the runner's. */
+  memoryKib: z.int().min(1).optional(),
+});
+/** What a guest has booted on. */
+export type BootState = z.infer<typeof bootStateSchema>;
+
+/** `live`: the guest never stops. `cold`: it shuts down, and boots again. */
+export const moveWaySchema = z.enum(['live', 'cold']);
+
+/** What a user may ask of a move. Without a way, it is live where that is possible. */
+export const MOVE_WISHES = {
+  way: moveWaySchema.optional(),
+  /** Limits a live move. */
+  mibPerSecond: z.int().min(1).max(1_048_576).optional(),
+} as const;
+
+/** How far a live move is. Both figures may grow while the guest writes. */
+export const liveProgressSchema = z.strictObject({
+  part: z.enum(['disks', 'memory']),
+  doneMib: z.int().min(0),
+  totalMib: z.int().min(0),
+});
+/** How far a live move is. */
+export type LiveProgress = z.infer<typeof liveProgressSchema>;
+
+/** The part of a move that makes it live. */
+export const liveMoveSchema = z.strictObject({
+  /** Set when it must not become a cold move. */
+  only: z.literal(true).optional(),
+  mibPerSecond: MOVE_WISHES.mibPerSecond,
+  progress: liveProgressSchema.optional(),
+});
+
+/** The last hand-over of a VM. It counts only while `epoch` is that of the VM's assignment. */
+export const arrivalSchema = z.strictObject({
+  epoch: z.int().min(1),
+  /** `paused`: its new host has not reported yet. `lost`: its process has ended there, so it boots again. */
+  state: z.enum(['paused', 'resumed', 'lost']),
+  /** How long the guest stood still. Absent if n3xd restarted meanwhile. */
+  pauseMs: z.int().min(0).optional(),
+});
+
+interface MayArrive {
+  readonly arrival?: z.infer<typeof arrivalSchema> | undefined;
+  readonly assignment: { readonly epoch: number } | null;
+}
+
+/** Whether a VM was handed over, and its new host has not yet said that it goes on. */
+export function isArriving({ arrival, assignment }: MayArrive): boolean {
+  return arrival?.state === 'paused' && arrival.epoch === assignment?.epoch;
+}

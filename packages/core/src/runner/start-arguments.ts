@@ -1,0 +1,27 @@
+/** The arguments that a runner gets at its start, after its own. Of two values for one option, QEMU takes the later. */
+
+import type { Boot } from '../model/boot.ts';
+import type { BootState } from '../model/live.ts';
+import { HYPER_V } from './runner-writer.ts';
+
+/** A second control socket in the VM's state directory. A live move keeps it, and the first one serves only one client. */
+export const MOVE_SOCKET = 'move.sock';
+
+/**
+ * The memory in KiB of an emulated guest. QEMU 7.2 without KVM misses writes during a migration if the memory is a multiple
+ * of 64 pages, and the guest crashes on its new host.
+ */
+export function emulatedMemoryKib(memoryMib: number): number {
+  return memoryMib * 1024 + 8;
+}
+
+/** The words for a process that can move live. No word has a space or a special character of the shell. */
+export function startArguments({ cpu, memoryKib }: BootState, isReceiver: boolean, os?: Boot['os']): string[] {
+  return [
+    ...['-qmp', `unix:${MOVE_SOCKET},server=on,wait=off`],
+    ...(cpu === undefined ? [] : ['-cpu', `${cpu},enforce${os === 'windows' ? HYPER_V : ''}`]),
+    ...(memoryKib === undefined ? [] : ['-m', `${memoryKib}K`]),
+    // Without -S, a receiver executes as soon as it has the guest, even if its source has missed that and goes on too.
+    ...(isReceiver ? ['-S', '-incoming', 'defer'] : []),
+  ];
+}
