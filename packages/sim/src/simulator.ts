@@ -44,6 +44,7 @@ import { collectionUsers } from './workloads/collections.ts';
 import { deviceParts } from './workloads/devices.ts';
 import { History } from './workloads/history.ts';
 import { ImageParts } from './workloads/images.ts';
+import { LiveParts } from './workloads/live-moves.ts';
 import { LockClients } from './workloads/locks.ts';
 import { MembershipChanges } from './workloads/membership.ts';
 import { MirrorParts } from './workloads/mirrors.ts';
@@ -156,6 +157,7 @@ class Run {
     if (options.workload.backups) this.#parts.push(new BackupParts(world, view.state, this.#random.fork('backups')));
     if (options.workload.notifications) this.#parts.push(new NotificationParts(world, this.#random.fork('notify')));
     if (options.workload.devices) this.#parts.push(deviceParts(world, this.#random.fork('devices')));
+    if (options.workload.live) this.#parts.push(new LiveParts(world, this.#random.fork('live')));
     if (options.workload.images)
       this.#parts.push(new ImageParts(world, this.#random.fork('images'), !options.workload.casualties));
     const { mirrors } = options.workload;

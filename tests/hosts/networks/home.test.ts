@@ -2,39 +2,20 @@
  * A home network: dnsmasq is the router, and the lab's own namespace is a machine outside the cluster. n2 and n3 have the
  * bridge that the NixOS module describes. n1 has none.
  */
-import { spawn } from 'node:child_process';
 import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
-import { NETWORK_FILE } from '../host-root.ts';
 import { Lab } from '../lab.ts';
-import { filesOf, planned } from '../machine/network-plan.ts';
 import { run } from '../run-command.ts';
+import { startRouter, withBridge } from './home-lab.ts';
 
 const SHARED = '10.77.0.200';
 const PATIENCE_MS = 240_000;
 
-async function withBridge(number: number) {
-  const cluster = { address: `10.77.0.${number}/24`, bridge: 'br0' };
-  const [plan = { problems: [] }] = await planned([{ profile: 'simple', links: ['host0'], interfaces: { cluster } }]);
-  return {
-    ...filesOf(plan),
-    'etc/systemd/system/systemd-networkd-wait-online.service.d/lab.conf': '',
-    // The lab reads the host's address from its own file.
-    [NETWORK_FILE]: `[Match]\nName=none\n[Network]\nAddress=${cluster.address}\n`,
-  };
-}
-
 const lab = await Lab.start({ files: { n2: await withBridge(2), n3: await withBridge(3) } });
 t.teardown(() => lab.destroy());
 const [n1, n2, n3] = [lab.host('n1'), lab.host('n2'), lab.host('n3')];
-const [nsenter, ...inLab] = lab.enter();
-// With sequential addresses, a guest that came as another client would get another one. It ends with the lab's processes.
-const ROUTER =
-  '--no-daemon --conf-file=/dev/null --port=0 --interface=lab --leasefile-ro --no-ping --dhcp-sequential-ip';
-spawn(nsenter, [...inLab, '--pid', 'dnsmasq', ...ROUTER.split(' '), '--dhcp-range=10.77.0.100,10.77.0.150'], {
-  stdio: 'ignore',
-}).unref();
+startRouter(lab);
 
 const ctl = (line: string) => n1.must(['n3xctl', ...line.split(' ')], { timeoutMs: PATIENCE_MS });
 const ha = () => n1.ask<VmView>('/v1/vms/ha');

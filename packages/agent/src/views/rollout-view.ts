@@ -71,11 +71,19 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
   return { ...shown, total: hosts.length, steps, waitsFor: whatItWaitsFor(state, rollout, all, nowMs) };
 }
 
+/** Whether the caller may know of a VM. */
+type Sees = (vm: string) => boolean;
+
 /** What the reboot of a host would mean for its running VMs, if its turn came now. */
-function guestsOf(state: ClusterState, { spec }: Rollout, { hostId }: RolloutHost): RolloutHostView['guests'] {
+function guestsOf(
+  state: ClusterState,
+  { spec }: Rollout,
+  { hostId }: RolloutHost,
+  sees: Sees,
+): RolloutHostView['guests'] {
   const guests: NonNullable<RolloutHostView['guests']> = { live: [], restart: [] };
   for (const vm of state.vmsOnHost(hostId)) {
-    if (vm.power !== 'running' || vm.deleting) continue;
+    if (vm.power !== 'running' || vm.deleting || !sees(vm.name)) continue;
     const goal = spec.drainSeconds > 0 && liveObstacle(vm) === undefined ? relocate(state, vm, 'drain') : undefined;
     const isLive = goal !== undefined && 'host' in goal && liveObstacle(vm, goal.host) === undefined;
     guests[isLive ? 'live' : 'restart'].push(vm.name);
@@ -83,16 +91,23 @@ function guestsOf(state: ClusterState, { spec }: Rollout, { hostId }: RolloutHos
   return { live: guests.live.sort(), restart: guests.restart.sort() };
 }
 
-function hostView(state: ClusterState, parent: Rollout, one: RolloutHost): RolloutHostView {
+function hostView(state: ClusterState, parent: Rollout, one: RolloutHost, sees: Sees): RolloutHostView {
   const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, vms, mayStop, yields, ...shown } =
     one;
   const reachable = state.host(one.hostId)?.reachable === true;
-  const guests = parent.state === 'planned' && one.way === 'reboot' ? { guests: guestsOf(state, parent, one) } : {};
+  const guests =
+    parent.state === 'planned' && one.way === 'reboot' ? { guests: guestsOf(state, parent, one, sees) } : {};
   return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
 }
 
 /** A rollout with its hosts, in the order of their turns. */
-export function rolloutDetail(state: ClusterState, rollout: Rollout, leaderId: number, nowMs: number): RolloutDetail {
-  const hosts = inOrder(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one));
+export function rolloutDetail(
+  state: ClusterState,
+  rollout: Rollout,
+  leaderId: number,
+  nowMs: number,
+  sees: Sees,
+): RolloutDetail {
+  const hosts = inOrder(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one, sees));
   return { ...rolloutView(state, rollout, nowMs), hosts };
 }

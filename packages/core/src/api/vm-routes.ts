@@ -62,7 +62,12 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'write', resource: 'vm', verb: 'create' },
     dryRun: true,
     body: vmCreateRequestSchema,
-    answer: { type: 'json', schema: vmChangeResponseSchema, created: true },
+    /** `neverLive`: why it will restart whenever it moves. Absent in a cluster of one host. */
+    answer: {
+      type: 'json',
+      schema: vmChangeResponseSchema.extend({ neverLive: z.string().optional() }),
+      created: true,
+    },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   getVm: {

@@ -4,6 +4,7 @@
  */
 
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { liveObstacle } from '../machine/move/obstacles.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -76,7 +77,15 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   const fitting = open.filter((host) => misfits(vm, host, free).length === 0);
   const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
-  const host = bestOf(wanted, wantedStrategy, fitting, free, state.cluster?.lastTurnHostId ?? 0);
+  // No score is worth a restart.
+  const live = cause === 'evacuate' ? [] : fitting.filter((host) => liveObstacle(vm, host) === undefined);
+  const host = bestOf(
+    wanted,
+    wantedStrategy,
+    live.length > 0 ? live : fitting,
+    free,
+    state.cluster?.lastTurnHostId ?? 0,
+  );
   if (host !== undefined) {
     const question = { vm: wanted, strategy: wantedStrategy, hosts: open, loads: free, from: state.index };
     return { type: 'to', host, weigh: (by) => weighAll({ ...question, by }, host) };

@@ -5,6 +5,7 @@
 import { inForce } from '@n3x/core/machine/in-force';
 import { misfits } from '@n3x/core/machine/placement/fit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { moveOf } from '@n3x/core/model/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { buildGeneration, vmVolumes } from '@n3x/core/model/vm';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
@@ -26,7 +27,8 @@ interface Run {
 /** Whether the state has a reason to end the process. */
 function hasReason(state: ClusterState, { host, vm: started, restarts }: Run): boolean {
   const vm = state.vm(started.name);
-  if (vm?.uid !== started.uid || vm.deleting || vm.power === 'stopped' || vm.moving !== undefined) return true;
+  const isMovingCold = vm?.moving !== undefined && moveOf(vm)?.live === undefined;
+  if (vm?.uid !== started.uid || vm.deleting || vm.power === 'stopped' || isMovingCold) return true;
   if (vm.restarts !== restarts || buildGeneration(vm) > started.generation) return true;
   if (vm.assignment?.epoch === started.epoch) return false;
   if (vm.assignment !== null) return vm.assignment.hostId !== host.id || vm.generation !== started.generation;

@@ -29,8 +29,8 @@ const RESTART_MS = 7_000;
 
 /** Whether nothing but the faults of the schedule troubles the cluster. */
 export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
-  const { membership, casualties, reinstalls, rollouts, brokenAgents, voters } = workload;
-  const isBusy = membership || [casualties, reinstalls, rollouts, brokenAgents, voters].some(Boolean);
+  const { membership, casualties, reinstalls, rollouts, brokenAgents, voters, live } = workload;
+  const isBusy = membership || [casualties, reinstalls, rollouts, brokenAgents, voters, live].some(Boolean);
   return !isBusy && (profile.oneByOne === true || profile.name === 'calm');
 }
 

@@ -16,6 +16,7 @@ import { ELECTION_SAFETY } from '../checkers/election-safety.ts';
 import { FAILS_OVER } from '../checkers/failover-time.ts';
 import { REPLICA_FENCED, REPLICA_LOSS, REPLICA_NEWEST } from '../checkers/failovers.ts';
 import { FULL_DISK } from '../checkers/full-disk.ts';
+import { GUEST_MEMORY } from '../checkers/guest-memory.ts';
 import { CLUSTER_ADDRESS, GUEST_NETWORKS } from '../checkers/guest-networks.ts';
 import { GUEST_ADDRESS, GUEST_REACH } from '../checkers/guest-reach.ts';
 import { GUEST_TIME } from '../checkers/guest-time.ts';
@@ -151,6 +152,7 @@ export const RULES: Readonly<Record<string, string>> = {
   [NEVER_BUILDS]: 'a failover goes to a ready host if one fits, and that host has the runner',
   [IMAGE_CONTENT]: 'copies, new volumes and CD-ROMs have the content that the log records for their image',
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
+  [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',
   [DEVICE_ONCE]: 'no VM gets a device that the process of another has, even a frozen one',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
   [STAYS_PROTECTED]: 'a protected VM and its data stay until a user lifts the protection',

@@ -14,6 +14,7 @@ import { ELECTION_MUTATIONS } from './elections.ts';
 import { HOST_MUTATIONS } from './hosts.ts';
 import { IMAGE_MUTATIONS } from './images.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
+import { LIVE_MUTATIONS } from './live-moves.ts';
 import { LOCK_MUTATIONS } from './locks.ts';
 import { LOOP_MUTATIONS } from './loop.ts';
 import { MACHINE_MUTATIONS } from './machine.ts';
@@ -89,6 +90,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
   ...DEVICE_MUTATIONS,
+  ...LIVE_MUTATIONS,
   ...IMAGE_MUTATIONS,
   ...PROTECTED_MUTATIONS,
   ...CLONE_MUTATIONS,

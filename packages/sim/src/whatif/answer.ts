@@ -5,6 +5,7 @@ import { rangeText } from '@n3x/core/base/time-range';
 import { afterwards } from '@n3x/core/forecast/forecast';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
+import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { Violation } from '../world/observer.ts';
 import { Run, type RunFate, Unable } from './run.ts';
@@ -65,6 +66,17 @@ function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['run
   return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
 }
 
+/** Whether a VM would move live. The real state says it, because the guests of a twin always restart. */
+function movesLive({ state }: Original, question: Question, fates: readonly RunFate[]): boolean {
+  const isPlanned = question.type === 'drains' || (question.type === 'rollout' && question.lost === undefined);
+  return fates.every(({ name, to, outcome }) => {
+    const [vm, host] = [state.vm(name), state.hostByName(to ?? '')];
+    return (
+      isPlanned && outcome === 'moves' && vm !== undefined && host !== undefined && liveObstacle(vm, host) === undefined
+    );
+  });
+}
+
 function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
   const answers: VmAnswer[] = [];
   for (const fates of Map.groupBy(
@@ -83,6 +95,7 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
       hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
       downMs: rangeOf(back.map(({ downMs }) => downMs)),
       unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0], runner),
+      ...(movesLive(original, question, fates) && { isLive: true, downMs: null, unknown: [] }),
     });
   }
   return answers.sort((a, b) => byOutcome(a, b) || (a.name < b.name ? -1 : 1));
@@ -101,7 +114,7 @@ function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string
   const took = rangeOf(endings.flatMap(({ text, tookMs }) => (text === first.text ? (tookMs ?? []) : [])));
   const share = first.runs === results.length ? '' : `in ${first.runs} of ${results.length} runs `;
   const ending = `${share}${first.text}${took === null ? '' : ` in ${rangeText(took)}`}`;
-  if (vms.length === 0) return `${ending}; no VM is interrupted`;
+  if (vms.every(({ isLive }) => isLive)) return `${ending}; no VM is interrupted`;
   const back = vms.filter(runsAgain);
   const down = rangeOf(back.flatMap(({ downMs }) => downMs ?? []));
   const unknown = [...new Set(back.flatMap((vm) => vm.unknown))];

@@ -446,6 +446,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 3_000, membership: false, devices: true, moves: true, next: vmRead },
     aims: { outages: true },
   },
+  live: {
+    ...{ name: 'live', summary: 'guests that write while they move live, with faults at each stage on either side' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, live: true, next: vmRead },
+  },
   protected: {
     ...{ name: 'protected', summary: 'VMs that are protected while users try to delete them and their data' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, data: 'protected', next: vmRead },

@@ -1,6 +1,8 @@
 /** What a simulated driver is made of, and what it tells. */
 import type { AttachedVolume } from '@n3x/core/model/volume';
 import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import type { LiveAction } from '@n3x/core/ports/live';
+import type { MicroVm } from './micro-vm.ts';
 import type { VmCourse } from './observer.ts';
 
 /** The virtual time that a driver needs. */
@@ -34,6 +36,8 @@ export function durationOf(profile: DriverProfile, action: DriverAction): readon
       return profile.paces?.get(action.vm.name)?.buildMs ?? profile.buildMs;
     case 'start':
     case 'insert':
+    case 'send':
+    case 'resume':
     case 'plug':
       return [10, 100];
     case 'stop':
@@ -97,4 +101,22 @@ export const BAD_MODULE = 'bad';
 export function badnessOf({ source }: DriverVm['spec']): string {
   const module = source.kind === 'inline' ? source.modules[0] : undefined;
   return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
+}
+
+/** What live moves can do to the processes of a machine. */
+export interface Processes {
+  /** Lets the guest of a receiver execute. */
+  wake(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;
+  pause(vm: MicroVm, isPaused: boolean): void;
+  /** The process dies. */
+  kill(vm: MicroVm): void;
+  /** Reports all VMs to the daemon. */
+  tell(): void;
+}
+
+/** The live moves of a machine. */
+export interface MachineTransfers {
+  /** The paused process of a receiver has started. */
+  receive(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;
+  perform(vm: MicroVm, action: LiveAction): DriverOutcome;
 }

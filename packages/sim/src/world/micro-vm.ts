@@ -1,5 +1,8 @@
 /** A microVM on the disk of a simulated host, and its observed form. */
+
+import type { BootState } from '@n3x/core/model/live';
 import type { Cdroms, LastExit, ObservedVm } from '@n3x/core/ports/driver';
+import type { Transfer } from '@n3x/core/ports/live';
 import type { Tenant } from './tenant.ts';
 
 /** A microVM. */
@@ -38,6 +41,10 @@ export interface MicroVm {
   lastExit: LastExit | undefined;
   /** Whether the dead-man's switch ended its last process. */
   leaseLost: boolean;
+  /** Whether QEMU has paused the guest. */
+  paused?: boolean;
+  bootState?: BootState | undefined;
+  transfer?: Transfer | undefined;
 }
 
 /** A microVM before its first build. Only its name, uid and owner are known. */
@@ -63,6 +70,8 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ...(process === undefined ? {} : { process, bootedRunner }),
     ready,
     ...(vm.cdroms && { cdroms: vm.cdroms }),
+    ...(vm.bootState && process && { bootState: vm.bootState }),
+    ...(vm.transfer && { transfer: vm.transfer }),
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),

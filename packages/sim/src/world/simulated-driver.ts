@@ -19,22 +19,21 @@ import {
 import { failure, refusal } from './driver-failures.ts';
 import {
   BARE_MACHINE,
-  badnessOf,
   type DriverListener,
   type DriverMachine,
   type DriverProfile,
   type DriverTime,
   type DriverTrouble,
   durationOf,
+  type MachineTransfers,
+  type Processes,
 } from './driver-parts.ts';
+import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
 import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
 import { isOf, NOBODY, type Tenant } from './tenant.ts';
 
 /** Slowdown factor of a slow driver. */
 const SLOW_FACTOR = 10;
-
-/** Label for a VM that needs this many vcpu more than requested. */
-const GROWS_LABEL = 'sim/grows';
 
 /** Time in ms between two writes of a guest with volumes. */
 const WRITE_MS: readonly [number, number] = [300, 3_000];
@@ -72,6 +71,17 @@ export class SimulatedDriver {
   tenant: Tenant = NOBODY;
   /** Whether guests get ready on the machine's NixOS system. */
   bootsGuests = true;
+  /** Set on a machine whose guests can move live. */
+  transfers: MachineTransfers | undefined;
+  readonly processes: Processes = {
+    wake: (vm, start) => this.#execute(vm, start),
+    pause: (vm, isPaused) => {
+      vm.paused = isPaused;
+      if (!vm.frozen) this.#machine.onFrozen(vm.uid, isPaused);
+    },
+    kill: (vm) => this.#exit(vm, { code: null, signal: 'SIGKILL', atMs: this.#bootMs() }),
+    tell: () => this.#tell(),
+  };
 
   constructor(time: DriverTime, random: Random, bootMs: () => number, profile: DriverProfile, machine = BARE_MACHINE) {
     this.#machine = machine;
@@ -163,7 +173,7 @@ export class SimulatedDriver {
   #freeze(vm: MicroVm, isFrozen: boolean): void {
     vm.frozen = isFrozen;
     if (!isFrozen) vm.thawedAtMs = this.#bootMs();
-    this.#machine.onFrozen(vm.uid, isFrozen);
+    if (!vm.paused) this.#machine.onFrozen(vm.uid, isFrozen);
   }
 
   #thaw(name: string, untilMs: number): void {
@@ -370,10 +380,15 @@ export class SimulatedDriver {
       case 'plug':
         if (this.#own(action.name, action.uid)?.process) this.#machine.disks.open(action.volumes, action.epoch);
         return { ok: true };
+      case 'send':
+      case 'resume': {
+        const vm = this.#own(action.name, action.uid);
+        return (vm && this.transfers?.perform(vm, action)) ?? refusal('Unsupported', 'it cannot move live');
+      }
       case 'stop': {
         const vm = this.#own(action.name, action.uid);
         if (vm === undefined) return { ok: true };
-        vm.lastExit = undefined;
+        Object.assign(vm, { lastExit: undefined, transfer: undefined });
         if (action.unhealthy === true) {
           this.#exit(vm, { code: null, signal: null, atMs: this.#bootMs(), unhealthy: true });
           return { ok: true };
@@ -393,38 +408,25 @@ export class SimulatedDriver {
     }
   }
 
-  #build({ name, uid, epoch, generation, spec, rebuilds, restore }: DriverVm): DriverOutcome {
-    const found = this.#own(name, uid);
+  #build(wanted: DriverVm): DriverOutcome {
+    const { name, uid } = wanted;
+    const [found, built] = [this.#own(name, uid), builtFor(wanted)];
     if (found === undefined && this.#vms.has(name)) return refusal('NotManaged', `${name} is another VM`);
-    const { source, vcpu } = spec;
-    const bad = badnessOf(spec);
-    if (restore === undefined && bad === 'build') {
-      return { ok: false, reason: 'BuildFailed', message: 'the simulated source is bad', retriable: false };
-    }
-    const content = `${JSON.stringify(source)}/${vcpu}/${rebuilds}/${bad}`;
-    const grows = Number(spec.labels[GROWS_LABEL] ?? 0);
-    const evaluated = grows === 0 ? undefined : { vcpu: spec.vcpu + grows, memoryMib: spec.memoryMib };
-    const runner = restore?.runner ?? `/nix/store/${uid}-${content}`;
-    if (found === undefined) {
-      this.#vms.set(name, {
-        ...unstarted(name, uid, this.tenant),
-        ...{ epoch, runner, builtGeneration: generation, evaluated },
-      });
-    } else {
-      Object.assign(found, { epoch, runner, evaluated, builtGeneration: generation });
-    }
+    if (built === undefined) return BAD_SOURCE;
+    this.#vms.set(name, Object.assign(found ?? unstarted(name, uid, this.tenant), built));
     return { ok: true };
   }
 
   #goOnWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
     this.#time.after(this.#between(WRITE_MS), () => {
       if (vm.process !== process) return;
-      if (!vm.frozen) this.#machine.disks.write(volumes);
+      if (!vm.frozen && !vm.paused) this.#machine.disks.write(volumes);
       this.#goOnWriting(vm, process, volumes);
     });
   }
 
-  #start({ vm: wanted, restarts, again, cdroms, devices }: Extract<DriverAction, { type: 'start' }>): DriverOutcome {
+  #start(start: Extract<DriverAction, { type: 'start' }>): DriverOutcome {
+    const { vm: wanted, restarts, again, cdroms, incoming } = start;
     const { name, uid, fenced, epoch, volumes } = wanted;
     const vm = this.#own(name, uid);
     if (vm === undefined) return refusal('NotBuilt', `${name} has no runner`);
@@ -440,42 +442,37 @@ export class SimulatedDriver {
     const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };
     vm.process = process;
     vm.starts++;
-    this.#machine.onCourse({ type: 'started', vm: wanted, restarts, devices });
-    if (volumes !== undefined) {
-      this.#machine.disks.open(volumes, epoch);
-      this.#goOnWriting(vm, process, volumes);
-    }
-    this.#machine.onProcess(uid, true);
     vm.restarts = restarts;
     vm.startedGeneration = wanted.generation;
     vm.again = again === true ? [...vm.again, process.startedAtMs].slice(-AGAIN_KEPT) : [];
     vm.ready = false;
     vm.lastExit = undefined;
     vm.bootedRunner = vm.runner;
+    Object.assign(vm, { paused: true, transfer: undefined, bootState: this.transfers && start.bootState });
+    if (incoming === undefined) this.#execute(vm, start);
+    else this.transfers?.receive(vm, start);
+    return { ok: true };
+  }
+
+  #execute(vm: MicroVm, { vm: wanted, restarts, devices }: Extract<DriverAction, { type: 'start' }>): void {
+    const { name, uid, epoch, volumes } = wanted;
+    vm.paused = false;
+    this.#machine.onCourse({ type: 'started', vm: wanted, restarts, devices });
+    if (volumes !== undefined) {
+      this.#machine.disks.open(volumes, epoch);
+      this.#goOnWriting(vm, vm.process, volumes);
+    }
+    this.#machine.onProcess(uid, true);
     const isBad = vm.runner.endsWith('/boot') || !this.bootsGuests;
     this.#later(vm, this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs), () => {
       if (isBad) return;
       vm.ready = true;
     });
-    if (this.#care.below(1_000) < this.#profile.illPermille) {
-      const illMs = 1_000 + this.#care.below(19_000);
-      this.#later(vm, 2_500 + this.#care.below(7_500), () => {
-        vm.unhealthy = true;
-        vm.illSinceMs = this.#bootMs();
-        this.#later(vm, illMs, () => {
-          vm.unhealthy = false;
-        });
-      });
-    }
-    if (this.#chance(this.#profile.exitPermille)) {
-      const code = this.#care.below(2);
-      // As the kernel does when memory runs out.
-      const how = this.#kills.below(4) === 0 ? { code: null, signal: 'SIGKILL' } : { code, signal: null };
-      this.#later(vm, this.#between([500, 20_000]), () => {
-        this.#exit(vm, { ...how, atMs: this.#bootMs() });
-      });
-    }
-    return { ok: true };
+    planMishaps(vm, {
+      ...{ profile: this.#profile, random: this.#random, care: this.#care, kills: this.#kills, bootMs: this.#bootMs },
+      later: (delayMs, happen) => this.#later(vm, delayMs, happen),
+      exit: (exit) => this.#exit(vm, exit),
+    });
   }
 
   /** Schedules an event for the current process, unless that ends first. */

@@ -45,7 +45,7 @@ export interface VolumeListener {
 export type ReadSource = (sourceId: NodeId, uid: string, move: number, base: PartRef | undefined) => Source;
 
 /** Number of parts of a copy, and time in ms for each. */
-const COPY_PARTS = 4;
+export const COPY_PARTS = 4;
 const PART_MS: readonly [number, number] = [20, 1_500];
 
 /**

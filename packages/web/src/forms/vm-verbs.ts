@@ -9,7 +9,8 @@ import { checked, type Form, lineOf, step } from './form.ts';
 export const migrate = (name: string, from: string | null): Form => ({
   title: `Migrate ${name}`,
   submit: 'Migrate',
-  intro: 'The guest shuts down, and boots on the other host. Its volumes go with it.',
+  intro:
+    'The guest moves live if it can. Otherwise it shuts down, and boots on the other host. Its volumes go with it.',
   fields: () => [
     hostField('to', from),
     { name: 'together', label: 'Also move the VMs that must run beside it', type: 'check' },

@@ -13,7 +13,7 @@ type SetCommand = Extract<Command, { type: 'rolloutSet' }>;
 
 function detail(call: Call<'getRollout'> | Call<'createRollout'> | SetCall, state: ClusterState, name: string) {
   const rollout = knownObject(state, 'rollout', name);
-  return rolloutDetail(state, rollout, call.backend.local().leaderId, Date.now());
+  return rolloutDetail(state, rollout, call.backend.local().leaderId, Date.now(), (vm) => call.caller.sees('vm', vm));
 }
 
 /** `GET /v1/rollouts` */

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { BriefResult, RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
+import { specObstacle } from '@n3x/core/machine/move/obstacles';
 import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -47,7 +48,9 @@ async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>
   checkMaxLoss(call.backend.state(), call.body);
   await new DeviceCheck(call).require(name, spec, call.backend.state()?.vm(name)?.spec);
   const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
-  return { ...(await changedVm(call, name, done)), ...notesOn(call.stateNow(), spec) };
+  const mayMove = done.changed && call.stateNow().hostCount > 1 && spec.placement.host === undefined;
+  const neverLive = mayMove ? specObstacle(spec) : undefined;
+  return { ...(await changedVm(call, name, done)), ...notesOn(call.stateNow(), spec), ...(neverLive && { neverLive }) };
 }
 
 /** `DELETE /v1/vms/:name` */

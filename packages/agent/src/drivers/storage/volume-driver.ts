@@ -28,7 +28,7 @@ import type { PoolReads } from './pools/pool-reads.ts';
 import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
-import { createLiveCopy, type LiveCopy } from './volumes/live-copy.ts';
+import { createIncomingCopy, type IncomingCopy } from './volumes/incoming-copy.ts';
 import { measurePools } from './volumes/pool-sizes.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
@@ -157,11 +157,11 @@ export class VolumeDriver implements VolumePort {
     vm: Pick<DriverVm, 'epoch' | 'volumes'>,
     incoming: Incoming,
     linkOf: (image: string) => string,
-  ): Promise<LiveCopy[]> {
-    const copies: LiveCopy[] = [];
+  ): Promise<IncomingCopy[]> {
+    const copies: IncomingCopy[] = [];
     for (const volume of vm.volumes ?? []) {
       const { base, usedBytes = 0 } = incoming.copies[volume.uid] ?? {};
-      const copy = await createLiveCopy(this.store, volume, vm.epoch, {
+      const copy = await createIncomingCopy(this.store, volume, vm.epoch, {
         usedBytes,
         base: await baseIn(this.snapshots, base),
       });

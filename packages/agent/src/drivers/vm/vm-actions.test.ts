@@ -6,7 +6,9 @@ import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { nixSystem } from '../host/facts.ts';
 import { Layout } from '../microvm/layout.ts';
+import { VolumeDriver } from '../storage/volume-driver.ts';
 import { FrozenVms } from './frozen-vms.ts';
+import { Transfers } from './live/transfers.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
 import { inlineVm } from './test-host.ts';
 import { VmActions } from './vm-actions.ts';
@@ -25,6 +27,12 @@ t.test(
       ...{ layout, fence, environment: {} },
       ...{ onExit: () => undefined, log: () => undefined },
     });
+    const nothing = () => undefined;
+    const journal = { log: nothing, fatal: nothing };
+    const volumes = new VolumeDriver({
+      ...{ pools: [], hostName: 'n1', journal, own: async () => undefined, onDone: nothing, onObserved: nothing },
+      source: () => ({ name: 'n2', open: () => Promise.reject(new Error('nothing is copied')) }),
+    });
     const actions = new VmActions({
       ...{
         nix: { add: () => Promise.reject(new Error('nothing is built')) },
@@ -35,9 +43,17 @@ t.test(
       ...{ layout, fence, supervisor, wanted: () => undefined, supervisorOf: () => supervisor },
       ...{ system: nixSystem(), nixpkgs: '', microvm: '' },
       frozen: new FrozenVms(() => fence),
-      volumes: { imagePath: async (id) => id, attach: async () => undefined },
+      volumes,
+      transfers: new Transfers({
+        layout,
+        volumes,
+        journal,
+        supervisorOf: () => supervisor,
+        cluster: nothing,
+        onChange: nothing,
+      }),
       checkStateDirectory: async () => undefined,
-      builder: { make: () => Promise.reject(new Error('nothing is built')) },
+      builder: { obtain: async () => false, make: () => Promise.reject(new Error('nothing is built')) },
       buildersGone: Promise.resolve(),
     });
     const vm = { ...(await inlineVm('web')), fenced: true };

@@ -71,6 +71,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
     context.call('createVm', { deadline: deadlines.request, body: { ...request, spec } });
   const answer = await asked(context, request, options, deadlines.request, ask);
   tellNotes(context, answer.notes);
+  if (answer.neverLive !== undefined) tellNotes(context, [`${name} cannot move live, because ${answer.neverLive}`]);
   const vm =
     options.wait === true
       ? await waitForVm(context, {

@@ -51,7 +51,8 @@ export async function migrate(context: Context, [name = '']: readonly string[], 
   });
   const waits = options.wait === true && answer.vm.moving !== undefined;
   const move = answer.vm.moving !== undefined && 'step' in answer.vm.moving ? answer.vm.moving : undefined;
-  if (move?.whyCold !== undefined) NOTE(`${name} restarts for this move, because ${printable(move.whyCold)}`);
+  if (move?.whyCold !== undefined && !context.structured && !context.quiet)
+    context.note(`note: ${name} restarts for this move, because ${printable(move.whyCold)}`);
   const vm = waits ? await waitForMove(context, answer.vm, deadlines.whole) : answer.vm;
   const to = answer.vm.movingTo;
   const others = answer.together.length === 0 ? '' : ` together with ${answer.together.join(', ')}`;

@@ -54,6 +54,9 @@ export class ModelDriver {
     const failure = this.failing.get(action.type);
     if (failure !== undefined) return failure;
     switch (action.type) {
+      case 'send':
+      case 'resume':
+        throw new Error('no guest of this model moves live');
       case 'build': {
         if (vm?.managed !== undefined && vm.managed.uid !== action.vm.uid)
           this.breaches.push(`build over another ${name}`);

@@ -10,7 +10,7 @@ import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
 import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { type Received, receiveRanges } from '../../storage/copy/range-receiver.ts';
-import type { LiveCopy } from '../../storage/volumes/live-copy.ts';
+import type { IncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { Peer } from './peer.ts';
 import { Qemu, reaches } from './qemu.ts';
 import { relay } from './relay.ts';
@@ -26,7 +26,7 @@ const SYNC_MS = 500;
 export interface ReceiveOrder {
   readonly guest: Guest;
   readonly source: VolumeSource;
-  readonly copies: readonly LiveCopy[];
+  readonly copies: readonly IncomingCopy[];
   /** Resolves when the host could run the guest. */
   prepare(): Promise<unknown>;
   onCompared(uid: string, received: Received, beganMs: number): void;
@@ -67,7 +67,7 @@ async function dial(order: ReceiveOrder, session: Session, purpose: string): Pro
 async function compare(
   order: ReceiveOrder,
   session: Session,
-  { volume: { uid, pool }, image }: LiveCopy,
+  { volume: { uid, pool }, image }: IncomingCopy,
 ): Promise<void> {
   const duplex = await dial(order, session, `compare-${uid}`);
   const source = { name: order.source.name, open: () => Promise.resolve({ duplex, hasRanges: true }) };
@@ -79,7 +79,7 @@ async function compare(
 }
 
 /** Syncs a copy now and then, and once more after `last`. The file stays open, so no failed write goes unnoticed. */
-async function keepSynced({ image }: LiveCopy, session: Session, last: AbortSignal): Promise<void> {
+async function keepSynced({ image }: IncomingCopy, session: Session, last: AbortSignal): Promise<void> {
   await using file = await open(await image.driver.open(image.directory), 'r');
   const over = AbortSignal.any([last, session.signal]);
   for (let isLast = false; !isLast; ) {

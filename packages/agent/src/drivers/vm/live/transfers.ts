@@ -19,7 +19,7 @@ import type { Marker } from '../../microvm/marker.ts';
 import type { LiveLink } from '../../storage/copy/range-frames.ts';
 import { logReceived } from '../../storage/copy/range-receiver.ts';
 import type { VolumeDriver } from '../../storage/volume-driver.ts';
-import type { LiveCopy } from '../../storage/volumes/live-copy.ts';
+import type { IncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { consoleEnd } from '../console/console.ts';
 import type { Supervisor } from '../supervise/supervisor.ts';
 import { type Guest, type LiveCluster, Session } from './session.ts';
@@ -104,7 +104,7 @@ export class Transfers {
   }
 
   /** Starts a receiver with `start`, and fills it in the background. Its transfer tells of a failure. */
-  async receive(vm: DriverVm, { sourceId }: Incoming, start: () => Promise<LiveCopy[]>): Promise<void> {
+  async receive(vm: DriverVm, { sourceId }: Incoming, start: () => Promise<IncomingCopy[]>): Promise<void> {
     const { journal, volumes } = this.#context;
     const session = this.#sessions.get(vm.name) ?? this.#begin(vm.name, vm.epoch, 'receiver');
     const fail = async (error: unknown): Promise<void> => {

@@ -6,12 +6,12 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { needRoom } from '../copy/copy-link.ts';
 import { writeReceipt } from '../copy/copy-receipt.ts';
 import type { CopyImage } from '../copy/copy-store.ts';
+import type { Receiving } from '../copy/range-receiver.ts';
 import { fits } from '../copy/range-receiver.ts';
-import type { Receiving } from '../images/upload.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 /** Such a copy. */
-export interface LiveCopy {
+export interface IncomingCopy {
   readonly volume: HostVolume;
   readonly image: CopyImage;
   /** Whether it has begun as a snapshot of its volume. Otherwise it is empty. */
@@ -19,12 +19,12 @@ export interface LiveCopy {
 }
 
 /** Creates one in its full size, with the move as its epoch. Rejects with a `DriverFailure` or a system error. */
-export async function createLiveCopy(
+export async function createIncomingCopy(
   store: VolumeStore,
   volume: HostVolume,
   move: number,
   { base, usedBytes }: { readonly base: Receiving['base']; readonly usedBytes: number },
-): Promise<LiveCopy> {
+): Promise<IncomingCopy> {
   const image = await store.openCopy(volume, move);
   if (image === undefined || image.isWhole) {
     throw new DriverFailure('CopyBroken', `volume ${volume.name} was received for this move before`, false);

@@ -1,0 +1,37 @@
+/**
+ * S3 for live moves: a paused guest goes on only from its newest memory. So after one side of a move has executed, the
+ * other never does, not even later.
+ */
+
+import type { MicroVm } from '../world/micro-vm.ts';
+import { Violation } from '../world/observer.ts';
+
+/** Name of the rule. */
+export const GUEST_MEMORY = 'S3 guest-memory';
+
+type Holder = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
+
+/** Follows the memory of guests from process to process. */
+export class GuestMemory {
+  /** Processes with the same memory share a record, until one of them executes. */
+  readonly #copies = new WeakMap<object, { usedOn?: string }>();
+
+  /** The paused `target` has the memory of the paused `source`. */
+  copied(source: Holder, target: Holder): void {
+    const memory = {};
+    for (const { process } of [source, target]) if (process !== undefined) this.#copies.set(process, memory);
+  }
+
+  /** A paused guest is about to execute. Throws `Violation`. */
+  continues(host: string, { name, process, transfer }: Holder): void {
+    const memory = process && this.#copies.get(process);
+    if (memory === undefined) {
+      if (transfer?.side === 'receiver')
+        throw new Violation(GUEST_MEMORY, `VM ${name} goes on at ${host} without all its memory`);
+      return;
+    }
+    memory.usedOn ??= host;
+    if (memory.usedOn !== host)
+      throw new Violation(GUEST_MEMORY, `VM ${name} goes on at ${host}, after it has done so at ${memory.usedOn}`);
+  }
+}

@@ -1,0 +1,179 @@
+/** The parts of a run with live moves: users who move guests that write, and faults that aim at each stage. */
+
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { EMULATED, isArriving } from '@n3x/core/model/live';
+import { streamOf } from '@n3x/core/model/move';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { isUnderWay } from '@n3x/core/ports/live';
+import { GuestMemory } from '../checkers/guest-memory.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { WorldObserver } from '../world/observer.ts';
+import { type Side, SimulatedTransfers, type Stage } from '../world/simulated-transfers.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+const VMS = 8;
+const FAULTS = ['qemu', 'daemon', 'power', 'stall', 'cut', 'leader'] as const;
+/** One in so many stages meets a fault. */
+const FAULT_ODDS = 14;
+/** Longest fault in ms. That is longer than a lease. */
+const FAULT_MS = 14_000;
+
+type Asked = Extract<
+  Command,
+  {
+    type:
+      | 'vmCreate'
+      | 'vmMove'
+      | 'vmMigrateCancel'
+      | 'vmSnapshot'
+      | 'vmRestart'
+      | 'vmSetPower'
+      | 'vmDelete'
+      | 'hostDrain'
+      | 'hostUndrain';
+  }
+>;
+
+function choose(state: ClusterState, pick: Pick, random: Random): Asked | undefined {
+  const number = random.below(VMS);
+  const name = `guest-${number}`;
+  const [vm, host] = [state.vm(name), pick([...state.hosts()])];
+  if (vm === undefined) {
+    const volumes = number < 2 ? [] : [{ name: 'data', sizeMib: 64 }];
+    const spec = vmSpecSchema.parse({
+      ...{ source: { kind: 'inline', interfaces: [], volumes }, memoryMib: 64 },
+      ...(number === 2 && { failover: 'restart' }),
+    });
+    return { type: 'vmCreate', name, uid: `g${random.below(2 ** 30)}`, spec, power: 'running' };
+  }
+  const kind = random.below(100);
+  if (vm.power === 'stopped' || kind === 0)
+    return { type: 'vmSetPower', name, power: kind === 0 ? 'stopped' : 'running' };
+  if (kind < 4) return { type: kind === 1 ? 'vmDelete' : 'vmRestart', name };
+  if (kind < 10) return { type: 'vmMigrateCancel', name };
+  if (kind < 20 || streamOf(vm) !== undefined) return { type: 'vmSnapshot', name };
+  if (host === undefined || vm.assignment === null) return undefined;
+  if (host.drain !== undefined) return { type: 'hostUndrain', name: host.name };
+  if (kind < 22) return { type: 'hostDrain', name: host.name, mode: 'drain', parallel: 2 };
+  const way = kind < 26 ? {} : ({ way: 'live' } as const);
+  return { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId: host.id, ...way };
+}
+
+/** The parts. */
+export class LiveParts implements Parts {
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #transfers: SimulatedTransfers;
+  readonly #counts: Record<string, number> = {};
+  /** Ends the fault that goes on. */
+  #mend: (() => void) | undefined;
+  #users: Asker<Asked> | undefined;
+  #trace: Trace | undefined;
+
+  readonly rules = {
+    counts: this.#counts,
+    applied: (changes: readonly ObjectChange[]): void => {
+      for (const { before, object } of changes) {
+        if (before?.kind !== 'vm' || object?.kind !== 'vm' || !streamOf(before) || streamOf(object)) continue;
+        this.#count(isArriving(object) ? 'liveHandOvers' : 'liveGivenUp');
+      }
+    },
+  };
+
+  /** Whoever has taken a snapshot lets the guest go on, and does not ask who has paused it. */
+  readonly observer: WorldObserver = {
+    snapshot: ({ id, loop }, event) => {
+      const host = this.#world().hostById(id);
+      const vm = host?.driver.vms.get(loop?.state.table('snapshot').get(event.id)?.vm ?? '');
+      if (event.type === 'taken' && host && vm) this.#transfers.cont(host, vm);
+    },
+  };
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    const memory = new GuestMemory();
+    this.#transfers = new SimulatedTransfers(world, random.fork('transfers'), {
+      staged: (stage, source, target) => this.#strike(stage, source, target),
+      copied: (source, target) => memory.copied(source.vm, target.vm),
+      continues: (host, vm) => memory.continues(host.name, vm),
+    });
+  }
+
+  around(inner: Tampering): Tampering {
+    return {
+      ...inner,
+      ports: (observed, ports, deliver) => {
+        const host = this.#world().hosts.find((one) => one === observed);
+        if (host !== undefined) this.#transfers.attach(host);
+        return inner.ports?.(observed, ports, deliver) ?? ports;
+      },
+      input: (host, given) => {
+        const processor = { id: EMULATED, models: [] };
+        const input = given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, processor } } : given;
+        return inner.input?.(host, input) ?? [input];
+      },
+    };
+  }
+
+  start(trace: Trace): void {
+    this.#trace = trace;
+    this.#users = new Asker(this.#world(), this.#random, trace, {
+      ...{ name: 'live', pauseMs: 150 },
+      choose: (state, _through, pick) => [choose(state, pick, this.#random) ?? []].flat(),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#transfers.isFlaky = false;
+    this.#mend?.();
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    for (const { name, driver } of this.#world().hosts) {
+      const vm = [...driver.vms.values()].find((one) => one.process && (one.paused || isUnderWay(one.transfer)));
+      if (vm !== undefined) return `VM ${vm.name} is still in a transfer on ${name}`;
+    }
+    const vm = [...state.vms()].find(isArriving);
+    return vm && `VM ${vm.name} has not arrived`;
+  }
+
+  #count(what: string): void {
+    this.#counts[what] = (this.#counts[what] ?? 0) + 1;
+  }
+
+  /** One fault at a time, beside those of the profile. */
+  #strike(stage: Stage, source: Side, target: Side): void {
+    const [world, random] = [this.#world(), this.#random];
+    const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
+    if (!this.#transfers.isFlaky || this.#mend !== undefined || random.below(odds) > 0) return;
+    const [fault, side] = [FAULTS[random.below(FAULTS.length)], random.below(2) === 0 ? source : target];
+    const host = fault === 'leader' ? world.hosts.find(({ loop }) => loop?.status.role === 'leader') : side.host;
+    if (host?.isUp !== true) return;
+    this.#count(`liveFaultsAt${stage.charAt(0).toUpperCase()}${stage.slice(1)}`);
+    this.#trace?.record({ type: 'note', text: `the fault ${fault} hits ${host.name} at ${stage} of ${side.vm.name}` });
+    if (fault === 'qemu') {
+      host.driver.processes.kill(side.vm);
+      host.driver.processes.tell();
+      return;
+    }
+    let mend = (): void => (fault === 'stall' ? host.resume() : host.start());
+    if (fault === 'cut') mend = world.network.block((from, to) => from === host.id || to === host.id);
+    else if (fault === 'stall') host.stall();
+    else host.crash(fault === 'power' ? 'power' : 'process');
+    this.#mend = () => {
+      this.#mend = undefined;
+      mend();
+    };
+    world.timeline.after(100 + random.below(random.below(3) === 0 ? FAULT_MS : 1_500), () => this.#mend?.());
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * Live moves between simulated machines, with the traps of the real QEMU. A source that misses the last answer goes on by
+ * itself. A receiver without `-S` executes as soon as it has everything. And `cont` works on a source that has sent it all.
+ */
+
+import type { Random } from '@n3x/core/base/random';
+import type { DriverAction, DriverOutcome } from '@n3x/core/ports/driver';
+import { isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
+import { startArguments } from '@n3x/core/runner/start-arguments';
+import { refusal } from './driver-failures.ts';
+import type { MicroVm } from './micro-vm.ts';
+import { TORN } from './pool-disk.ts';
+import type { SimulatedHost } from './simulated-host.ts';
+import { COPY_PARTS } from './simulated-volumes.ts';
+import type { World } from './world.ts';
+
+/** The stages of a transfer, in their order. */
+export const STAGES = ['waiting', 'disks', 'memory', 'switchover', 'completed', 'letGo', 'whole'] as const;
+/** One of them. */
+export type Stage = (typeof STAGES)[number];
+
+/** Most time in ms for a stage, and the silence that ends a transfer. */
+const [STAGE_MS, SILENCE_MS] = [400, 2_000];
+/** Time in ms that one side waits for the other to begin. */
+const BEGIN_MS = 20_000;
+
+type Start = Extract<DriverAction, { type: 'start' }>;
+
+/** One side of a transfer. */
+export interface Side {
+  readonly host: SimulatedHost;
+  readonly vm: MicroVm;
+  readonly process: MicroVm['process'];
+  /** The daemon that began it. */
+  readonly loop: SimulatedHost['loop'];
+  readonly move: number;
+  heardAtMs: number;
+}
+
+interface Receiver extends Side {
+  readonly start: Start;
+  hasWoken: boolean;
+}
+
+/** What the transfers tell. */
+export interface TransferEvents {
+  staged(stage: Stage, source: Side, target: Side): void;
+  /** A receiver has got the memory that its source has now. */
+  copied(source: Side, target: Side): void;
+  /** A paused guest is about to execute. */
+  continues(host: SimulatedHost, vm: MicroVm): void;
+}
+
+/** The transfers of all machines. */
+export class SimulatedTransfers {
+  /** Whether last answers get lost now and then. */
+  isFlaky = true;
+  readonly #world: () => World;
+  readonly #random: Random;
+  readonly #events: TransferEvents;
+  readonly #receivers = new WeakMap<MicroVm, Receiver>();
+
+  constructor(world: () => World, random: Random, events: TransferEvents) {
+    this.#world = world;
+    this.#random = random;
+    this.#events = events;
+  }
+
+  /** A daemon starts. It knows nothing of earlier transfers but their notes. */
+  attach(host: SimulatedHost): void {
+    for (const vm of host.driver.vms.values()) {
+      if (vm.transfer && isUnderWay(vm.transfer))
+        vm.transfer = { ...vm.transfer, phase: 'broken', problem: 'a restart' };
+    }
+    host.driver.transfers = {
+      receive: (vm, start) => this.#receive(host, vm, start),
+      perform: (vm, action) => (action.type === 'send' ? this.#send(host, vm, action) : this.#resume(host, vm, action)),
+    };
+  }
+
+  /** QEMU's command `cont`. */
+  cont(host: SimulatedHost, vm: MicroVm): void {
+    if (vm.process === undefined || vm.paused !== true || vm.frozen) return;
+    this.#events.continues(host, vm);
+    const receiver = this.#receivers.get(vm);
+    if (receiver?.process !== vm.process || receiver.hasWoken) host.driver.processes.pause(vm, false);
+    else {
+      receiver.hasWoken = true;
+      host.driver.processes.wake(vm, receiver.start);
+    }
+  }
+
+  #begin(host: SimulatedHost, vm: MicroVm, move: number, side: Transfer['side']): Side {
+    vm.transfer = { move, side, phase: 'copying' };
+    return { host, vm, move, process: vm.process, loop: host.loop, heardAtMs: this.#world().timeline.nowMs + BEGIN_MS };
+  }
+
+  #tell({ host, vm, move }: Side, news: Partial<Transfer>): void {
+    if (vm.transfer?.move === move) vm.transfer = { ...vm.transfer, ...news };
+    host.driver.processes.tell();
+  }
+
+  /** Whether its daemon still works on it. */
+  #isOpen({ host, vm, loop, move, process }: Side): boolean {
+    const phase = vm.transfer?.move === move ? vm.transfer.phase : undefined;
+    return (
+      loop !== undefined && host.loop === loop && vm.process === process && (phase === 'copying' || phase === 'letGo')
+    );
+  }
+
+  /** Calls `step` again and again, but not during a stall of its daemon. It gets whether the other side is too silent. */
+  #repeat(side: Side, step: (isSilent: boolean) => void): void {
+    const { timeline } = this.#world();
+    timeline.after(1 + this.#random.below(STAGE_MS), () => {
+      if (!this.#isOpen(side)) return;
+      if (!side.host.isStalled) step(timeline.nowMs - side.heardAtMs > SILENCE_MS);
+      this.#repeat(side, step);
+    });
+  }
+
+  #receive(host: SimulatedHost, vm: MicroVm, start: Start): void {
+    const { epoch, volumes = [] } = start.vm;
+    const receiver = { ...this.#begin(host, vm, epoch, 'receiver'), start, hasWoken: false };
+    this.#receivers.set(vm, receiver);
+    const { mark } = host.volumes.tenant;
+    const hasPool = host.volumes.failure === undefined;
+    for (const { uid, pool, sizeMib } of hasPool ? volumes : []) {
+      const copy = { mark, uid, pool, sizeMib, epoch, move: epoch, content: TORN, parts: COPY_PARTS, attempt: '' };
+      host.volumes.disk.copies.set(uid, copy);
+    }
+    host.volumes.open([], epoch);
+    const giveUp = (): void => {
+      host.driver.processes.kill(vm);
+      this.#tell(receiver, { phase: 'broken', problem: 'the receiver has given up' });
+    };
+    if (!hasPool) giveUp();
+    this.#repeat(receiver, (isSilent) => isSilent && giveUp());
+  }
+
+  #send(host: SimulatedHost, vm: MicroVm, { move, targetId }: Extract<LiveAction, { type: 'send' }>): DriverOutcome {
+    if (isUnderWay(vm.transfer)) return { ok: true };
+    if (vm.process === undefined || host.loop === undefined) return refusal('HostError', 'its QEMU has ended');
+    const source = this.#begin(host, vm, move, 'sender');
+    const world = this.#world();
+    let [at, target]: [number, Receiver | undefined] = [0, undefined];
+    this.#repeat(source, (isSilent) => {
+      const other = world.hostById(targetId)?.driver.vms.get(vm.name);
+      if (at === 0) target = other && this.#receivers.get(other);
+      const isThere = target?.move === move && this.#isOpen(target) && !target.host.isStalled && !target.vm.frozen;
+      if (target === undefined || !isThere || vm.frozen || !world.network.isOpen(host.id, targetId)) {
+        if (isSilent && vm.transfer?.phase === 'copying') this.#takeBack(source);
+        return;
+      }
+      for (const side of [source, target]) side.heardAtMs = world.timeline.nowMs;
+      const stage = STAGES[at++] ?? 'whole';
+      this.#enter(stage, source, target);
+      this.#events.staged(stage, source, target);
+    });
+    return { ok: true };
+  }
+
+  #enter(stage: Stage, source: Side, target: Receiver): void {
+    const { host, vm } = source;
+    if (stage === 'disks' || stage === 'memory')
+      this.#tell(source, { progress: { part: stage, doneMib: 1, totalMib: 2 } });
+    if (stage === 'switchover') host.driver.processes.pause(vm, true);
+    if (stage === 'letGo') this.#tell(source, { phase: 'letGo', sinceMs: host.clock.nowMs });
+    if (stage === 'whole') this.#tell(target, { phase: 'whole' });
+    if (stage !== 'completed') return;
+    for (const { uid } of target.start.vm.volumes ?? []) {
+      const copy = target.host.volumes.disk.copies.get(uid);
+      if (copy?.move === target.move) copy.content = host.volumes.disk.images.get(uid)?.content ?? TORN;
+    }
+    this.#events.copied(source, target);
+    this.#tell(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
+    if (!startArguments({ processor: '' }, true).includes('-S')) this.cont(target.host, target.vm);
+    if (this.isFlaky && this.#random.below(8) === 0) this.#takeBack(source);
+  }
+
+  #takeBack(source: Side): void {
+    this.cont(source.host, source.vm);
+    this.#tell(source, { phase: 'broken', problem: 'the sender has given up' });
+  }
+
+  #resume(
+    host: SimulatedHost,
+    vm: MicroVm,
+    { move, volumes, isReady }: Extract<LiveAction, { type: 'resume' }>,
+  ): DriverOutcome {
+    const { transfer } = vm;
+    if (vm.process === undefined || transfer?.move !== move || !isUnderWay(transfer)) return { ok: true };
+    if (vm.frozen) return refusal('HostError', 'its QEMU does not answer');
+    if (transfer.side === 'receiver') {
+      const { disk, failure } = host.volumes;
+      if (failure !== undefined) return failure;
+      for (const { uid } of volumes) {
+        const copy = disk.copies.get(uid);
+        if (copy?.move === move && disk.copies.delete(uid)) disk.images.set(uid, copy);
+      }
+      vm.ready = isReady;
+    }
+    this.cont(host, vm);
+    vm.transfer = transfer.side === 'sender' ? undefined : { ...transfer, phase: 'resumed' };
+    return { ok: true };
+  }
+}

@@ -1,0 +1,78 @@
+/** Live moves with the real QEMU under a real systemd. `tests/nightly/live-moves.test.ts` has many more. */
+import t from 'tap';
+import { until } from '../../e2e/until.ts';
+import { PACKAGE } from '../host-root.ts';
+import { Rollouts } from '../rollout.ts';
+import { type Strike, strike } from './faults.ts';
+import { PATIENCE_MS, startScene } from './scene.ts';
+
+const scene = await startScene(t, true);
+const { lab, ctl, tries } = scene;
+let login = await scene.login('db');
+
+await t.test('a guest keeps its login and its writes, all the way round', async (t) => {
+  t.match(await ctl('vm show db'), /Live move: +possible/);
+  for (let moves = 0; moves < 3; moves += 1) {
+    const line = await ctl(`vm migrate db --to ${await scene.next('db')} --wait`);
+    t.match(line, /^vm db: moved live, with a pause of \d+ ms/, line);
+    t.same([await login.goesOn(), await login.lost()], [true, 0]);
+  }
+  await ctl('vm snapshot db --wait');
+});
+
+await t.test('a second move is refused, and a cancelled one leaves the guest as it was', async (t) => {
+  const [{ status }, to] = [await scene.settled('db'), await scene.next('db')];
+  await ctl(`vm migrate db --to ${to} --bandwidth 1M`);
+  await until('it copies', PATIENCE_MS, async () => /Move: +live, copies its/.test(await ctl('vm show db')));
+  t.match((await tries(`vm migrate db --to ${to} --cold`)).stderr, `moves to ${to} already`);
+  await ctl('vm migrate db --cancel');
+  t.same([await login.goesOn(), (await scene.settled('db')).status.pid], [true, status.pid]);
+});
+
+const STRIKES: readonly Strike[] = [
+  ['disks', 'kill QEMU', 'target'],
+  ['switchover', 'cut', 'target'],
+  ['completed', 'kill n3xd', 'source'],
+];
+for (const one of STRIKES) {
+  await t.test(one.join(', '), async (t) => {
+    login = await strike(t, scene, login, one);
+  });
+}
+
+await t.test('on a VXLAN, its name, its published port and its gateway follow', async (t) => {
+  await ctl('network create lan --ipv4 10.7.0.0/24 --vxlan auto --wait');
+  const { hostName } = await scene.create('web', '--net network=lan --publish 8080:80 --memory 128M');
+  const [from, to] = [lab.host(hostName ?? ''), lab.host(await scene.next('web'))];
+  const page = (asker: typeof to, place: string) =>
+    until(`${place} answers`, PATIENCE_MS, () =>
+      asker.must(['timeout', '3', 'busybox', 'wget', '-Y', 'off', '-qO-', `http://${place}/metadata.json`]),
+    );
+  const before = await page(to, `${await from.address()}:8080`);
+  await ctl(`vm migrate web --live --to ${to.name} --wait`);
+  t.equal(await page(from, `${await to.address()}:8080`), before, 'it has not booted again');
+  const [address = ''] =
+    /10\.7\.0\.\d+\s*$/.exec(await from.must(['busybox', 'nslookup', '-type=a', 'web.lan.n3x.internal', '10.7.0.1'])) ??
+    [];
+  t.equal(await page(from, address.trim()), before);
+  t.notMatch(await to.must(['journalctl', '-u', 'n3xd']), 'notAnnounced');
+  await ctl('vm delete web --yes --wait');
+});
+
+await t.test('a rollout reboots all hosts, and the login to each guest stays open', async (t) => {
+  await lab
+    .host('n1')
+    .must(['sh', `${PACKAGE}/lib/n3x/examples/tiny-image/make.sh`, '/srv/tiny'], { timeoutMs: PATIENCE_MS });
+  await scene.create('own', '--image /srv/tiny/disk.raw --disk 256M --tpm --net home --memory 256M');
+  const logins = [login, await scene.login('own')];
+  const boots = () => Promise.all(lab.hosts.map((host) => host.must(['cat', '/proc/sys/kernel/random/boot_id'])));
+  const homes = async () => [(await scene.settled('db')).hostName, (await scene.settled('own')).hostName];
+  const [before, home] = [await boots(), await homes()];
+  t.match(await ctl(`whatif host ${home[0]} drains`), /db .* moves live/);
+  t.match(await ctl('rollout plan --reboot-only --name all --soak 1s'), /VMs that move live: +db, own/);
+  await ctl('rollout start all');
+  t.same(await new Rollouts(lab).ended(t, 'all'), { n1: 'updated', n2: 'updated', n3: 'updated' });
+  t.equal(new Set([...before, ...(await boots())]).size, 6);
+  for (const one of logins) t.same([await one.goesOn(), await one.lost()], [true, 0]);
+  t.same(await homes(), home, 'the VMs have come back');
+});
