@@ -75,7 +75,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   else process.kill(fault === 'kill QEMU' ? qemus[side] : daemon, fault === 'freeze n3xd' ? 'SIGSTOP' : 'SIGKILL');
 
   const beganMs = performance.now();
-  const mended = sleep(LASTS_MS).then(() =>
+  const mended = sleep(LASTS_MS).then<unknown>(() =>
     fault === 'cut' ? hosts[side].cable(true) : fault === 'freeze n3xd' && process.kill(daemon, 'SIGCONT'),
   );
   let [hasTargetRun, hasRunTwice, ranAtMs, stoodMs] = [false, false, beganMs, 0];

@@ -68,7 +68,7 @@ export async function startScene(t: Test, nixos = false) {
     );
   }
   await ctl('network create home --bridge br0 --dhcp external --wait');
-  await create('db', '--net home --memory 128M --volume data:64M:/data --max-restarts 50');
+  await create('db', '--net home --memory 128M --volume data:64M:/data --restart-max 50');
   return { lab, ctl, tries, vm, settled, create, login, next };
 }
 
