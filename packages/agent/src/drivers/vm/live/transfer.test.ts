@@ -1,0 +1,92 @@
+/** The sender and the receiver, with the QEMU on the path. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { usableModels } from '../../host/processor.ts';
+import { Qemu } from './qemu.ts';
+import { takeBack } from './sender.ts';
+import { type PairOptions, startPair } from './test-pair.ts';
+
+t.setTimeout(900_000);
+type Pair = Awaited<ReturnType<typeof startPair>>;
+
+async function isAsBefore(t: Test, { source }: Pair): Promise<void> {
+  await takeBack(source);
+  t.has(await source.ask('query-status'), { status: 'running' });
+  t.same(await source.ask('query-block-jobs'), []);
+  t.notMatch(JSON.stringify(await source.ask('query-named-block-nodes')), 'n3x-copy');
+}
+
+function gateBeforeMemory(sending: Pair['sending']) {
+  const [offer, { promise, resolve }] = [sending.offer.bind(sending), Promise.withResolvers<void>()];
+  const gate = { isReached: false, open: resolve };
+  sending.offer = async (purpose) => {
+    gate.isReached = purpose === 'memory';
+    if (gate.isReached) await promise;
+    return await offer(purpose);
+  };
+  return gate;
+}
+
+for (const isBased of [false, true]) {
+  t.test(
+    `the target gets every write, ${isBased ? 'and nothing that its replica has' : 'and stays paused'}`,
+    async (t) => {
+      const { source, target, sender, receiver, links, sent, received, sending } = await startPair(t, {
+        isBased,
+        mibPerSecond: 8,
+      });
+      const gate = gateBeforeMemory(sending);
+      // The monitor could also write to a paused guest. So the sender's next step waits for the last write.
+      for (let at = 1; !sender.signal.aborted && !gate.isReached; at += 1)
+        await source.write(((at * 37) % 40) * 800, 4, (at % 250) + 1);
+      gate.open();
+      t.same([await sent, await received], [undefined, undefined]);
+      t.same([sender.transfer.phase, receiver.transfer.phase], ['letGo', 'whole']);
+      t.ok((await source.image()).equals(await target.image()));
+      t.has(
+        [await source.ask('query-status'), await target.ask('query-status')],
+        [{ running: false }, { running: false }],
+      );
+      if (isBased) t.ok((links.at(-1)?.bytesRead ?? Number.NaN) < 4 * 1_048_576, 'less than half of the data was sent');
+      receiver.end('it has arrived');
+      using qemu = await Qemu.open(target);
+      await qemu.resume();
+      t.equal(await qemu.status(), 'running');
+    },
+  );
+}
+
+t.test('a source that has let go can take its guest back', async (t) => {
+  const pair = await startPair(t);
+  t.same([await pair.sent, await pair.received], [undefined, undefined]);
+  pair.sender.end('the move has ended');
+  await isAsBefore(t, pair);
+});
+
+const REFUSALS: readonly (readonly [string, PairOptions, RegExp])[] = [
+  ['a smaller CPU', { source: ['-cpu', 'Nehalem'] }, /^the guest has CPU features that n2 lacks/],
+  ['no quorum', { hasQuorum: false }, /no quorum/],
+  ['another machine', { target: ['-m', '48'] }, /QEMU has ended|broke off/],
+  ['a disk of a module', { source: ['-drive', 'if=virtio,driver=null-co'] }, /^it writes to null-co/],
+];
+for (const [what, options, problem] of REFUSALS) {
+  t.test(`${what}: the guest runs on`, async (t) => {
+    const pair = await startPair(t, options);
+    t.match(await pair.sent, problem);
+    await isAsBefore(t, pair);
+    t.not(pair.receiver.transfer.phase, 'whole');
+  });
+}
+
+t.test('links that break during the copy leave the guest as it was', async (t) => {
+  const pair = await startPair(t, { mibPerSecond: 1 });
+  while (pair.sender.transfer.progress === undefined && !pair.sender.signal.aborted) await sleep(10);
+  for (const link of pair.links) link.destroy();
+  t.match([await pair.sent, await pair.received], [/broke/, /broke/]);
+  await isAsBefore(t, pair);
+});
+
+t.test('QEMU says which CPU models work', async (t) => {
+  const models = await usableModels('qemu-system-x86_64', 'tcg', 'GenuineIntel');
+  t.same([models.includes('Nehalem-v1'), models.includes('Icelake-Server-v2')], [true, false]);
+});
