@@ -13,7 +13,7 @@ const ROUNDS = 5;
 const DATA_MIB = 128;
 
 /** The time in ms of the next event with this name, by QEMU's clock. */
-async function eventMs(watch: Conversation, name: string): Promise<number> {
+export async function eventMs(watch: Conversation, name: string): Promise<number> {
   for (;;) {
     const { event, timestamp } = JSON.parse(await watch.line(performance.now() + SLOW_MS));
     if (event === name) return timestamp.seconds * 1_000 + timestamp.microseconds / 1_000;

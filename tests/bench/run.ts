@@ -22,6 +22,7 @@ import { benchForecasts } from './forecasts.ts';
 import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
 import { benchList } from './list.ts';
+import { benchLiveMoves } from './live-moves.ts';
 import { foreignLoad, machineText, processes, restingLoad } from './machine.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
@@ -63,6 +64,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   faults: benchFaults,
   forecasts: benchForecasts,
   images: benchImages,
+  live: benchLiveMoves,
   idle: benchIdle,
   list: onCluster(benchList),
   metrics: benchMetrics,

@@ -86,6 +86,11 @@ export const SECTIONS = {
     about:
       'Two daemons on loopback. VMs start on XFS in a loop file. The large image has 512 MiB of data, and then zeros. The copy has only that data, and includes the check of its SHA-256. The daemon of rsync does not encrypt.',
   },
+  live: {
+    title: 'Live moves',
+    about:
+      'An idle, emulated guest with 256 MiB of memory and 512 MiB of data moves between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
+  },
   copying: {
     title: 'Copies of volumes',
     about:

@@ -1,0 +1,139 @@
+/** Live moves between real daemons, beside two QEMUs with the same runner that migrate directly over TCP. */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, readFile, readlink, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Conversation } from '@n3x/agent/drivers/guests/conversation';
+import { Qemu, reaches } from '@n3x/agent/drivers/vm/live/qemu';
+import { freePort } from '@n3x/agent/transport/test-port';
+import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { tool } from '../compliance/pools/loop-disk.ts';
+import { ok, SLOW_MS } from '../e2e/backup-tools.ts';
+import { Cluster, until } from '../e2e/cluster.ts';
+import { MIB } from './copy-pair.ts';
+import type { Figure } from './figure.ts';
+import { eventMs } from './pauses.ts';
+import { median, round } from './statistics.ts';
+
+const [ROUNDS, DATA_MIB] = [3, 512];
+/** MiB per second: in effect no limit, and what a link of 1 Gbit/s carries. */
+const LIMITS = { 'without a limit': 1_048_576, 'limited to 112 MiB/s': 112 };
+
+interface Times {
+  readonly wholeMs: number;
+  readonly pauseMs: number;
+}
+
+async function watchIn(directory: string): Promise<Conversation> {
+  const watch = await until('QEMU listens', SLOW_MS, () => Conversation.open(join(directory, 'watch.sock')));
+  await watch.execute('qmp_capabilities', SLOW_MS);
+  return watch;
+}
+
+/** From the start of the first mirror until the guest goes on, by the events of both QEMUs. */
+async function timed(from: string, to: string, move: () => Promise<unknown>): Promise<Times> {
+  const source = await watchIn(from);
+  const [target] = await Promise.all([watchIn(to), move()]);
+  const [beganMs, stoppedMs] = [await eventMs(source, 'JOB_STATUS_CHANGE'), await eventMs(source, 'STOP')];
+  const resumedMs = await eventMs(target, 'RESUME');
+  for (const watch of [source, target]) watch.close();
+  return { wholeMs: resumedMs - beganMs, pauseMs: resumedMs - stoppedMs };
+}
+
+async function migrate(source: Qemu, target: Qemu, speed: number): Promise<void> {
+  const [disks, uri] = [{ host: '127.0.0.1', port: String(await freePort()) }, `tcp:127.0.0.1:${await freePort()}`];
+  const [drive] = await target.drives([{ name: 'bulk' }]);
+  await target.enable('late-block-activate');
+  await target.ask('nbd-server-start', { addr: { type: 'inet', data: disks } });
+  await target.ask('block-export-add', { type: 'nbd', id: 'e', 'node-name': drive?.node, name: 'e', writable: true });
+  await target.ask('migrate-incoming', { uri });
+  await source.enable('pause-before-switchover');
+  await source.ask('blockdev-add', {
+    driver: 'nbd',
+    'node-name': 'e',
+    export: 'e',
+    server: { type: 'inet', ...disks },
+  });
+  await source.ask('blockdev-mirror', { 'job-id': 'j', device: drive?.device, target: 'e', sync: 'full', speed });
+  await eventMs(source.control, 'BLOCK_JOB_READY');
+  await source.ask('migrate-set-parameters', { 'max-bandwidth': speed, 'downtime-limit': 50 });
+  await source.ask('migrate', { uri });
+  await source.until(reaches('pre-switchover'));
+  await source.ask('block-job-cancel', { device: 'j' });
+  while (JSON.stringify(await source.ask('query-block-jobs')) !== '[]');
+  await source.ask('migrate-continue', { state: 'pre-switchover' });
+  await target.until(reaches('completed'), 5);
+  await target.ask('nbd-server-stop');
+  await target.ask('cont');
+}
+
+/** Runs the measurement. */
+export async function benchLiveMoves(): Promise<Figure[]> {
+  const cluster = await Cluster.create(3);
+  const ends: (() => void)[] = [];
+  try {
+    await cluster.form();
+    await cluster.takesVms();
+    const [module, first] = [join(cluster.directory, 'watch.nix'), cluster.host(0)];
+    await writeFile(module, '{ microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }');
+    await ok(
+      first,
+      `vm create db --memory 256M --net none --module ${module} --volume name=bulk,size=${DATA_MIB}M --wait`,
+    );
+    const { hostName } = await first.json<{ hostName: string }>(['vm', 'show', 'db']);
+    let at = cluster.hosts.findIndex(({ name }) => name === hostName);
+    const home = () => join(cluster.host(at % 3).stateDirectory, 'db');
+    const [runner, words] = [
+      await readlink(join(home(), 'current')),
+      await readFile(join(home(), START_ARGUMENTS), 'utf8'),
+    ];
+    const data = randomBytes(DATA_MIB * MIB);
+    // The guest does not mount this volume.
+    await writeFile(join(home(), 'bulk.img'), data, { flag: 'r+' });
+    const start = async (isReceiver: boolean) => {
+      const cwd = await mkdtemp(join(cluster.directory, 'direct-'));
+      await writeFile(join(cwd, START_ARGUMENTS), `${words.trim()}${isReceiver ? ' -S -incoming defer' : ''}\n`);
+      await writeFile(join(cwd, 'bulk.img'), isReceiver ? '' : data);
+      await truncate(join(cwd, 'bulk.img'), data.length);
+      const child = spawn(join(runner, 'bin/microvm-run'), { cwd, env: { N3X_KVM: 'no', ...process.env } });
+      const end = (): void => void child.kill('SIGKILL');
+      ends.push(end);
+      let said = '';
+      child.stdout.on('data', (text) => (said += text));
+      await until('the guest is ready', SLOW_MS, async () => isReceiver || said.includes('n3x-guest-ready'));
+      return { cwd, end, qemu: await Qemu.open({ name: 'db', pid: child.pid ?? 0 }) };
+    };
+    let source = await start(false);
+    const figures: Figure[] = [];
+    for (const [how, limit] of Object.entries(LIMITS)) {
+      const [ours, theirs]: [Times[], Times[]] = [[], []];
+      for (let turn = 0; turn < ROUNDS; turn += 1) {
+        const target = await start(true);
+        await tool('sync');
+        theirs.push(await timed(source.cwd, target.cwd, () => migrate(source.qemu, target.qemu, limit * MIB)));
+        source.end();
+        source = target;
+        const [from, { name }] = [home(), cluster.host(++at % 3)];
+        await tool('sync');
+        ours.push(
+          await timed(from, home(), () => ok(first, `vm migrate db --live --to ${name} --bandwidth ${limit}M --wait`)),
+        );
+      }
+      const of = (all: readonly Times[], what: keyof Times) => median(all.map((one) => one[what]));
+      const [longerMs, ratio] = [
+        of(ours, 'pauseMs') - of(theirs, 'pauseMs'),
+        of(theirs, 'wholeMs') / of(ours, 'wholeMs'),
+      ];
+      figures.push(
+        { name: `transfer, ${how}`, value: round(of(ours, 'wholeMs') / 1000), unit: 's' },
+        { name: `speed relative to direct QEMUs, ${how}`, value: round(ratio, 2), unit: '', aim: '0.8 or more' },
+        { name: `pause, ${how}`, value: round(of(ours, 'pauseMs'), 0), unit: 'ms' },
+        { name: `pause beyond that of direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 50' },
+      );
+    }
+    return figures;
+  } finally {
+    for (const end of ends) end();
+    await cluster.destroy();
+  }
+}
