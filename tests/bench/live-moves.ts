@@ -5,7 +5,7 @@ import { mkdtemp, readFile, readlink, truncate, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { Conversation } from '@n3x/agent/drivers/guests/conversation';
 import { Qemu, reaches } from '@n3x/agent/drivers/vm/live/qemu';
-import { freePort } from '@n3x/agent/transport/test-port';
+import { testPort } from '@n3x/agent/transport/test-port';
 import { START_ARGUMENTS } from '@n3x/core/model/live';
 import { tool } from '../compliance/pools/loop-disk.ts';
 import { ok, SLOW_MS } from '../e2e/backup-tools.ts';
@@ -41,7 +41,7 @@ async function timed(from: string, to: string, move: () => Promise<unknown>): Pr
 }
 
 async function migrate(source: Qemu, target: Qemu, speed: number): Promise<void> {
-  const [disks, uri] = [{ host: '127.0.0.1', port: String(await freePort()) }, `tcp:127.0.0.1:${await freePort()}`];
+  const [disks, uri] = [{ host: '127.0.0.1', port: String(await testPort()) }, `tcp:127.0.0.1:${await testPort()}`];
   const [drive] = await target.drives([{ name: 'bulk' }]);
   await target.enable('late-block-activate');
   await target.ask('nbd-server-start', { addr: { type: 'inet', data: disks } });
