@@ -5,6 +5,7 @@
 
 import { firstFew } from '../base/first-few.ts';
 import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
+import { passingObstacle } from '../machine/move/obstacles.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
@@ -31,6 +32,8 @@ export const LOOKS_WHEN_STUCK = 8;
 /** Time in ms after which the next VMs are examined, if a host has many. */
 export const TURN_MS = 1_000;
 
+/** Time in ms for which a new drain waits for a VM that can soon move live. */
+const PATIENCE_MS = 60_000;
 /** Most VMs named in a note. */
 const NAMED = 8;
 
@@ -124,6 +127,7 @@ function planHost(
   const looked = inTurn(candidates, drain, all.length, wallMs);
   const gone = new Set<string>();
   const awaited = new Set<string>();
+  let isPatient = false;
   /** Whether their sets let these VMs go. Notes why not. */
   const areSpared = (vm: Vm, vms: readonly Vm[]): boolean => {
     const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
@@ -139,6 +143,11 @@ function planHost(
     const failure = triedInVain(vm, wallMs);
     if (failure !== undefined) {
       stuck.push(failure);
+      continue;
+    }
+    const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < PATIENCE_MS;
+    if (isEarly && passingObstacle(vm) !== undefined) {
+      isPatient = true;
       continue;
     }
     const goal = relocate(state, vm, drain.mode, loads);
@@ -171,7 +180,7 @@ function planHost(
     moves.push({ type: 'command', key: PREFIX + vm.name, command });
     room -= 1;
   }
-  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0;
+  const getsOn = moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0 || isPatient;
   const alone = moves.length - moves.filter(isTogether).length;
   const rest = candidates.length - alone - gone.size;
   const isWhole = looked.length === candidates.length;

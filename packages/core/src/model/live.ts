@@ -12,10 +12,12 @@ const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
 
 /** The processor of a host. */
 export const processorSchema = z.strictObject({
-  /** Vendor, family and model, as in `GenuineIntel-6-190`, or {@link EMULATED}. */
+  /** Vendor, family, model and stepping, as in `GenuineIntel-6-190-0`, or {@link EMULATED}. */
   id: wordSchema,
   /** The CPU models of QEMU that it can give a guest, the best first. Empty on a host without QEMU. */
   models: z.array(wordSchema).max(32),
+  /** Its features that such a model may lack, mostly those against speculative attacks. */
+  flags: z.array(wordSchema).max(32).optional(),
 });
 /** The processor of a host. */
 export type Processor = z.infer<typeof processorSchema>;
@@ -26,6 +28,8 @@ export const bootStateSchema = z.strictObject({
   processor: wordSchema,
   /** Its CPU model. Absent: it sees that processor itself. */
   cpu: wordSchema.optional(),
+  /** The features beyond that model. */
+  flags: processorSchema.shape.flags,
   /** Its memory, where that differs from the runner's. */
   memoryKib: z.int().min(1).optional(),
 });

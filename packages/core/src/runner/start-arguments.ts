@@ -16,10 +16,14 @@ export function emulatedMemoryKib(memoryMib: number): number {
 }
 
 /** The words for a process that can move live. No word has a space or a special character of the shell. */
-export function startArguments({ cpu, memoryKib }: BootState, isReceiver: boolean, os?: Boot['os']): string[] {
+export function startArguments(
+  { cpu, flags = [], memoryKib }: BootState,
+  isReceiver: boolean,
+  os?: Boot['os'],
+): string[] {
   return [
     ...['-qmp', `unix:${MOVE_SOCKET},server=on,wait=off`],
-    ...(cpu === undefined ? [] : ['-cpu', `${cpu},enforce${os === 'windows' ? HYPER_V : ''}`]),
+    ...(cpu === undefined ? [] : ['-cpu', `${[cpu, ...flags].join(',+')}${os === 'windows' ? HYPER_V : ''}`]),
     ...(memoryKib === undefined ? [] : ['-m', `${memoryKib}K`]),
     // Without -S, a receiver executes as soon as it has the guest, even if its source has missed that and goes on too.
     ...(isReceiver ? ['-S', '-incoming', 'defer'] : []),

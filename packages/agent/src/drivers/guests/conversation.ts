@@ -45,7 +45,7 @@ export class Conversation {
       if (this.socket.destroyed) throw new Error('the connection has ended');
       if (performance.now() >= deadline) throw new Error('no answer came in time');
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, deadline - performance.now());
+        const timer = setTimeout(resolve, Math.max(0, deadline - performance.now()));
         this.#wake = () => {
           clearTimeout(timer);
           resolve();

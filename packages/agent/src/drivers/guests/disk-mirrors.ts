@@ -22,7 +22,7 @@ const ANSWER_MS = 10_000;
  * Unit of the copy in bytes: one sector, so that no write of a guest lies inside a unit. For zeros written there, some
  * versions of QEMU compute a negative length (`do_sync_target_write` in block/mirror.c).
  */
-const GRANULARITY = 512;
+export const GRANULARITY = 512;
 
 const jobsSchema = z.array(
   z.object({

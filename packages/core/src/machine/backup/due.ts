@@ -1,6 +1,8 @@
 /** Finds the work that schedules and lost hosts leave. Hosts ask this before they propose, and `apply` asks again. */
 import type { BackupJob } from '../../model/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import { isArriving } from '../../model/live.ts';
+import { isLeaving, streamOf } from '../../model/move.ts';
 import { isRenaming, mayLoseData, type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { inForce } from '../in-force.ts';
@@ -52,7 +54,8 @@ function judgeMs(state: ClusterState, nowMs: number): number {
 /** Whether a VM needs a backup for `slotMs`, the latest time of a schedule. So any number of missed times make one. */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   // Its snapshot would be refused, and that would count as a failed backup.
-  if (isRenaming(vm)) return false;
+  if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
+    return false;
   const clockMs = judgeMs(state, nowMs);
   if (slotMs < latest(clockMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
   const last = scheduledOf(vm, schedule.name);

@@ -3,6 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { type Drain, isDraining } from '../../model/drain.ts';
 import type { Host } from '../../model/host.ts';
 import { isLeaving, moveOf } from '../../model/move.ts';
+import type { Vm } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
@@ -53,6 +54,11 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
     ...(isOff === undefined ? {} : { isOff }),
   };
   tx.put({ ...host, drain, cordonedSinceMs: host.cordonedSinceMs ?? tx.atMs, generation: host.generation + 1 });
+  // An evacuation does not wait for a live move, unless that must not become a cold one.
+  const isSlow = (vm: Vm): boolean => mode === 'evacuate' && moveOf(vm)?.live !== undefined && !moveOf(vm)?.live?.only;
+  for (const vm of [...tx.state.vmsOnHost(host.id)].filter(isSlow).sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    giveUp(tx, vm, 'its host is evacuated, so it moves cold');
+  }
   const what =
     mode === 'drain'
       ? `${vms(onHost)} to be moved off, ${parallel} at a time`

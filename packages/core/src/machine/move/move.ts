@@ -66,6 +66,9 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
   if (vm.moving !== undefined) {
     const { live } = moveOf(vm) ?? {};
     const isSameWay = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
+    if (live !== undefined && (command.mibPerSecond ?? live.mibPerSecond) !== live.mibPerSecond) {
+      return refused(vm, `moves already, with another bandwidth: end that with \`n3xctl vm migrate ${name} --cancel\``);
+    }
     if (targetId !== undefined && moveTargetId(vm) === targetId && isSameWay) return unchanged({ hostId: targetId });
     const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(tx.state, moveTargetId(vm))}`;
     const what = displacedBy(vm) === undefined ? moves : 'makes room';

@@ -24,13 +24,22 @@ export function specObstacle(spec: VmSpec): string | undefined {
 
 function diskObstacle(vm: Vm): string | undefined {
   const volumes = vmVolumes(vm);
-  for (const { name, mirror, created, growing } of volumes) {
-    if (mirror !== undefined) return `its volume ${name} is on a mirror, which only one host may open`;
-    if (!created || growing === true) return `its volume ${name} is being changed: wait for that`;
-  }
-  const { evaluated, reason } = vm.status;
-  if (reason === CHANGING_CDROM || reason === CDROM_FAILED) return 'its CD-ROM is being changed: wait for that';
-  return (evaluated?.disks ?? 0) > volumes.length ? 'it has disks or shares that n3x does not manage' : undefined;
+  const mirrored = volumes.find(({ mirror }) => mirror !== undefined);
+  if (mirrored !== undefined) return `its volume ${mirrored.name} is on a mirror, which only one host may open`;
+  return (vm.status.evaluated?.disks ?? 0) > volumes.length
+    ? 'it has disks or shares that n3x does not manage'
+    : undefined;
+}
+
+/** An obstacle that usually passes within seconds. */
+export function passingObstacle(vm: Vm): string | undefined {
+  const { bootState, reason } = vm.status;
+  if (bootState === undefined) return undefined;
+  const volume = vmVolumes(vm).find(({ created, growing }) => !created || growing === true);
+  if (volume !== undefined) return `its volume ${volume.name} is being changed: wait for that`;
+  return reason === CHANGING_CDROM || reason === CDROM_FAILED
+    ? 'its CD-ROM is being changed: wait for that'
+    : undefined;
 }
 
 function processObstacle(vm: Vm): string | undefined {
@@ -50,13 +59,14 @@ function processObstacle(vm: Vm): string | undefined {
   return isBooted ? undefined : `it has got a disk since it booted: run \`n3xctl vm restart ${name}\``;
 }
 
-function processorObstacle({ processor, cpu }: BootState, { name, facts }: Host): string | undefined {
+function processorObstacle({ processor, cpu, flags = [] }: BootState, { name, facts }: Host): string | undefined {
   const there = facts?.processor;
   if (there === undefined) return `${name} cannot receive guests: it needs x86_64 and the current n3xd`;
   if ((processor === EMULATED) !== (there.id === EMULATED)) return `only one of its host and ${name} has KVM`;
   if (vendorOf(there.id) !== vendorOf(processor)) return `the processor of ${name} is from another vendor`;
-  if (there.id === processor || (cpu !== undefined && there.models.includes(cpu))) return undefined;
-  const wayOut = 'with QEMU on both hosts, a restart gives it a CPU model that they share';
+  const hasFlags = flags.every((flag) => there.flags?.includes(flag));
+  if (cpu === undefined ? there.id === processor : there.models.includes(cpu) && hasFlags) return undefined;
+  const wayOut = 'with QEMU on both hosts, a restart may give it a CPU model that they share';
   return `it has booted on the CPU ${cpu ?? processor}, which ${name} lacks: ${wayOut}`;
 }
 
@@ -66,10 +76,14 @@ export function liveObstacle(vm: Vm, target?: Host): string | undefined {
   return (
     specObstacle(vm.spec) ??
     diskObstacle(vm) ??
+    passingObstacle(vm) ??
     processObstacle(vm) ??
     (bootState && target && processorObstacle(bootState, target))
   );
 }
+
+/** Some systems do not boot on less. So a weaker host never takes this from the guests of others. */
+const WITH_AVX2 = 'Haswell-v4';
 
 /** Guests crash when they move between vendors, whatever their CPU model. */
 function vendorOf(processor: string): string | undefined {
@@ -80,15 +94,18 @@ function vendorOf(processor: string): string | undefined {
  * What a guest boots on at `hostId`: the best CPU model that its possible hosts share. It keeps the host's own processor
  * if they all have that, or if it could not move live anyway.
  */
-export function bootStateOn(state: ClusterState, { spec }: Vm, hostId: number): BootState | undefined {
+export function bootStateOn(state: ClusterState, vm: Vm, hostId: number): BootState | undefined {
+  const { spec } = vm;
   const own = state.host(hostId)?.facts?.processor;
-  if (own === undefined || specObstacle(spec) !== undefined) return undefined;
+  if (own === undefined || (specObstacle(spec) ?? diskObstacle(vm)) !== undefined) return undefined;
   const { host: pinned, requireLabels } = spec.placement;
   const others = [...state.hosts()]
     .filter((host) => Object.entries(requireLabels).every(([key, value]) => hostLabels(host)[key] === value))
     .flatMap(({ facts }) => facts?.processor ?? [])
-    .filter(({ id, models }) => id !== own.id && vendorOf(id) === vendorOf(own.id) && models.length > 0);
+    .filter(({ id, models }) => id !== own.id && vendorOf(id) === vendorOf(own.id) && models.length > 0)
+    .filter(({ models }) => models.includes(WITH_AVX2) || !own.models.includes(WITH_AVX2));
   const shared = own.models.find((model) => others.every(({ models }) => models.includes(model)));
   const isNeeded = others.length > 0 && pinned === undefined && shared !== undefined;
-  return { processor: own.id, ...(isNeeded && { cpu: shared }) };
+  const flags = (own.flags ?? []).filter((flag) => others.every((other) => other.flags?.includes(flag)));
+  return { processor: own.id, ...(isNeeded && { cpu: shared, flags }) };
 }

@@ -3,6 +3,7 @@ import { planMoves } from '../../control/moves.ts';
 import { Backoff } from '../../host/vm/backoff.ts';
 import { targetStep } from '../../host/vm/live.ts';
 import { relocate } from '../../scheduler/relocation.ts';
+import { isDue } from '../backup/due.ts';
 import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { bootStateOn, liveObstacle } from './obstacles.ts';
@@ -85,9 +86,10 @@ t.test('a drain tries live once, and then cold', async (t) => {
 t.test('a guest boots on what its possible hosts share', async (t) => {
   const lab = new LiveCluster();
   lab.processor(2, { id: 'AuthenticAMD-25-1', models: ['EPYC-v1'] });
+  lab.processor(3, { id: 'GenuineIntel-6-122', models: ['Nehalem-v1'] });
   t.same(bootStateOn(lab.state, lab.db, 1), { processor: LARGE.id });
   lab.processor(3, SMALL);
-  t.same(bootStateOn(lab.state, lab.db, 1), { processor: LARGE.id, cpu: 'Nehalem-v1' });
+  t.same(bootStateOn(lab.state, lab.db, 1), { processor: LARGE.id, cpu: 'Haswell-v4', flags: ['ssbd'] });
   const pinned = { ...lab.db, spec: { ...lab.db.spec, placement: { requireLabels: {}, host: 'n1' } } };
   t.same(bootStateOn(lab.state, pinned, 1), { processor: LARGE.id });
 });
@@ -106,4 +108,34 @@ t.test('a target starts one receiver, when its volumes are at rest', async (t) =
   t.has(step(false), { action: { type: 'start', vm: { epoch: index }, incoming: { sourceId: 1 } } });
   const afterPowerCut = step(false, { transfer: { move: index, side: 'receiver', phase: 'broken' } });
   t.has(afterPowerCut, { action: undefined, report: { type: 'vmMoveStreaming' } });
+});
+
+t.test('a drain waits a minute for a VM that can soon move live', async (t) => {
+  const lab = new LiveCluster();
+  lab.status({ reason: 'ChangingCdrom' });
+  lab.apply({ type: 'hostDrain', name: 'n1', mode: 'drain', parallel: 1 });
+  const after = (ms: number) => planMoves(lab.state, { selfId: 1, wallMs: lab.wallMs + ms, inFlight: new Set() });
+  t.same(after(0), []);
+  t.has(after(60_000), [{ command: { type: 'vmMove' } }]);
+});
+
+t.test('a slow move gives way to an evacuation, and not to another bandwidth', async (t) => {
+  const lab = new LiveCluster();
+  lab.stream({ mibPerSecond: 1 });
+  t.match(said(lab.migrate({ mibPerSecond: 500 })), 'with another bandwidth');
+  lab.apply({ type: 'hostDrain', name: 'n1', mode: 'evacuate', parallel: 1 });
+  t.equal(lab.move, undefined);
+});
+
+t.test('a scheduled backup waits for the arrival', async (t) => {
+  const lab = new LiveCluster();
+  const settings = { target: 'vault', select: {}, at: ['02:00'], timeZone: 'UTC', keep: { last: 1 } };
+  const schedule = { kind: 'backupschedule', name: 'nightly', settings, createdAtMs: 0, modifiedIndex: 1 } as const;
+  const due = () => isDue(lab.state, schedule, lab.db, lab.wallMs + 1e6, lab.wallMs + 1e6);
+  const of = lab.stream();
+  t.equal(due(), false);
+  lab.apply({ type: 'vmHandedOver', ...of, pid: 9 });
+  t.equal(due(), false);
+  lab.apply({ type: 'vmArrived', ...of });
+  t.equal(due(), true);
 });

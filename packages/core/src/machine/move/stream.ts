@@ -86,7 +86,11 @@ export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHande
   if (vm === undefined || move?.step !== 'stream' || target === undefined || target.id !== move.targetId)
     return unchanged();
   const misfit = unfit(vm, target, misfits(vm, target, loadsWithout(tx.state, vm)));
-  if (misfit?.ok === false) return fail(tx, vm, move, misfit.error.message);
+  if (misfit?.ok === false) {
+    // That is no failure of the transfer, so a drain may try another host live.
+    giveUp(tx, vm, misfit.error.message);
+    return done();
+  }
   const { index: epoch, cause, weighing } = move;
   const place = { hostId: target.id, host: target.name, since: tx.index, move: epoch };
   const volumes = vm.volumes?.map((one) => ({ ...one, place, former: one.place, writer: epoch }));

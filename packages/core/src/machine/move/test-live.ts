@@ -8,8 +8,12 @@ import { DataCluster } from '../snapshot/test-cluster.ts';
 import type { MoveCommand } from './commands.ts';
 
 /** Two processors of one vendor. */
-export const LARGE: Processor = { id: 'GenuineIntel-6-143', models: ['Haswell-v4', 'Nehalem-v1'] };
-export const SMALL: Processor = { id: 'GenuineIntel-6-122', models: ['Nehalem-v1'] };
+export const LARGE: Processor = {
+  id: 'GenuineIntel-6-143',
+  models: ['Icelake-Server-v2', 'Haswell-v4', 'Nehalem-v1'],
+  flags: ['pcid', 'ssbd'],
+};
+export const SMALL: Processor = { id: 'GenuineIntel-6-190', models: ['Haswell-v4', 'Nehalem-v1'], flags: ['ssbd'] };
 /** The runner of `db`. */
 export const RUNNER = '/nix/store/db';
 

@@ -4,10 +4,11 @@
  */
 
 import type { HostVolume } from '@n3x/core/model/volume';
+import { z } from 'zod';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
-import { areReady, detachMirrors, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
+import { areReady, detachMirrors, GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
@@ -86,7 +87,10 @@ export class DiskSender {
 
   async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
     const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
+    // The small unit costs memory. So only QEMU 10 gets it, which could otherwise crash under the brake.
+    const { qemu } = z.object({ qemu: z.object({ major: z.number() }) }).parse(await this.#qemu.ask('query-version'));
     await this.#qemu.ask('blockdev-mirror', {
+      ...(qemu.major === 10 && sync === 'full' && { granularity: GRANULARITY }),
       ...{ 'job-id': id, device, target: id, sync, speed: Math.ceil(this.#sending.order.mibPerSecond * MIB * share) },
       ...{ 'on-source-error': 'stop', 'on-target-error': 'stop', 'auto-dismiss': false },
     });

@@ -1,5 +1,9 @@
 /** The sender and the receiver, with the QEMU on the path. */
+
+import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
+import { startArguments } from '@n3x/core/runner/start-arguments';
 import t, { type Test } from 'tap';
 import { usableModels } from '../../host/processor.ts';
 import { Qemu } from './qemu.ts';
@@ -87,6 +91,16 @@ t.test('links that break during the copy leave the guest as it was', async (t) =
 });
 
 t.test('QEMU says which CPU models work', async (t) => {
-  const models = await usableModels('qemu-system-x86_64', 'tcg', 'GenuineIntel');
+  const { models } = await usableModels('qemu-system-x86_64', 'tcg', 'GenuineIntel');
   t.same([models.includes('Nehalem-v1'), models.includes('Icelake-Server-v2')], [true, false]);
+});
+
+t.test('a guest moves on a named CPU model', async (t) => {
+  const words = startArguments({ processor: '', cpu: 'Nehalem-v1', flags: ['ssbd', 'md-clear'] }, false).slice(2);
+  const { sent, received } = await startPair(t, { source: words, target: words });
+  t.same([await sent, await received], [undefined, undefined]);
+});
+
+t.test('users import the module that n3x gives its own guests', async (t) => {
+  t.equal(await readFile(new URL('../../../../../../nix/guest-live.nix', import.meta.url), 'utf8'), LIVE_MODULE);
 });

@@ -74,11 +74,11 @@ export class Transfers {
     const script = wanted === undefined ? '' : await readFile(`${runner}/bin/microvm-run`, 'utf8');
     let bootState = script.includes(START_ARGUMENTS) && !script.includes('memory-backend') ? wanted : undefined;
     if (incoming === undefined && bootState !== undefined) {
-      const { processor, cpu } = bootState;
+      const { processor, cpu, flags = [] } = bootState;
       const memoryKib = emulatedMemoryKib(marker.evaluated?.memoryMib ?? vm.spec.memoryMib);
       bootState = {
         processor,
-        ...(cpu && HOST_CPU.test(script) && { cpu }),
+        ...(cpu && HOST_CPU.test(script) && { cpu, flags }),
         ...(processor === EMULATED && { memoryKib }),
       };
     }
