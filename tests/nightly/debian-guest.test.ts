@@ -59,7 +59,7 @@ await t.test('it goes from an image to a login, and its root fills the disk', as
 
 await t.test('it moves, and fails over from its replica', async (t) => {
   const to = (await n1.ask<VmView>('/v1/vms/deb')).hostName === 'n2' ? 'n3' : 'n2';
-  await ctl(`vm migrate deb --to ${to} --wait`);
+  await ctl(`vm migrate deb --cold --to ${to} --wait`);
   t.equal(await inside(FACTS), facts);
   const sinceMs = Date.now();
   await ctl('volume set deb/root replicate=30s');

@@ -221,7 +221,7 @@ export function planText(
   const { name } = rollout;
   // For how long a host has been ready says nothing about the plan.
   const columns = hostColumns(paint, nowMs).filter(({ head }) => head !== 'FOR');
-  const table = `${renderTable(columns, rollout.hosts, wide)}${changesText(rollout)}\n`;
+  const table = `${renderTable(columns, rollout.hosts, wide)}${changesText(rollout)}${guestsText(rollout)}\n`;
   if (!canStart) return `${table}nothing to start: the plan was dropped\n`;
   const fields = renderFields([
     ['Revision', revisionText(rollout)],

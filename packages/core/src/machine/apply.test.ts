@@ -9,6 +9,7 @@ import { playDevices } from './device/test-cluster.ts';
 import { playImages } from './image/test-cluster.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { arbitraryMirrorHistory } from './mirror/test-arbitrary.ts';
+import { playLiveMove } from './move/test-live.ts';
 import { playLan } from './network/test-lan.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
@@ -121,7 +122,7 @@ t.test('the random commands have every kind of effect', (t) => {
   for (const play of fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })) {
     for (const type of play().effects) effects.add(type);
   }
-  for (const type of [...playChannels(), ...playDevices(), ...playImages()]) effects.add(type);
+  for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMove()]) effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

@@ -10,7 +10,8 @@ import { readFile, rm } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
 import type { Layout } from './layout.ts';
 
-const FILE = 'live.json';
+/** Its name. */
+export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
   bootState: bootStateSchema.optional(),
   /** Only the daemon that began a transfer can go on with it. So for any other one it is broken. */
@@ -25,15 +26,15 @@ const BOUND = /\0(?:-netdev\0user\b|-fsdev\0|-device\0(?:vhost-user|vfio|usb-hos
 
 /** Empty without the file. */
 export async function readLive(layout: Layout, name: string): Promise<LiveNote> {
-  const text = await layout.readFile(name, FILE);
+  const text = await layout.readFile(name, LIVE_FILE);
   return text === undefined ? {} : (fileSchema.safeParse(parseJson(text)).data ?? {});
 }
 
 /** Changes the record. Durable when it resolves. An empty one needs no room on the disk. */
 export async function noteLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
   const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
-  if (text === '{}') await rm(layout.path(name, FILE), { force: true });
-  else await writeFileAtomically(layout.path(name, FILE), `${text}\n`, 0o644);
+  if (text === '{}') await rm(layout.path(name, LIVE_FILE), { force: true });
+  else await writeFileAtomically(layout.path(name, LIVE_FILE), `${text}\n`, 0o644);
 }
 
 /** The record as a driver reports it. Only its process proves that a runner passes on the arguments of a receiver. */

@@ -5,12 +5,14 @@
 
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
+import { START_ARGUMENTS } from '@n3x/core/model/live';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { readdir, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { HOST_MARK_FILE, writeMark } from '../../base/mark.ts';
 import { closeVmFiles, type Layout, type Left } from '../microvm/layout.ts';
+import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 
@@ -140,7 +142,8 @@ export class Adoption {
     await supervisor.inspect(name, claim.marker);
     const marker = await layout.managed(name, uid);
     await supervisor.letGo(name, marker.run);
-    for (const file of [MARKER_FILE, HOST_MARK_FILE]) await rm(join(layout.directory(name), file), { force: true });
+    for (const file of [START_ARGUMENTS, LIVE_FILE, MARKER_FILE, HOST_MARK_FILE])
+      await rm(join(layout.directory(name), file), { force: true });
   }
 
   async #isDeclarative(name: string): Promise<boolean> {

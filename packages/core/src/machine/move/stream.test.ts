@@ -139,3 +139,10 @@ t.test('a scheduled backup waits for the arrival', async (t) => {
   lab.apply({ type: 'vmArrived', ...of });
   t.equal(due(), true);
 });
+
+t.test('nothing changes the name or the build of a guest that has not gone on yet', async (t) => {
+  const lab = new LiveCluster();
+  lab.apply({ type: 'vmHandedOver', ...lab.stream(), pid: 9 });
+  t.match(said(lab.apply({ type: 'vmRename', name: 'db', to: 'other' })), 'on its way');
+  t.notOk(lab.apply({ type: 'vmUpdate', name: 'db', spec: lab.db.spec, rebuild: true }).ok);
+});

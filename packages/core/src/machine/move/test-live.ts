@@ -69,3 +69,13 @@ export class LiveCluster extends DataCluster {
     return ofMove;
   }
 }
+
+/** Plays one live move, and returns the types of the commands that had an effect. */
+export function playLiveMove(): ReadonlySet<string> {
+  const lab = new LiveCluster();
+  const of = lab.stream();
+  lab.apply({ type: 'vmMoveStreaming', ...of, progress: { part: 'disks', doneMib: 1, totalMib: 2 } });
+  lab.apply({ type: 'vmHandedOver', ...of, pid: 9 });
+  lab.apply({ type: 'vmArrived', ...of });
+  return lab.effects;
+}

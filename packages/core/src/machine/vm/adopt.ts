@@ -1,7 +1,7 @@
 /** Adopts microVMs that existed on a host before, and hands VMs back. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { usedDevices } from '../../model/device-uses.ts';
-import { isLeaving } from '../../model/move.ts';
+import { isArriving } from '../../model/live.ts';
 import { isRenaming } from '../../model/vm.ts';
 import type { Entry } from '../kind.ts';
 import { takeAddresses } from '../network/address-allocation.ts';
@@ -58,7 +58,7 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
   }
   const late = overtaken('VM', vm, ifModifiedIndex);
   if (late !== undefined) return late;
-  if (isLeaving(vm) || vm.moving !== undefined) {
+  if (isArriving(vm) || vm.moving !== undefined) {
     const message = `VM ${name} is moving to another host: hand it back once it is there`;
     return no(ERROR_CODES.refused, message, { name });
   }

@@ -4,6 +4,7 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { isArriving } from '../../model/live.ts';
 import { displacedBy } from '../../model/move.ts';
 import type { Network } from '../../model/network.ts';
 import { type GuestSelector, ruleText } from '../../model/network-rule.ts';
@@ -43,7 +44,8 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   if (host?.reachable === false) return `its host ${host.name} is unreachable. Bring it back first`;
   if (host?.facts?.others?.vms.includes(to)) return `${host.name} has a foreign microVM ${to}. Choose another name`;
   const preempts = [...state.indexes.moving].some((other) => displacedBy(state.vm(other) ?? {}) === name);
-  if (vm.moving !== undefined || preempts) return 'it is on its way to a host. Try again when it has arrived';
+  if (vm.moving !== undefined || isArriving(vm) || preempts)
+    return 'it is on its way to a host. Try again when it has arrived';
   const held = [...state.table('device').all()].find(({ formerClaims }) => formerClaims.some((one) => one.uid === uid));
   if (held !== undefined) return `it is still giving the device ${held.name} back. Try again when that is done`;
   const job = activeJobs(state).find((one) => one.vm === name || one.creates?.uid === uid);

@@ -4,6 +4,7 @@ import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
+import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import {
@@ -197,7 +198,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
     return {
       refusal: no(ERROR_CODES.conflict, `VM ${vm.name} is being deleted: wait until it is gone`, { name: vm.name }),
     };
-  if (vm.moving !== undefined) {
+  if (vm.moving !== undefined || isArriving(vm)) {
     const message = `VM ${vm.name} is changing hosts: wait until it is where it goes`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }

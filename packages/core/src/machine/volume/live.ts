@@ -2,6 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { lateVolumes } from '../../model/hot-plug.ts';
+import { isArriving } from '../../model/live.ts';
 import { poolEngine } from '../../model/mirror.ts';
 import { isRenaming, type Vm, type Volume, vmFailover, wishGeneration } from '../../model/vm.ts';
 import { DEFAULT_POOL } from '../../model/volume.ts';
@@ -13,7 +14,8 @@ export function liveRunner(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }:
   const { status, revision } = vm;
   const host = state.host(vm.assignment?.hostId ?? 0);
   if (!inForce(state, 6) || host?.reachable !== true || poolEngine(host, pool) !== undefined) return undefined;
-  if (vm.power !== 'running' || vm.deleting || vm.moving !== undefined || isRenaming(vm)) return undefined;
+  if (vm.power !== 'running' || vm.deleting || vm.moving !== undefined || isArriving(vm) || isRenaming(vm))
+    return undefined;
   // An update that has not proved itself must be able to go back, which it cannot with other volumes.
   if (revision?.state === 'pending' && revision.live === undefined) return undefined;
   const restarts = status.phase === 'stopping' || status.observedRestarts !== vm.restarts;
