@@ -218,6 +218,12 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
       "A VM ran on two hosts at the same time. Look at when the first host last renewed its lease and from when it counted, at when its dead-man's switch should have ended the VM, and at why the leader considered the lease expired.",
     shows: ['heartbeats', 'applies'],
   },
+  'S3 guest-memory': {
+    promise: 'A guest that moves live goes on exactly where it was paused.',
+    broken:
+      'A guest went on with old or incomplete memory. Look at when the source let go, at the hand-over in the log, and at which host let the guest go on.',
+    shows: ['entries', 'applies'],
+  },
   'S3 restart-undisturbed': {
     promise:
       "A daemon that stops in an orderly way gets a longer lease, and sets its dead-man's switch to the end of that lease before it exits. VMs under the switch keep running until then.",

@@ -27,7 +27,7 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     ...WHERE,
     name: 'starts-before-its-secret',
     summary: 'a VM starts before its host can read its secret',
-    rewrites: [{ find: 'secretHold(state, vm, hostId)', replace: 'undefined' }],
+    rewrites: [{ find: '??\n    secretHold(state, vm, hostId)', replace: '' }],
   },
   {
     ...WHERE,

@@ -220,7 +220,7 @@ t.test('reports are made once', (t) => {
   const host = new Host();
   host.run();
   host.settle();
-  const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [] };
+  const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [], live: [] };
   t.same(host.look(), { ...told, actions: [], thaw: [], unwanted: [] });
   t.end();
 });
