@@ -151,11 +151,38 @@ export class LiveParts implements Parts {
     this.#counts[what] = (this.#counts[what] ?? 0) + 1;
   }
 
+  /** The source learns of the hand-over late: it is cut off, or its daemon restarts while the target stalls. */
+  #delayHandOver(source: Side['host'], target: Side['host']): void {
+    this.#count('liveLateHandOvers');
+    this.#trace?.record({ type: 'note', text: `${source.name} will learn late of a hand-over to ${target.name}` });
+    if (this.#random.below(2) === 0) {
+      const mend = this.#world().network.block((from, to) => from === source.id || to === source.id);
+      this.#mendAfter(FAULT_MS / 2, mend);
+      return;
+    }
+    target.stall();
+    source.crash('process');
+    source.start();
+    this.#mendAfter(FAULT_MS / 4, () => target.resume());
+  }
+
+  #mendAfter(ms: number, mend: () => void): void {
+    this.#mend = () => {
+      this.#mend = undefined;
+      mend();
+    };
+    this.#world().timeline.after(ms, () => this.#mend?.());
+  }
+
   /** One fault at a time, beside those of the profile. */
   #strike(stage: Stage, source: Side, target: Side): void {
     const [world, random] = [this.#world(), this.#random];
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
     if (!this.#transfers.isFlaky || this.#mend !== undefined || random.below(odds) > 0) return;
+    if (stage === 'whole' && random.below(3) === 0) {
+      this.#delayHandOver(source.host, target.host);
+      return;
+    }
     const [fault, side] = [FAULTS[random.below(FAULTS.length)], random.below(2) === 0 ? source : target];
     const host = fault === 'leader' ? world.hosts.find(({ loop }) => loop?.status.role === 'leader') : side.host;
     if (host?.isUp !== true) return;
@@ -170,10 +197,6 @@ export class LiveParts implements Parts {
     if (fault === 'cut') mend = world.network.block((from, to) => from === host.id || to === host.id);
     else if (fault === 'stall') host.stall();
     else host.crash(fault === 'power' ? 'power' : 'process');
-    this.#mend = () => {
-      this.#mend = undefined;
-      mend();
-    };
-    world.timeline.after(100 + random.below(random.below(3) === 0 ? FAULT_MS : 1_500), () => this.#mend?.());
+    this.#mendAfter(100 + random.below(random.below(3) === 0 ? FAULT_MS : 1_500), mend);
   }
 }
