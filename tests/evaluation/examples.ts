@@ -82,7 +82,7 @@ function folderItem(folder: string): Item {
   return { name: `example/examples/${folder}`, sources: [`examples/${folder}/`], run };
 }
 
-/** The modules for guests with a flake of their own. */
+/** The modules for guests from users' flakes. */
 const MODULES = ['guest-secrets', 'guest-live'].map(
   (name): Item => ({
     name: `module/${name}`,

@@ -75,7 +75,10 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   else process.kill(fault === 'kill QEMU' ? qemus[side] : daemon, fault === 'freeze n3xd' ? 'SIGSTOP' : 'SIGKILL');
 
   const beganMs = performance.now();
-  const mended = sleep(LASTS_MS).then<unknown>(() =>
+  // An incomplete receiver must end without its daemon and without the cluster.
+  const oneIsLeft = Promise.withResolvers<void>();
+  const isLasting = side === 'target' && phase === 'disks';
+  const mended = (isLasting ? oneIsLeft.promise : sleep(LASTS_MS)).then<unknown>(() =>
     fault === 'cut' ? hosts[side].cable(true) : fault === 'freeze n3xd' && process.kill(daemon, 'SIGCONT'),
   );
   let [hasTargetRun, hasRunTwice, ranAtMs, stoodMs] = [false, false, beganMs, 0];
@@ -93,6 +96,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
     return !(await lives(qemus.target)) || (!(await lives(source)) && there);
   });
   const tookMs = performance.now() - beganMs;
+  oneIsLeft.resolve();
   await mended;
   await lab.isWhole();
   const { hostName, moveFailure } = await scene.settled('db');
@@ -100,6 +104,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
     `on ${hostName}; over after ${Math.round(tookMs)} ms; not seen executing for ${Math.round(stoodMs)} ms; ${moveFailure?.message ?? ''}`,
   );
   t.notOk(hasRunTwice, 'the source never executes after the target');
+  if (hostName === hosts.source.name) t.ok(moveFailure, 'the VM says why it has stayed');
   const hasSurvived = await lives(hostName === hosts.source.name ? source : qemus.target);
   t.ok(hasSurvived || fault === 'kill QEMU', 'n3x does not end the guest');
   if (!hasSurvived) login.close();

@@ -29,6 +29,7 @@ await t.test('a second move is refused, and a cancelled one leaves the guest as 
 
 const STRIKES: readonly Strike[] = [
   ['disks', 'kill QEMU', 'target'],
+  ['disks', 'freeze n3xd', 'target'],
   ['switchover', 'cut', 'target'],
   ['completed', 'kill n3xd', 'source'],
 ];

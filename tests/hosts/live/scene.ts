@@ -60,7 +60,7 @@ export async function startScene(t: Test, nixos = false) {
     if (!(await made.goesOn())) throw new Error(`no login to ${name}`);
     return made;
   };
-  /** The host after that of a VM. */
+  /** The host after a VM's host. */
   const next = async (name: string) => `n${(Number((await settled(name)).hostName?.slice(1)) % 3) + 1}`;
   for (const { name } of lab.hosts) {
     await until(`${name} has its bridge`, PATIENCE_MS, async () =>

@@ -1,13 +1,11 @@
-/** The moves of a VM, in words. */
+/** The moves of a VM, in words. The web page uses it too, so a terminal's caller must make them printable. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { liveText } from '@n3x/core/model/live-text';
-import { printable } from './table.ts';
 
 /** How its current move goes. */
 export function moveText({ moving }: VmView): string | undefined {
-  const text = moving !== undefined && 'step' in moving ? liveText(moving) : undefined;
-  return text && printable(text);
+  return moving !== undefined && 'step' in moving ? liveText(moving) : undefined;
 }
 
 /** The live move that has brought it to its host. */
@@ -27,9 +25,9 @@ export function arrivalText(vm: VmView): string | undefined {
 export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
   const { liveObstacle, moveFailure, moving, status } = vm;
   const cpu = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
-  const live = liveObstacle === '' ? `possible${cpu}` : liveObstacle && `no, because ${printable(liveObstacle)}`;
+  const live = liveObstacle === '' ? `possible${cpu}` : liveObstacle && `no, because ${liveObstacle}`;
   return [
     moving === undefined ? ['Live move', live] : ['Move', moveText(vm)],
-    ['Last move', moveFailure === undefined ? arrivalText(vm) : `failed: ${printable(moveFailure.message)}`],
+    ['Last move', moveFailure === undefined ? arrivalText(vm) : `failed: ${moveFailure.message}`],
   ];
 }

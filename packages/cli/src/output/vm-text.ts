@@ -254,7 +254,7 @@ export function vmDetails(vm: VmView, paint: Paint, nowMs: number): string {
     ['Clone of', vm.clonedFrom?.name],
     ['Former name', vm.renamed?.from],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
-    ...moveFields(vm),
+    ...moveFields(vm).map(([name, text]) => [name, text && printable(text)] as const),
     ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],
     ['Source', sourceText(vm.spec.source)],
     ['Vcpu', String(needs.vcpu)],

@@ -47,7 +47,7 @@ export function needsLease(state: ClusterState, hostId: NodeId): boolean {
   for (const { spec, power, status } of state.vmsOnHost(hostId)) {
     if (isFenced(spec) && (power === 'running' || status.pid !== undefined)) return true;
   }
-  // A receiver starts under the lease of its own host.
+  // A receiver starts under the target's lease.
   for (const vm of state.vmsMovingTo(hostId)) if (isFenced(vm.spec) && moveOf(vm)?.live !== undefined) return true;
   return false;
 }

@@ -63,7 +63,7 @@ export const liveMoveSchema = z.strictObject({
   progress: liveProgressSchema.optional(),
 });
 
-/** The last hand-over of a VM. It counts only while `epoch` is that of the VM's assignment. */
+/** The last hand-over of a VM. It counts only while `epoch` matches the VM's assignment. */
 export const arrivalSchema = z.strictObject({
   epoch: z.int().min(1),
   /** `paused`: its new host has not reported yet. `lost`: its process has ended there, so it boots again. */

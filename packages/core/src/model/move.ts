@@ -60,6 +60,8 @@ export const moveFailureSchema = z.strictObject({
   atMs: z.number(),
   /** For a live move: the index at which it began. */
   liveIndex: z.int().min(1).optional(),
+  /** Set if its target no longer fitted. That is no failure of the transfer, so a drain may try again live. */
+  isUnfit: z.literal(true).optional(),
 });
 
 /** Most VMs that move together. */

@@ -5,7 +5,7 @@ import type { AttachedVolume } from '../model/volume.ts';
 import type { PartRef } from './snapshots.ts';
 
 /**
- * Makes a start that of a receiver, whose epoch is its move. The process never executes its guest before `resume`. It gets
+ * Makes the new process a receiver, whose epoch is its move. The process never executes its guest before `resume`. It gets
  * new copies in the place of volumes, and ends if its transfer breaks before it is whole.
  */
 export interface Incoming {

@@ -174,7 +174,7 @@ export class LiveParts implements Parts {
     this.#world().timeline.after(ms, () => this.#mend?.());
   }
 
-  /** One fault at a time, beside those of the profile. */
+  /** One fault at a time, beside the profile's faults. */
   #strike(stage: Stage, source: Side, target: Side): void {
     const [world, random] = [this.#world(), this.#random];
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;

@@ -30,7 +30,7 @@ const jobsSchema = z.array(
     device: z.string(),
     status: z.string(),
     paused: z.boolean(),
-    /** Bytes that are done, and those with the ones that are left. */
+    /** Bytes that are done, and all bytes. */
     offset: z.number(),
     len: z.number(),
     'io-status': z.string(),

@@ -25,7 +25,7 @@ const answerSchema = z.object({
   return: z.array(z.object({ name: z.string(), 'unavailable-features': z.array(z.string()).optional() })),
 });
 
-/** Those of a vendor's models that lack no feature here, and the flags that it has. Empty if QEMU does not answer. */
+/** A vendor's models that lack no feature here, and the flags that it has. Empty if QEMU does not answer. */
 export async function usableModels(
   qemu: string,
   accelerator: 'kvm' | 'tcg',

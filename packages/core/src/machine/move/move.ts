@@ -22,7 +22,7 @@ import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
 import { failingHosts, withStartOwed } from './starts.ts';
-import { beginStream, wayOf } from './stream.ts';
+import { beginStream, failLive, wayOf } from './stream.ts';
 
 const FOR: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host is drained',
@@ -188,6 +188,7 @@ export function applyVmMoveCancel(tx: Transaction, command: MoveCommand<'vmMoveC
   const found = withMove(tx.state, command);
   // The move is complete, or was cancelled before.
   if (found === undefined) return unchanged();
+  if (found.move.live !== undefined) return failLive(tx, found.vm, found.move, command.reason, true);
   giveUp(tx, found.vm, command.reason);
   return done();
 }

@@ -7,6 +7,7 @@ import { isDue } from '../backup/due.ts';
 import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { bootStateOn, liveObstacle } from './obstacles.ts';
+import { wayOf } from './stream.ts';
 import { LARGE, LiveCluster, RUNNER, SMALL } from './test-live.ts';
 
 t.test('one entry hands over the VM and its volumes, even disposable ones', async (t) => {
@@ -36,6 +37,15 @@ t.test('whatever ends the move first makes the hand-over void', async (t) => {
     lab.apply({ type: 'vmHandedOver', ...of, pid: 9 });
     t.same([lab.move, lab.db.assignment?.hostId], [undefined, 1], command.type);
   }
+});
+
+t.test('a lost target leaves its reason, and a drain still moves live', async (t) => {
+  const lab = new LiveCluster();
+  const { name, uid, index } = lab.stream();
+  lab.apply({ type: 'vmMoveCancel', name, uid, index, reason: 'n2 is not reachable' });
+  t.match(lab.db.moveFailure?.message, 'n2 is not reachable');
+  const source = lab.state.host(1);
+  t.same(source && wayOf(lab.state, lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
 });
 
 t.test('a stream and a snapshot exclude each other', async (t) => {

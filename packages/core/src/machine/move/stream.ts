@@ -33,7 +33,8 @@ export function wayOf(
   // Balance is not worth the downtime of a copy.
   const only = way === 'live' || (cause === 'rebalance' && !isDisposable(vm)) ? ({ only: true } as const) : undefined;
   if (!inForce(state, 6) || way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
-  const hasFailed = cause === 'drain' && (vm.moveFailure?.liveIndex ?? 0) > (source.drain?.index ?? 0);
+  const { liveIndex = 0, isUnfit } = vm.moveFailure ?? {};
+  const hasFailed = cause === 'drain' && !isUnfit && liveIndex > (source.drain?.index ?? 0);
   const whyCold = hasFailed ? vm.moveFailure?.message : liveObstacle(vm, target);
   if (whyCold !== undefined) return { whyCold: whyCold.slice(0, 256), ...only };
   return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
@@ -44,9 +45,11 @@ export function streamWaits(state: ClusterState, vm: Vm): boolean {
   return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
 }
 
-function fail(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string): Verdict {
+/** Ends a live move, and records why. */
+export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string, isUnfit?: true): Verdict {
   const message = `its live move to ${hostNameOf(tx.state, targetId)} was given up: ${why}`.slice(0, 256);
-  giveUp(tx, { ...vm, moveFailure: { hostId: targetId, message, atMs: tx.atMs, liveIndex: index } }, message);
+  const moveFailure = { hostId: targetId, message, atMs: tx.atMs, liveIndex: index, ...(isUnfit && { isUnfit }) };
+  giveUp(tx, { ...vm, moveFailure }, message);
   return done();
 }
 
@@ -58,7 +61,7 @@ export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string 
     runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
   const why = liveObstacle(vm, target) ?? differs;
   const { live, ...cold } = move;
-  if (why !== undefined && live?.only === true) return fail(tx, vm, move, why);
+  if (why !== undefined && live?.only === true) return failLive(tx, vm, move, why);
   tx.put({ ...vm, moving: why === undefined ? { ...move, step: 'stream' } : { ...cold, whyCold: why.slice(0, 256) } });
   if (why === undefined) tx.event(aboutVm(vm.name), 'MovingLive', `is copied to ${target?.name} while it runs`);
   return done();
@@ -70,7 +73,7 @@ export function applyVmMoveStreaming(tx: Transaction, command: MoveCommand<'vmMo
   const { vm, move } = withMove(tx.state, command) ?? {};
   if (vm === undefined || move?.step !== 'stream') return unchanged();
   if (hostId !== move.targetId && hostId !== vm.assignment?.hostId) return unchanged();
-  if (failure !== undefined) return fail(tx, vm, move, failure);
+  if (failure !== undefined) return failLive(tx, vm, move, failure);
   if (progress === undefined) return unchanged();
   tx.put({ ...vm, moving: { ...move, live: { ...move.live, progress } } });
   return done();
@@ -86,11 +89,7 @@ export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHande
   if (vm === undefined || move?.step !== 'stream' || target === undefined || target.id !== move.targetId)
     return unchanged();
   const misfit = unfit(vm, target, misfits(vm, target, loadsWithout(tx.state, vm)));
-  if (misfit?.ok === false) {
-    // That is no failure of the transfer, so a drain may try another host live.
-    giveUp(tx, vm, misfit.error.message);
-    return done();
-  }
+  if (misfit?.ok === false) return failLive(tx, vm, move, misfit.error.message, true);
   const { index: epoch, cause, weighing } = move;
   const place = { hostId: target.id, host: target.name, since: tx.index, move: epoch };
   const volumes = vm.volumes?.map((one) => ({ ...one, place, former: one.place, writer: epoch }));
@@ -142,6 +141,6 @@ export function settleStreams(tx: Transaction): void {
     if (vm?.kind !== 'vm' || before?.kind !== 'vm') continue;
     const move = streamOf(vm);
     const isSame = vm.generation === before.generation && vm.restarts === before.restarts && !vm.deleting;
-    if (move !== undefined && !isSame) fail(tx, vm, move, 'it was stopped, restarted or changed meanwhile');
+    if (move !== undefined && !isSame) failLive(tx, vm, move, 'it was stopped, restarted or changed meanwhile');
   }
 }

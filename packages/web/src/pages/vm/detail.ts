@@ -1,5 +1,6 @@
 /** The page of one VM. */
 
+import { moveFields, moveText } from '@n3x/cli/output/move-text';
 import { standbyText } from '@n3x/cli/output/standby-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
@@ -39,7 +40,8 @@ const hasProcess = ({ phase }: VmView) => ['starting', 'running', 'unhealthy', '
 const usage = (vm: VmView) => hasProcess(vm) && h(Usage, { kind: 'vm', name: vm.name });
 
 /** The reason for the state, and the way to its details. */
-function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, standby }: VmView): View {
+function reasons(vm: VmView): View {
+  const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, standby } = vm;
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const lacksDevice = status.reason === 'DeviceMissing';
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
@@ -51,7 +53,7 @@ function reasons({ name, phase, status, movingTo, moveFailure, overQuota, replac
         box('reason', lacksDevice ? prose(status.message) : status.message),
         hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
       ),
-    movingTo && notice('busy', `It moves to ${movingTo}`),
+    movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm)),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
     Object.entries(copies ?? {}).map(
@@ -97,6 +99,7 @@ function overview(vm: VmView): View {
             .join(', '),
           Replica: replicaState(vm.replicas),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
+          ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
           'Last stop': status.killed === undefined ? undefined : killedText(vm, status.killed),
           Created: age(vm.createdAtMs, ' ago'),

@@ -103,7 +103,7 @@ export class Qemu {
     return this.control.execute(command, ANSWER_MS, given);
   }
 
-  /** Turns capabilities of migrations on, beside those that both sides need. */
+  /** Turns on these capabilities of migrations, and the two that both sides need. */
   async enable(...names: readonly string[]): Promise<void> {
     const capabilities = ['events', 'return-path', ...names].map((capability) => ({ capability, state: true }));
     await this.ask('migrate-set-capabilities', { capabilities });

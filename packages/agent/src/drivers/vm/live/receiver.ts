@@ -13,6 +13,7 @@ import { type Received, receiveRanges } from '../../storage/copy/range-receiver.
 import type { IncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { Peer } from './peer.ts';
 import { Qemu, reaches } from './qemu.ts';
+import { guardReceiver } from './receiver-guard.ts';
 import { relay } from './relay.ts';
 import type { Guest, Session } from './session.ts';
 
@@ -95,6 +96,7 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const { guest, copies } = order;
   const join = async (link: Duplex, socket: string): Promise<void> =>
     relay(link, await connectOwned(guest.name, pathOf(guest.pid, socket), guest.pid), session);
+  const endGuard = guardReceiver(guest, session);
   const qemu = await Qemu.open(guest, session);
   const last = new AbortController();
   const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, last.signal)));
@@ -133,6 +135,9 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   await qemu.ask('nbd-server-stop');
   last.abort();
   await session.within(synced);
+  endGuard();
+  // The guard may have struck while this process stood still.
+  await qemu.status();
   isFinished();
   session.signal.throwIfAborted();
   session.tell({ phase: 'whole' });

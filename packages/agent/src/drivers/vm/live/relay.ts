@@ -1,29 +1,30 @@
 /** Joins a Unix socket of QEMU to an encrypted link between the hosts. */
 
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Session } from './session.ts';
 
 /** TLS delivers 16 KiB at a time, and a write for each would cost more than the cipher. */
 const BATCH_BYTES = 256 * 1024;
 
-/** Passes bytes in both directions, until one side or the session ends. QEMU notices that, and reports it. */
-export function relay(link: Duplex, local: Socket, session: Session): void {
+/** Copies one direction, and calls `end` after the last write. */
+function pump(from: Duplex, to: Duplex, end: () => void): void {
   const spare: Buffer[] = [];
   let batch: Buffer = Buffer.allocUnsafe(BATCH_BYTES);
   let length = 0;
   const flush = (): void => {
     if (length === 0) return;
     const full = batch;
-    local.write(full.subarray(0, length), () => {
-      spare.push(full);
-      if (local.writableLength < BATCH_BYTES) link.resume();
+    to.write(full.subarray(0, length), () => {
+      // A stream of libp2p may still have the bytes in its queue.
+      if (to instanceof Socket) spare.push(full);
+      if (to.writableLength < BATCH_BYTES) from.resume();
     });
-    if (local.writableLength >= 4 * BATCH_BYTES) link.pause();
+    if (to.writableLength >= 4 * BATCH_BYTES) from.pause();
     [batch, length] = [spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES), 0];
   };
-  // The link uses the bytes of a piece again.
-  link.on('data', (piece: Uint8Array) => {
+  // The reader uses the bytes of a piece again.
+  from.on('data', (piece: Uint8Array) => {
     for (let at = 0; at < piece.length; ) {
       if (length === 0) setImmediate(flush);
       const part = piece.subarray(at, at + BATCH_BYTES - length);
@@ -34,10 +35,35 @@ export function relay(link: Duplex, local: Socket, session: Session): void {
   });
   const finish = (): void => {
     flush();
-    local.destroySoon();
+    end();
   };
-  link.once('end', finish).once('close', finish).resume();
-  local.on('error', () => link.end()).pipe(link);
-  if (link.destroyed) finish();
+  from.once('end', finish).once('close', finish).resume();
+  if (from.destroyed) finish();
+}
+
+/**
+ * Takes over a socket that a server has accepted with `pauseOnConnect`. The bytes of the result's `data` events are valid only
+ * during the event. A new buffer for each read would keep V8 collecting the whole heap. Node's servers lack the option
+ * `onread`, so this needs the socket's handle, and changes nothing without one.
+ */
+export function withOneBuffer(accepted: Socket): Socket {
+  if (!('_handle' in accepted)) return accepted;
+  const callback = (length: number, bytes: Uint8Array): boolean => {
+    socket.emit('data', bytes.subarray(0, length));
+    return true;
+  };
+  const options = { handle: accepted._handle, onread: { buffer: Buffer.allocUnsafe(BATCH_BYTES), callback } };
+  accepted._handle = null;
+  accepted.destroy();
+  const socket: Socket = new Socket(options);
+  return socket;
+}
+
+/** Passes bytes in both directions, until one side or the session ends. QEMU notices that, and reports it. */
+export function relay(link: Duplex, local: Socket, session: Session): void {
+  // Each error is followed by `close`.
+  for (const side of [link, local]) side.on('error', () => undefined);
+  pump(link, local, () => local.destroySoon());
+  pump(local, link, () => link.end());
   session.own(() => local.destroy());
 }

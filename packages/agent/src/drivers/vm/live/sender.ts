@@ -99,6 +99,6 @@ export async function takeBack(guest: Guest): Promise<void> {
     return ENDED.includes(status) && (await qemu.status()) !== 'finish-migrate';
   });
   await qemu.resume();
-  // The note of the transfer stands for that of the pause.
+  // The note of the transfer also covers the pause.
   await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
 }

@@ -9,7 +9,7 @@ import { rm } from '../../../base/disk.ts';
 import { pathOf } from '../../microvm/qemu-monitor.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
 import { isDrive } from './qemu.ts';
-import { relay } from './relay.ts';
+import { relay, withOneBuffer } from './relay.ts';
 import type { Guest, Session } from './session.ts';
 
 /** Bytes in a MiB. */
@@ -71,9 +71,9 @@ export class Sending {
     const name = `send-${purpose}.sock`;
     const path = pathOf(this.order.guest.pid, name);
     await rm(path, { force: true });
-    const server = createServer((local) => {
+    const server = createServer({ pauseOnConnect: true }, (local) => {
       server.close();
-      relay(link, local, this.session);
+      relay(link, withOneBuffer(local), this.session);
     });
     await once(server.listen(path), 'listening');
     this.session.own(() => server.close());

@@ -1,13 +1,17 @@
 /** The sender and the receiver, with the QEMU on the path. */
 
+import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
 import { startArguments } from '@n3x/core/runner/start-arguments';
 import t, { type Test } from 'tap';
+import { execPiped } from '../../../base/exec.ts';
 import { usableModels } from '../../host/processor.ts';
 import { Qemu } from './qemu.ts';
+import { guardReceiver } from './receiver-guard.ts';
 import { takeBack } from './sender.ts';
+import { Session } from './session.ts';
 import { type PairOptions, startPair } from './test-pair.ts';
 
 t.setTimeout(900_000);
@@ -88,6 +92,17 @@ t.test('links that break during the copy leave the guest as it was', async (t) =
   for (const link of pair.links) link.destroy();
   t.match([await pair.sent, await pair.received], [/broke/, /broke/]);
   await isAsBefore(t, pair);
+});
+
+t.test('a guard kills its receiver after a silence, unless it has been ended', async (t) => {
+  const session = new Session(7, 'receiver', () => undefined);
+  t.teardown(() => session.end('the test is over'));
+  const [spared, killed] = [execPiped(['cat']), execPiped(['cat'])];
+  guardReceiver({ name: 'a', pid: spared.pid ?? 0 }, session, 0.1)();
+  guardReceiver({ name: 'b', pid: killed.pid ?? 0 }, session, 0.5);
+  t.same(await once(killed, 'exit'), [null, 'SIGKILL']);
+  spared.stdin.end();
+  t.same(await once(spared, 'exit'), [0, null]);
 });
 
 t.test('QEMU says which CPU models work', async (t) => {
