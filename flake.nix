@@ -38,6 +38,15 @@
       nixosModules.default = ./nix/module.nix;
       nixosModules.guest-secrets = ./nix/guest-secrets.nix;
       nixosModules.guest-live = ./nix/guest-live.nix;
+      nixosModules.installer = ./nix/provision/installer.nix;
+      nixosModules.class = ./nix/provision/class.nix;
+      nixosModules.netboot-host = ./nix/provision/netboot-host.nix;
+      nixosModules.layout-xfs = ./nix/layouts/xfs.nix;
+      nixosModules.layout-zfs = ./nix/layouts/zfs.nix;
+      nixosModules.layout-netboot = ./nix/layouts/netboot.nix;
+      nixosModules.profile-generic = ./nix/hardware/generic.nix;
+      nixosModules.profile-intel-n100 = ./nix/hardware/intel-n100.nix;
+      nixosModules.profile-jetson-orin-nano = ./nix/hardware/jetson-orin-nano.nix;
 
       packages = forEach (pkgs: rec {
         n3x = pkgs.callPackage ./nix/package.nix { };

@@ -135,6 +135,7 @@ in
     ./block-pools.nix
     ./host-network.nix
     ./mirrors.nix
+    ./netboot.nix
     ./qemu.nix
   ];
 

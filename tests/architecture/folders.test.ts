@@ -11,7 +11,7 @@ const LEVELS = [
   ['config', 'nix', 'secrets'],
   ['http', 'transport', 'drivers'],
   ['store', 'access', 'backups', 'views'],
-  ['audit', 'recovery', 'observe'],
+  ['audit', 'recovery', 'observe', 'netboot', 'installer'],
   ['api'],
   ['daemon'],
   ['main.ts'],

@@ -123,6 +123,16 @@ program
     // A late check may still run.
     process.stdout.write(output, () => process.exit(code));
   });
+program
+  .command('installer')
+  .description('wait for "n3xctl host accept", and then install this machine; for the installer image only')
+  .option(
+    '--server <address...>',
+    'boot servers, as /ip4/ADDRESS/tcp/PORT/p2p/KEY (default: n3x.server= of the kernel)',
+  )
+  .action(async ({ server }: { readonly server?: string[] }) => {
+    await (await import('./installer/run.ts')).runInstaller(server).catch(fail);
+  });
 addOfflineVerbs(program, (work) => work.catch(fail));
 await program.parseAsync();
 

@@ -37,6 +37,7 @@ import { LOCK_HANDLERS } from './handlers/locks.ts';
 import { MEMBERSHIP_HANDLERS } from './handlers/membership.ts';
 import { getMetrics } from './handlers/metrics.ts';
 import { MOVE_HANDLERS } from './handlers/moves.ts';
+import { NETBOOT_HANDLERS } from './handlers/netboot.ts';
 import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
 import { POLICY_HANDLERS } from './handlers/policies.ts';
@@ -94,6 +95,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...VM_RESTORE_HANDLERS,
   ...CHANNEL_HANDLERS,
   ...DEVICE_HANDLERS,
+  ...NETBOOT_HANDLERS,
   ...COLLECTION_HANDLERS,
   ...FORECAST_HANDLERS,
   ...HOST_HANDLERS,

@@ -16,6 +16,14 @@ export interface FleetlockConfig {
   readonly lifetimeSeconds: number;
 }
 
+/** The settings of a boot server. */
+export interface NetbootConfig {
+  readonly interface: string;
+  readonly port: number;
+  /** The folder with the builds of iPXE. */
+  readonly ipxe: string;
+}
+
 /** The metrics. Each outlet is null when it is off. */
 export interface MetricsConfig {
   readonly listen: FleetlockConfig['listen'] | null;
@@ -105,6 +113,8 @@ export interface AgentConfig {
   readonly remote: RemoteConfig;
   /** The server for machines that ask before they reboot. Null when it is off. */
   readonly fleetlock: FleetlockConfig | null;
+  /** Null unless this host is a boot server. */
+  readonly netboot: NetbootConfig | null;
   readonly metrics: MetricsConfig;
   readonly microvm: {
     readonly stateDir: string;
@@ -208,6 +218,7 @@ export function toAgentConfig(
     },
     remote: remoteOf(read.api, place),
     fleetlock: fleetlockOf(read.fleetlock),
+    netboot: netbootOf(read.netboot, place),
     metrics: metricsOf(read.metrics, place),
     microvm: {
       stateDir: place(read.microvm.state_dir),
@@ -275,6 +286,10 @@ function traceOf(trace: ConfigFile['trace'], place: (path: string) => string): T
     sampleChanges: trace.sample_changes,
     sampleReads: trace.sample_reads,
   };
+}
+
+function netbootOf(read: ConfigFile['netboot'], place: (path: string) => string): NetbootConfig | null {
+  return read.interface === undefined ? null : { interface: read.interface, port: read.port, ipxe: place(read.ipxe) };
 }
 
 function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): FleetlockConfig | null {

@@ -118,7 +118,7 @@ const collectorUrl = z
   });
 
 /** n3x relies on these features, so nobody may claim them. */
-const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper'];
+const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper', 'netboot'];
 
 /** Most groups of FleetLock clients. */
 const GROUPS_MAX = 64;
@@ -187,6 +187,13 @@ export const fileSchema = z.strictObject({
         path: [given],
         message: 'set both certificate_file and key_file, or neither',
       });
+    })
+    .prefault({}),
+  netboot: z
+    .strictObject({
+      interface: linkName.optional(),
+      port: z.int().min(1).max(65_535).default(7424),
+      ipxe: path.default('/usr/lib/ipxe'),
     })
     .prefault({}),
   fleetlock: z

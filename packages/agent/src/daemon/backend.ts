@@ -257,6 +257,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#daemon.requireMember().backups;
   }
 
+  get netboot(): ApiBackend['netboot'] {
+    return this.#daemon.member?.netboot;
+  }
+
   get uploads(): ApiBackend['uploads'] {
     return this.#daemon.requireMember().uploads;
   }

@@ -13,6 +13,7 @@ import { exists } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { MARKER_FILE } from '../drivers/microvm/marker.ts';
 import { readDeparture } from '../store/departure.ts';
+import { installedTokenFile } from '../store/installed.ts';
 import type { Standing } from '../transport/standing.ts';
 
 /** The credential in which systemd passes a token; systemd.exec(5), `LoadCredential=`. */
@@ -79,8 +80,10 @@ export async function becomeConfiguredMember(applicant: Applicant, signal: Abort
   }
 }
 
-/** The source of the token: the configured file, or else systemd's credential. Null when there is neither. */
+/** The source of the token: the installer, the configured file, or systemd's credential. Null without any. */
 async function tokenSource(config: AgentConfig): Promise<string | null> {
+  const installed = installedTokenFile(config.dataDir);
+  if ((await exists(installed)) && (await readDeparture(config.dataDir)) === undefined) return installed;
   if (config.cluster.tokenFile !== null) return config.cluster.tokenFile;
   const credentials = process.env['CREDENTIALS_DIRECTORY'];
   if (credentials === undefined) return null;

@@ -23,6 +23,7 @@ import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import { Tracing } from '../observe/traces/tracing.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
+import { installedName } from '../store/installed.ts';
 import { addressFinder, clusterExits } from '../transport/host-links.ts';
 import { PeerNode } from '../transport/node.ts';
 import { askStanding, serveStanding } from '../transport/standing.ts';
@@ -119,7 +120,7 @@ export class Daemon {
     let node: PeerNode | null = null;
     try {
       const known = data.identity.cluster;
-      const loaded = underName(configured, known?.name);
+      const loaded = underName(configured, known?.name ?? configured.values.name ?? (await installedName(data.path)));
       const { config } = loaded;
       node = await PeerNode.start({
         identity: { peerId: data.identity.peerId, privateKey: data.privateKey, formerKeys: data.identity.formerKeys },
@@ -407,6 +408,7 @@ export class Daemon {
         tracing: this.tracing,
         audit: this.audit,
         journal: this.#journal,
+        nix: () => buildOptions(this.config).nix,
         rotateTls: () => this.remote.rotate(),
         onTunnel: (duplex, hostId) => this.#api?.accept(duplex, { via: 'tunnel', hostId }),
       },

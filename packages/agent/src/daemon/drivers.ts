@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
+import { CLASS_LABEL, NETBOOT } from '@n3x/core/model/boot-image';
 import type { HostFacts } from '@n3x/core/model/host';
+import { hostLabels } from '@n3x/core/model/host';
 import { keepBootWall } from '../base/boot-wall.ts';
 import { lchown, separateDisk } from '../base/disk.ts';
 import { exec } from '../base/exec.ts';
@@ -155,13 +157,18 @@ export async function createDrivers(
   const system = await SystemDriver.create({
     ...{ places: hostPlaces(config.dataDir), journal },
     hostName: () => daemon()?.config.name ?? config.name,
+    className: () => {
+      const view = member();
+      const host = view?.state.host(view.hostId);
+      return host && hostLabels(host)[CLASS_LABEL];
+    },
     nix: () => buildOptions(daemon()?.config ?? config).nix,
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'systemDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'systemObserved', system: found }),
   });
   const facts = await collectFacts({
     nixos: system.canChange,
-    features: config.features,
+    features: [...config.features, ...(config.netboot === null ? [] : [NETBOOT])],
     pools: await measurePools(pools, journal, volumes.store.reads),
     n3xVersion: N3X_VERSION,
     commandFormats: COMMAND_FORMATS,

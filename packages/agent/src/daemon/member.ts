@@ -38,7 +38,9 @@ import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
 import type { LiveCluster } from '../drivers/vm/live/session.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
+import type { BootServer } from '../netboot/boot-server.ts';
 import { storedSource } from '../nix/flake-lock.ts';
+import type { NixOptions } from '../nix/nix-calls.ts';
 import type { StorePeer } from '../nix/store-exchange.ts';
 import { LossRecorder } from '../observe/forecast/loss-recorder.ts';
 import type { Tracing } from '../observe/traces/tracing.ts';
@@ -58,6 +60,7 @@ import { Exclusion } from './exclusion.ts';
 import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
+import { createBootServer } from './netboot.ts';
 import { Processes } from './processes.ts';
 import { Rekeying } from './rekeying.ts';
 
@@ -85,6 +88,7 @@ export interface MemberComponents {
   readonly tracing: Tracing;
   readonly audit: AuditLog;
   readonly journal: Journal;
+  nix(): NixOptions;
   /** Puts the next TLS key into use. */
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
@@ -133,13 +137,14 @@ export class Member {
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
   readonly backups: BackupDriver;
+  readonly netboot: BootServer | undefined;
   readonly forMoves: LiveCluster;
   readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   #addresses: readonly string[] = [];
   #superseded = false;
 
   private constructor(
-    components: MemberComponents & { readonly recorder: ChangeRecorder },
+    components: MemberComponents & { readonly recorder: ChangeRecorder; readonly netboot: BootServer | undefined },
     membership: ClusterMembership,
     stored: StoredState,
     transport: Libp2pTransport,
@@ -151,6 +156,7 @@ export class Member {
     this.#transport = transport;
     this.#exclusion = exclusion;
     this.contacts = contacts;
+    this.netboot = components.netboot;
     this.#recorder = components.recorder;
     this.networks = new NetworkDriver({
       ...{
@@ -187,6 +193,7 @@ export class Member {
         standby: components.standby,
         networks: this.networks,
         notify: this.#notify,
+        netboot: this.netboot,
         secrets: { perform: (token, action) => this.secrets.perform(token, action) },
         mirrors: components.mirrors,
         system,
@@ -295,7 +302,17 @@ export class Member {
       },
     });
     await transport.start();
-    member = new Member({ ...components, recorder }, membership, stored, transport, exclusion, contacts);
+    const netboot = await createBootServer(components, membership.hostId, () => made);
+    const made: Member = new Member(
+      { ...components, recorder, netboot },
+      membership,
+      stored,
+      transport,
+      exclusion,
+      contacts,
+    );
+    member = made;
+    await netboot?.start();
     await member.#tunnels.start();
     await member.#volumeStreams.start();
     await member.#storeStreams.start();
@@ -435,6 +452,7 @@ export class Member {
     this.shell.stop();
     this.#losses.stop();
     this.#notify.close();
+    await this.netboot?.stop();
     await this.backups.stop();
     await this.#rekeying.stop();
     await this.#recorder.close(this.shell.state.index);

@@ -121,11 +121,21 @@ export async function fetchPath(
   return undefined;
 }
 
+/** Copies a path with its closure from one peer. Rejects with the reason unless the path is then in the store. */
+export async function copyClosure(
+  peer: StorePeer,
+  path: string,
+  options: StoreOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const closure = pathsSchema.parse(JSON.parse(await bounded(await ask(peer, { path }, options, signal))));
+  if (!closure.includes(path)) throw new Error(`the other side does not offer ${path}`);
+  await copyMissing(peer, path, { closure, missing: await invalidOf(options, closure) }, options, signal);
+}
+
 async function fetchFrom(peer: StorePeer, path: string, options: StoreOptions, signal: AbortSignal): Promise<boolean> {
   try {
-    const closure = pathsSchema.parse(JSON.parse(await bounded(await ask(peer, { path }, options, signal))));
-    if (!closure.includes(path)) return false;
-    await copyMissing(peer, path, { closure, missing: await invalidOf(options, closure) }, options, signal);
+    await copyClosure(peer, path, options, signal);
     return true;
   } catch (error) {
     if (signal.aborted) throw error;

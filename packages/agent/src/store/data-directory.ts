@@ -5,6 +5,7 @@
  * | --------------- | ---------------------------------------------------------------------------- |
  * | `FORMAT`        | the number of this layout and the n3x version that wrote it                   |
  * | `identity.json` | the host's key and its membership, see `identity.ts`                          |
+ * | `name`, `join-token` | from the installer, see `installed.ts`                                   |
  * | `left.json`     | the cluster that the host left last, see `departure.ts`                       |
  * | `switch.json`   | the name of the membership's dead-man's switch, see `switch-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |

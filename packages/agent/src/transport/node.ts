@@ -251,6 +251,11 @@ export class PeerNode {
     this.#gate.strangersAllowed = allowed;
   }
 
+  /** Names further peers whose connections have no limits. They are no members. */
+  expect(isExpected: (peerId: string) => boolean): void {
+    this.#gate.isExpected = isExpected;
+  }
+
   /**
    * A connection to `peerId`: the open one, or the first one that an address provides. Rejects with libp2p's errors.
    */
@@ -313,6 +318,7 @@ export class PeerNode {
 class Gate {
   members: ReadonlySet<string> = new Set();
   strangersAllowed = false;
+  isExpected = (_peerId: string): boolean => false;
   readonly directLinks = new DirectLinks();
   readonly #strangers = new Map<Connection, NodeJS.Timeout>();
   readonly #maxStrangers: number;
@@ -327,7 +333,7 @@ class Gate {
 
   /** Whether a connection opened by `peerId` may continue. */
   admits(peerId: string): boolean {
-    if (this.members.has(peerId)) return true;
+    if (this.members.has(peerId) || this.isExpected(peerId)) return true;
     const admitted = this.strangersAllowed && this.#strangers.size < this.#maxStrangers;
     if (!admitted) this.#log('debug', 'transport.connectionRefused', { peerId });
     return admitted;
@@ -335,10 +341,11 @@ class Gate {
 
   opened(connection: Connection): void {
     const peerId = connection.remotePeer.toString();
-    if (connection.direction === 'outbound' || this.members.has(peerId)) return;
+    if (connection.direction === 'outbound' || this.members.has(peerId) || this.isExpected(peerId)) return;
     const timer = setTimeout(() => {
       this.#strangers.delete(connection);
-      if (!this.members.has(peerId)) connection.abort(new Error('a non-member stayed too long'));
+      if (!this.members.has(peerId) && !this.isExpected(peerId))
+        connection.abort(new Error('a non-member stayed too long'));
     }, this.#strangerMs);
     this.#strangers.set(connection, timer.unref());
   }

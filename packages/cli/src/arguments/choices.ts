@@ -52,6 +52,8 @@ export const EVENT_KINDS = [
   'backuptarget',
   'channel',
   'device',
+  'install',
+  'bootimage',
   'token',
   'user',
   'key',

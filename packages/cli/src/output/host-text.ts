@@ -1,5 +1,6 @@
 /** Hosts as text for people. */
 import type { HostView } from '@n3x/core/api/schemas';
+import { hardwareFields } from '@n3x/core/model/hardware-text';
 import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
 import { formatAge, formatTime } from './age.ts';
 import { annotationFields } from './annotation-fields.ts';
@@ -185,6 +186,8 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Kernel', facts === undefined ? undefined : printable(facts.kernel)],
     ['Features', facts === undefined ? undefined : printable(facts.features.join(', '))],
     ['GPUs', printable(facts?.gpus?.join(', ') ?? '')],
+    ...hardwareFields(facts?.hardware),
+    ['Netboot', host.netboot?.toplevel],
     ['Fence', fenceText(host, paint)],
     ['n3x', facts === undefined ? undefined : printable(facts.n3xVersion)],
     ['Addresses', printable(host.addresses.join(', '))],

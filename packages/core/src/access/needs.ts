@@ -175,6 +175,8 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
         ...command.items.flatMap((item) => itemNeeds(state, command.name, item)),
         ...stepsOf(command).flatMap((step) => contentNeeds(state, action, step)),
       ];
+    case 'installAccept':
+      return Object.values(command.files).map((name) => onVm('secret.deliver', name));
     case 'vmClone':
       return cloneNeeds(state, command);
     case 'vmRename':

@@ -18,6 +18,7 @@ import { HOST_SYSTEM_ROUTES } from './host-system-routes.ts';
 import { IMAGE_ROUTES } from './image-routes.ts';
 import { LOCK_ROUTES } from './lock-routes.ts';
 import { MOVE_ROUTES } from './move-routes.ts';
+import { NETBOOT_ROUTES } from './netboot-routes.ts';
 import { NETWORK_ROUTES } from './network-routes.ts';
 import { NOTIFY_ROUTES } from './notify-routes.ts';
 import { PLACEMENT_ROUTES } from './placement-routes.ts';
@@ -72,6 +73,7 @@ export const ROUTES = {
   ...AUDIT_ROUTES,
   ...NOTIFY_ROUTES,
   ...DEVICE_ROUTES,
+  ...NETBOOT_ROUTES,
   ...NETWORK_ROUTES,
   ...COLLECTION_ROUTES,
 } as const satisfies Readonly<Record<string, Route>>;

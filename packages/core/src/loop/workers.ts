@@ -4,6 +4,7 @@ import { BackupWorker } from '../host/backups/worker.ts';
 import { ChannelWorker } from '../host/channels/worker.ts';
 import { ImageWorker } from '../host/images/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
+import { NetbootWorker } from '../host/netboot/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SecretWorker } from '../host/secrets/worker.ts';
 import { SnapshotWorker } from '../host/snapshots/worker.ts';
@@ -25,6 +26,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   StandbyWorker,
   MirrorWorker,
   SystemWorker,
+  NetbootWorker,
   NetworkWorker,
   ChannelWorker,
   SecretWorker,

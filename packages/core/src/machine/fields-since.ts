@@ -152,6 +152,8 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'clusterSet', path: ['settings', 'address'], since: 3, before: 'refuse' },
   ...ofFormat3('networkCreate', 'spec', ['link', 'rules', 'open', 'shape'], 'refuse'),
   ...ofFormat3('networkSet', 'changes', ['rules', 'addRule', 'force', 'removeRule', 'default', 'shape'], 'refuse'),
+  { command: 'hostReport', path: ['facts', 'hardware'], since: 6, before: 'omit' },
+  { command: 'hostJoin', path: ['facts', 'hardware'], since: 6, before: 'omit' },
   { command: 'hostReport', path: ['facts', 'bridges'], since: 6, before: 'omit' },
   { command: 'hostJoin', path: ['facts', 'bridges'], since: 6, before: 'omit' },
   { command: 'networkCreate', path: ['spec', 'link', 'bridge'], since: 6, before: 'refuse' },

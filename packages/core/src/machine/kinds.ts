@@ -1,6 +1,5 @@
 /** Every kind that the state machine has rules for. To add one, add a line here and one in `model/object-kinds.ts`. */
 import { BACKUP } from './backup/kind.ts';
-
 import { CHANNEL } from './channel/kind.ts';
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
@@ -9,6 +8,7 @@ import { HOST } from './host/kind.ts';
 import { IMAGE } from './image/kind.ts';
 import { LOCK } from './lock/kind.ts';
 import { MIRROR } from './mirror/kind.ts';
+import { NETBOOT_KIND } from './netboot/kind.ts';
 import { NETWORK } from './network/kind.ts';
 import { PROJECT } from './project/kind.ts';
 import { ROLLOUT } from './rollout/kind.ts';
@@ -39,6 +39,7 @@ export const KINDS = [
   PROJECT,
   SECRET,
   ROLLOUT,
+  NETBOOT_KIND,
   USER,
   COLLECTION,
 ] as const;

@@ -133,6 +133,9 @@ export const tokenSchema = z.strictObject({
   createdAtMs: z.number(),
   expiresAtMs: z.number(),
   modifiedIndex: z.int(),
+  /** The token of an install admits only this key, under this name. */
+  forPeer: z.string().optional(),
+  forName: z.string().optional(),
   /** The host that used it. */
   usedBy: z.strictObject({ hostId: z.int(), peerId: z.string() }).optional(),
 });

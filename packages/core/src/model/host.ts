@@ -1,9 +1,11 @@
 /** A host: one n3xd with its data directory. */
 
 import { z } from 'zod';
+import { hostNetbootSchema } from './boot-image.ts';
 import { BRIDGES_MAX } from './bridge.ts';
 import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
+import { hostHardwareSchema } from './hardware.ts';
 import { hostTroubleSchema } from './host-trouble.ts';
 import { processorSchema } from './live.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
@@ -52,6 +54,8 @@ export const hostFactsSchema = z.strictObject({
   trunk: trunkSchema.optional(),
   /** Its bridges that n3x has not made. Absent if it cannot list them, and from older builds. */
   bridges: z.array(z.string().max(15)).max(BRIDGES_MAX).optional(),
+  /** As of the start of its n3xd. Absent from older builds. */
+  hardware: hostHardwareSchema.optional(),
   /** Its remote API. Absent if it does not listen. */
   api: endpointSchema.optional(),
   /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
@@ -128,6 +132,8 @@ export const hostSchema = z.strictObject({
   /** Absent until its first report. */
   facts: hostFactsSchema.optional(),
   membership: membershipSchema,
+  /** Set if it always boots from the network. */
+  netboot: hostNetbootSchema.optional(),
   /** Set while it is leaving because of `host delete`. */
   removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */

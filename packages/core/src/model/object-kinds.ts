@@ -7,11 +7,13 @@ import type { z } from 'zod';
 import { backupJobSchema } from './backup-job.ts';
 import { backupScheduleSchema } from './backup-schedule.ts';
 import { backupTargetSchema } from './backup-target.ts';
+import { bootImageSchema } from './boot-image.ts';
 import { channelSchema } from './channel.ts';
 import { clusterSchema, tokenSchema } from './cluster.ts';
 import { deviceSchema } from './device.ts';
 import { hostSchema } from './host.ts';
 import { imageSchema } from './image.ts';
+import { installSchema } from './install.ts';
 import { lockSchema } from './lock.ts';
 import { mirrorSchema } from './mirror.ts';
 import { networkSchema } from './network.ts';
@@ -55,6 +57,8 @@ export const OBJECT_KINDS = {
   backuptarget: named(backupTargetSchema),
   channel: named(channelSchema),
   device: named(deviceSchema),
+  install: named(installSchema),
+  bootimage: named(bootImageSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
   user: named(userSchema),
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,

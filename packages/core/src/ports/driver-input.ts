@@ -3,6 +3,7 @@ import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { ImageInput } from './images.ts';
 import type { FoundMirrors } from './mirrors.ts';
+import type { NetbootInput } from './netboot.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
 import type { SecretInput } from './secrets.ts';
 import type { ObservedSnapshot } from './snapshots.ts';
@@ -28,6 +29,7 @@ export type DriverInput =
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
   | SecretInput
   | ImageInput
+  | NetbootInput
   | { readonly type: 'notifyDone'; readonly token: number; readonly failure: string | undefined }
   | { readonly type: 'mirrorDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** Never comes on a host without mirrored pools. */

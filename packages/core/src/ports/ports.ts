@@ -9,6 +9,7 @@ import type { FencePort } from './fence.ts';
 import type { ImagePort } from './images.ts';
 import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
+import type { NetbootPort } from './netboot.ts';
 import type { NetworkPort } from './networks.ts';
 import type { NotifyPort } from './notify.ts';
 import type { SecretPort } from './secrets.ts';
@@ -41,6 +42,8 @@ export interface Ports {
   readonly notify?: NotifyPort;
   /** Without it, the cluster must have no secrets. */
   readonly secrets?: SecretPort;
+  /** Only boot servers have it. */
+  readonly netboot?: NetbootPort | undefined;
   readonly networks: NetworkPort;
   readonly system: SystemPort;
   readonly client: ClientPort;

@@ -29,6 +29,7 @@ import type { DeviceHost } from '../../drivers/devices/host-needs.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
+import type { BootServer } from '../../netboot/boot-server.ts';
 import type { SourceKeeper } from '../../nix/source-keeper.ts';
 import type { HostMetrics } from '../../observe/metrics/scope.ts';
 import type { RequestSpans } from '../../observe/traces/request-spans.ts';
@@ -167,6 +168,8 @@ export interface ApiBackend extends AccessHost {
   readonly usage: HostMeter;
   /** The real space in this host's pools. A pool that does not answer is left out. */
   poolUsage(): Promise<PoolUsage[]>;
+  /** Only on a boot server. */
+  readonly netboot?: Pick<BootServer, 'machines' | 'builds'> | undefined;
   readonly systems: HostSystems;
   readonly networks: NetworkProbes;
   /** Where this host's hardware and folders are. */

@@ -7,6 +7,7 @@ import type { NixSystem } from '@n3x/core/model/names';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
+import { readHostHardware } from './board.ts';
 import { readPci } from './hardware.ts';
 import { onPath } from './qemu.ts';
 
@@ -77,12 +78,14 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
     .map((one) => `${one.description} ${one.id} at ${one.address}`);
   if (gpus.length > 0) features.push('gpu');
   if (pci.some(({ group }) => group !== null)) features.push('iommu');
+  const hardware = await readHostHardware(input.root ?? '/', input.exec ?? exec);
   return {
     system: nixSystem(),
     vcpu: availableParallelism(),
     memoryMib: Math.floor(totalmem() / MIB),
     features: [...new Set([...features, ...(input.features ?? [])])],
     ...(gpus.length > 0 && { gpus: gpus.slice(0, 16) }),
+    ...(hardware && { hardware }),
     kernel: release(),
     n3xVersion: input.n3xVersion,
     commandFormats: [...input.commandFormats],

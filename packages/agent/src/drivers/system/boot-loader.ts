@@ -1,6 +1,6 @@
 /**
  * Starts a system once, for a trial. The boot loader forgets it before it starts it, so whatever happens then, the next
- * boot starts the previous system. systemd-boot and GRUB can do that.
+ * boot starts the previous system. systemd-boot, GRUB and n3x's boot servers can do that.
  */
 
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { readFile, realpath, stat, statfs } from '../../base/disk.ts';
 import { childEnvironment, type Exec, type RunResult } from '../../base/exec.ts';
 import { exists, isMissing } from '../../base/files.ts';
-import { type SystemPlaces, switcherOf, textOf } from './places.ts';
+import { netboots, type SystemPlaces, switcherOf, textOf } from './places.ts';
 import { whatWentWrong } from './units.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
@@ -31,7 +31,7 @@ type Entries = z.infer<typeof entriesSchema>;
 
 /** A boot loader that can start a system once. */
 export interface BootLoader {
-  readonly name: 'systemd-boot' | 'GRUB';
+  readonly name: 'systemd-boot' | 'GRUB' | 'netboot';
   /** Whether a boot starts `system` when nothing else is said. */
   startsByDefault(system: string): Promise<boolean>;
   /** Makes the next boot start `system`, and the one after it the default again. Rejects when that is not certain. */
@@ -46,6 +46,8 @@ interface Host {
 
 /** The boot loader that starts `system` by default; otherwise why n3x cannot use it, as the end of a sentence. */
 export async function findBootLoader(host: Host, system: string): Promise<BootLoader | string> {
+  // The loop has asked the log for the trial before the activation began.
+  if (await netboots(system)) return { name: 'netboot', startsByDefault: netboots, startOnce: () => Promise.resolve() };
   for (const loader of [new SystemdBoot(host), new Grub(host)]) {
     if (await loader.startsByDefault(system)) return (await loader.problem()) ?? loader;
   }
@@ -63,6 +65,8 @@ async function installerOf(system: string): Promise<string | undefined> {
  * previous one immediately, and going back would not bring that back.
  */
 export async function loaderChange(running: string, to: string): Promise<string | undefined> {
+  if ((await netboots(running)) !== (await netboots(to)))
+    return 'only one of the two systems boots from the network: delete this host, and install it again with "n3xctl host accept"';
   const [before, after] = [await installerOf(running), await installerOf(to)];
   if (before === undefined || after === undefined || before === after) return undefined;
   return `the new system has another boot loader (${after}, not ${before}), which n3x could not take back: run "nixos-rebuild boot --install-bootloader" on this host`;

@@ -1,7 +1,10 @@
 /** Asks Nix about the host's configuration in a flake: the revision, the system it describes, and that system itself. */
 
 import { join } from 'node:path';
+import { firstFew } from '@n3x/core/base/first-few';
+import { configurationsOf } from '@n3x/core/model/install';
 import { isLocalFlake } from '@n3x/core/model/names';
+import { z } from 'zod';
 import { mkdir, realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
@@ -16,11 +19,19 @@ import { type SystemPlaces, switcherOf } from './places.ts';
 const OF_ANOTHER_USER =
   /repository path '(.+?)' is not owned by current user|dubious ownership in repository at '(.+?)'/;
 
+const FRESH = ['--refresh', '--no-write-lock-file'];
+
+function outputOf(flake: string, name: string, part: string): string {
+  return `${flake}#nixosConfigurations."${name}".config.system.build.${part}`;
+}
+
 /** What the questions need. */
 export interface ConfigurationOptions {
   readonly places: SystemPlaces;
   /** Name of this host, which is also the name of its configuration. */
   readonly hostName: () => string;
+  /** Its class, whose configuration it takes if the flake has none with its name. */
+  readonly className?: () => string | undefined;
   readonly nix: () => NixOptions;
   readonly exec?: Exec;
 }
@@ -46,7 +57,7 @@ export class HostConfiguration {
   /** The reference with the revision that it means now. A directory, and what has no revision, stays as it is. */
   async revision(flake: string, asking: Asking): Promise<string> {
     if (isLocalFlake(flake)) return flake;
-    const args = ['flake', 'metadata', '--json', '--refresh', '--no-write-lock-file', flake];
+    const args = ['flake', 'metadata', '--json', ...FRESH, flake];
     const result = await this.#call(flake, [this.#options.nix().binary, ...args], asking);
     const locked = readMetadata(flake, result.stdout)?.pin.locked;
     if (locked !== undefined) return locked;
@@ -56,8 +67,8 @@ export class HostConfiguration {
 
   /** Store path of the system that the flake describes. Evaluates, and builds nothing. */
   async systemPath(flake: string, asking: Asking): Promise<string> {
-    const attribute = `${flake}#nixosConfigurations."${this.#options.hostName()}".config.system.build.toplevel.outPath`;
-    const args = ['eval', '--raw', '--refresh', '--no-write-lock-file', attribute];
+    const attribute = outputOf(flake, await this.#own(flake, asking), 'toplevel.outPath');
+    const args = ['eval', '--raw', ...FRESH, attribute];
     return (await this.#call(flake, [this.#options.nix().binary, ...args], asking)).stdout.trim();
   }
 
@@ -67,8 +78,8 @@ export class HostConfiguration {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await rm(join(directory, 'result'), { force: true });
     const argv = [
-      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${this.#options.hostName()}`] as const),
-      ...['--refresh', '--no-write-lock-file', '--print-build-logs'],
+      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${await this.#own(flake, asking)}`] as const),
+      ...[...FRESH, '--print-build-logs'],
     ] satisfies [string, ...string[]];
     await this.#call(flake, argv, asking, directory);
     const to = await realpath(join(directory, 'result'));
@@ -79,11 +90,45 @@ export class HostConfiguration {
     return to;
   }
 
+  /** The first of these configurations that the flake has. */
+  async choose(flake: string, wanted: readonly string[], asking: Asking): Promise<string> {
+    const args = ['eval', '--json', ...FRESH, `${flake}#nixosConfigurations`, '--apply', 'builtins.attrNames'];
+    const { stdout } = await this.#call(
+      flake,
+      [this.#options.nix().binary, ...args],
+      asking,
+      undefined,
+      `${flake} has no nixosConfigurations`,
+    );
+    const names = z.array(z.string()).parse(JSON.parse(stdout));
+    const found = wanted.find((name) => names.includes(name));
+    if (found !== undefined) return found;
+    const message = `${flake} has no nixosConfigurations.${wanted.join(' or .')}. It has ${firstFew(names, 12) || 'none'}`;
+    throw new DriverFailure('AttributeMissing', message, false);
+  }
+
+  /** Runs `nix` with `args` on a part of any configuration's `system.build`, which `module` adds. Returns what it prints. */
+  async ask(
+    { flake, name, part, module }: Readonly<Record<'flake' | 'name' | 'part' | 'module', string>>,
+    args: readonly string[],
+    asking: Asking,
+  ): Promise<string> {
+    const argv = [this.#options.nix().binary, ...args, ...FRESH, outputOf(flake, name, part)] as const;
+    const missing = `nixosConfigurations.${name} has no system.build.${part}: import ${module} there`;
+    return (await this.#call(flake, argv, asking, undefined, missing)).stdout;
+  }
+
+  async #own(flake: string, asking: Asking): Promise<string> {
+    const [name, className] = [this.#options.hostName(), this.#options.className?.()];
+    return className ? await this.choose(flake, configurationsOf(name, className), asking) : name;
+  }
+
   async #call(
     flake: string,
     argv: readonly [string, ...string[]],
     { log, signal }: Asking,
     directory = this.#options.places.directory,
+    missing?: string,
   ): Promise<RunResult> {
     const nix = this.#options.nix();
     await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -110,7 +155,7 @@ export class HostConfiguration {
     const failure = classify({ ref: flake, attribute }, { ...result, stderr }, nix);
     if (failure.reason !== 'AttributeMissing') throw failure;
     const message = `${flake} has no nixosConfigurations.${attribute}: a host takes the configuration with its own name`;
-    throw new DriverFailure('AttributeMissing', message, false);
+    throw new DriverFailure('AttributeMissing', missing ?? message, false);
   }
 }
 

@@ -9,6 +9,7 @@ import { realpath } from '../../base/disk.ts';
 import { readIfThere, unlessMissing } from '../../base/files.ts';
 import { packageChanges, packageOf } from './packages.ts';
 import type { SystemPlaces } from './places.ts';
+import { netboots } from './places.ts';
 import { changedUnits } from './unit-differences.ts';
 
 /** Longest description, in characters. */
@@ -46,6 +47,8 @@ export async function rebootReasons(
   to: string,
 ): Promise<string[]> {
   const reasons: string[] = [];
+  if ((await netboots(to)) && (await realpath(booted)) !== (await realpath(to)))
+    reasons.push('its image from the network');
   for (const [name, what] of [
     ['kernel', 'kernel'],
     ['initrd', 'initrd'],

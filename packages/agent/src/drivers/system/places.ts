@@ -46,6 +46,11 @@ export function switcherOf(system: string): string {
   return join(system, 'bin', 'switch-to-configuration');
 }
 
+/** Whether a system boots from the network. `nix/provision/netboot-host.nix` marks it. */
+export function netboots(system: string): Promise<boolean> {
+  return exists(join(system, 'n3x-netboot'));
+}
+
 /** Whether n3x can change the system of this host: it is NixOS under systemd, and n3xd is root. */
 export async function canChangeSystem({ current, profiles, systemd }: SystemPlaces): Promise<boolean> {
   if (process.getuid?.() !== 0) return false;

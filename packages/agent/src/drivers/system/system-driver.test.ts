@@ -1,8 +1,11 @@
 import { appendFile, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { RolloutSpec } from '@n3x/core/model/rollout';
 import t, { type Test } from 'tap';
-import { exists } from '../../base/files.ts';
+import { exec } from '../../base/exec.ts';
+import { exists, readIfThere } from '../../base/files.ts';
+import { recordDirectory } from './record.ts';
 import { TestNixos } from './test-nixos.ts';
 
 const SPEC: RolloutSpec = {
@@ -61,10 +64,15 @@ t.test('a host finds the revision that a flake has now', { buffered: true }, asy
 
 t.test('without a decision in time, the guard takes the host back alone', { buffered: true }, async (t) => {
   await using host = await TestNixos.create();
-  const change = host.change('new', { timeoutSeconds: 2, checks: [{ type: 'unit', unit: 'web.service' }] });
+  const change = host.change('new', { checks: [{ type: 'unit', unit: 'web.service' }] });
   t.same(await host.perform({ type: 'arm', change }), OK);
   t.same(await host.perform({ type: 'activate', change }), OK);
-  t.same(await host.perform({ type: 'check', change }), OK, 'it ends with the decision');
+  const [checked, record] = [host.perform({ type: 'check', change }), recordDirectory(host.places)];
+  while (!(await readIfThere(join(record, 'reason')))?.includes('web.service')) await sleep(50);
+  // A new guard, whose deadline has passed.
+  const expire = 'systemctl stop n3x-rollout-guard.service; until /bin/sh change.sh arm 0; do sleep 0.1; done';
+  await exec(['/bin/sh', '-c', expire], { cwd: record, env: { PATH: host.places.path }, timeoutMs: 60_000 });
+  t.same(await checked, OK, 'it ends with the decision');
   t.same(await host.perform({ type: 'keep', token: 7 }), OK);
   t.same(await host.perform({ type: 'back', token: 7, reason: 'late' }), OK);
   t.match(host.system, {

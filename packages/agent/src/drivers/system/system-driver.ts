@@ -48,6 +48,7 @@ export interface SystemDriverOptions {
   readonly places: SystemPlaces;
   /** Name of this host, which is also the name of its configuration. */
   readonly hostName: () => string;
+  readonly className?: () => string | undefined;
   readonly nix: () => NixOptions;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly onDone: (token: number, outcome: SystemOutcome) => void;

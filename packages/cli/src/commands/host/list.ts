@@ -1,5 +1,6 @@
 /** The verbs of hosts. */
 import type { HostView } from '@n3x/core/api/schemas';
+import { UsageError } from '../../arguments/usage-error.ts';
 import type { Context } from '../../context.ts';
 import { drainTable } from '../../output/drain-text.ts';
 import { hostDetails, hostTable } from '../../output/host-text.ts';
@@ -12,8 +13,7 @@ async function drained(context: Context, { name, drain, vms }: HostView): Promis
   return view.vms.length === 0 ? '' : `\n${drainTable(view, context.paint)}`;
 }
 
-/** `host list` and `host show NAME`. */
-export const { list, show } = readingVerbs({
+const verbs = readingVerbs({
   kind: 'host',
   all: (client, read) => client.call('listHosts', read),
   one: (client, read) => client.call('getHost', read),
@@ -21,3 +21,17 @@ export const { list, show } = readingVerbs({
   details: hostDetails,
   below: drained,
 });
+
+/** `host show NAME`. */
+export const { show } = verbs;
+
+/** `host list`. */
+export async function list(
+  context: Context,
+  args: readonly string[],
+  flags: { readonly discovered?: true; readonly at?: string },
+): Promise<void> {
+  if (!flags.discovered) return await verbs.list(context, args, flags);
+  if (flags.at !== undefined) throw new UsageError('discovered machines have no past: leave out --at');
+  await (await import('./discovered.ts')).listDiscovered(context);
+}

@@ -7,6 +7,7 @@ import { addAnnotate } from '../annotate-verb.ts';
 import { atOption } from '../moment.ts';
 import { acceptFlag } from '../spellings.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
+import { addNewMachines } from './new-tree.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
 
@@ -26,7 +27,9 @@ export function addHosts(program: Command, terminal: Terminal): void {
     description: 'list the hosts',
     examples: ['n3xctl host list', 'n3xctl host list -o wide'],
     load: async () => (await import('./list.ts')).list,
-  }).addOption(atOption());
+  })
+    .addOption(atOption())
+    .option('--discovered', 'list the machines that run the installer instead');
   add({
     name: 'show',
     description: 'show everything about a host',
@@ -49,6 +52,8 @@ export function addHosts(program: Command, terminal: Terminal): void {
     .option('--zone <zone>', 'failure domain; voters are spread over zones')
     .addOption(repeated('--label <change>', 'KEY=VALUE sets a label, KEY- removes it'));
   addAnnotate(add, 'host', async () => (await import('../annotate.ts')).annotateHost);
+  host.commandsGroup('New machines:');
+  addNewMachines(add);
   host.commandsGroup('NixOS:');
   addSystems(add);
   host.commandsGroup('Maintenance:');

@@ -85,6 +85,13 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
       this.#giveUp(state, action.change.token, failed.outcome.message);
       return;
     }
+    const { id: hostId } = this.host;
+    const netboot = state.host(hostId)?.netboot;
+    if (action.type === 'activate' && netboot !== undefined && netboot.trial?.token !== action.change.token) {
+      // Only now is there a guard that would take the host back.
+      this.host.offer('bootTrialAsk', { type: 'bootTrialAsk', hostId, token: action.change.token });
+      return;
+    }
     if (this.#failed.isWaiting(LANE, action.type, nowMs)) return;
     // The result of an action that this one overtakes no longer matters.
     this.running.clear();

@@ -10,6 +10,7 @@ import { poolFailure } from '../../model/pool.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
+import { finishInstall } from '../netboot/install.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -42,6 +43,9 @@ function tokenRefusal(
 ): Verdict | undefined {
   if (token === undefined || !equalHashes(command.secretHash, token.secretHash)) {
     return no(ERROR_CODES.tokenInvalid, `the join token is not one of this cluster, or was revoked: ${MAKE_ANOTHER}`);
+  }
+  if (token.forPeer !== undefined && (token.forPeer !== command.peerId || token.forName !== command.name)) {
+    return no(ERROR_CODES.tokenInvalid, `the join token is only for the machine ${token.forName}: ${MAKE_ANOTHER}`);
   }
   if (token.usedBy !== undefined) {
     const user = tx.state.host(token.usedBy.hostId);
@@ -149,6 +153,7 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
   tx.put({ ...token, usedBy: { hostId: id, peerId: command.peerId } });
   const host = tx.put({
     ...member,
+    ...finishInstall(tx, token),
     kind: 'host',
     id,
     name: command.name,

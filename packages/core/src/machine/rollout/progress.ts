@@ -3,6 +3,8 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { goesOn, isFinished, needsRevision, type Rollout } from '../../model/rollout.ts';
 import { isTaken, isThrough, type RolloutHost, type RolloutStep } from '../../model/rollout-host.ts';
 import { applyHostUndrain } from '../host/drain.ts';
+import { sweepImages } from '../netboot/images.ts';
+import { endTrial, wantTrialImage } from '../netboot/trials.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { ControlOf, RolloutCommand, RolloutReport } from './commands.ts';
@@ -82,6 +84,7 @@ function built(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
     return done();
   }
   setStep(tx, host, { ...found, step: 'ready' });
+  wantTrialImage(tx, rollout, host.hostId, to);
   return done();
 }
 
@@ -109,6 +112,7 @@ function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
   let step: RolloutStep = kept ? 'updated' : 'returned';
   if (host.back === true) step = kept ? 'returned' : 'updated';
   if (rollout.spec.action === 'test' && !kept && message === '') step = 'tried';
+  endTrial(tx, host, kept);
   release(tx, host);
   const { drained: _, ...rest } = host;
   const isInterrupted = report.interrupted === true || (rollout.state === 'returning' && host.back !== true);
@@ -235,6 +239,7 @@ function finish(tx: Transaction, rollout: Rollout): Verdict {
   const message = [...counts].map(([step, count]) => `${count} ${step}`).join(', ');
   const next = rollout.state === 'running' ? 'done' : 'aborted';
   setState(tx, rollout, next, message);
+  sweepImages(tx);
   tx.event(aboutRollout(rollout), next === 'done' ? 'Finished' : 'Ended', message);
   return done();
 }

@@ -7,6 +7,7 @@ import { type Rollout, shareOf } from '../../model/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
+import { netbootHold } from '../netboot/trials.ts';
 import type { ClusterState } from '../state/state.ts';
 import { hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
 import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
@@ -78,7 +79,9 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
   const one = hostOf(state, rollout, host.id);
   // With a drain, the sets are asked for each move, and again before the reboot.
   const hold = one !== undefined && rollout.spec.drainSeconds === 0 ? rebootHold(state, one, host) : undefined;
-  return whyNeeded(state, host, now.lost) ?? whyOnlyVoter(state, host) ?? hold?.message;
+  return (
+    whyNeeded(state, host, now.lost) ?? whyOnlyVoter(state, host) ?? netbootHold(state, rollout, host) ?? hold?.message
+  );
 }
 
 /** Why a host that is draining may not switch yet, in one line; undefined when it may. */
@@ -98,7 +101,12 @@ export function whyNotSwitch(
     return `somebody has ended the drain of ${name}: pause and resume the rollout to start it again`;
   if (drain.outcome === undefined)
     return `${name} is draining${drain.message === undefined ? '' : `, and ${drain.message}`}`;
-  return whyNeeded(state, host, lost) ?? whyOnlyVoter(state, host) ?? rebootHold(state, one, host)?.message;
+  return (
+    whyNeeded(state, host, lost) ??
+    whyOnlyVoter(state, host) ??
+    netbootHold(state, rollout, host) ??
+    rebootHold(state, one, host)?.message
+  );
 }
 
 /** Why `host` has to wait for its turn, in one line; undefined when it may begin. */

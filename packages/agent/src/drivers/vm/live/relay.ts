@@ -52,7 +52,7 @@ export function withOneBuffer(accepted: Socket): Socket {
     socket.emit('data', bytes.subarray(0, length));
     return true;
   };
-  const options = { handle: accepted._handle, onread: { buffer: Buffer.allocUnsafe(BATCH_BYTES), callback } };
+  const options: object = { handle: accepted._handle, onread: { buffer: Buffer.allocUnsafe(BATCH_BYTES), callback } };
   accepted._handle = null;
   accepted.destroy();
   const socket: Socket = new Socket(options);

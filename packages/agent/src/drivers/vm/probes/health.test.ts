@@ -58,7 +58,9 @@ t.test('how often it was started again is kept beside it', async (t) => {
 
 t.test('a guest that is still booting hears of its shutdown once it listens', async (t) => {
   await using host = await TestHost.create();
-  const vm = await inlineVm('early');
+  const made = await inlineVm('early');
+  // The time in the spec replaces the time of the action.
+  const vm = { ...made, spec: { ...made.spec, stopTimeoutSeconds: 120 } };
   host.driver.watch([{ vm, power: 'running' }]);
   t.same(await host.act({ type: 'build', vm }), OK);
   t.same(await host.act({ type: 'start', vm, restarts: 0 }), OK);

@@ -1,0 +1,19 @@
+# Any machine with UEFI: what rollouts need to try a system for one boot, and to come back if it hangs.
+{ lib, ... }:
+{
+  boot.loader.systemd-boot.enable = lib.mkDefault true;
+  boot.loader.systemd-boot.configurationLimit = lib.mkDefault 8;
+  boot.loader.efi.canTouchEfiVariables = lib.mkDefault true;
+  services.n3x.restartAfterFailedBoot = lib.mkDefault true;
+  systemd.settings.Manager.RuntimeWatchdogSec = lib.mkDefault "60s";
+
+  # A class has no hardware-configuration.nix.
+  hardware.enableAllHardware = lib.mkDefault true;
+  hardware.enableRedistributableFirmware = lib.mkDefault true;
+
+  # A drop-in of systemd's own file, so the cards keep their names.
+  environment.etc."systemd/network/99-default.link.d/n3x-wake.conf".text = lib.mkDefault ''
+    [Link]
+    WakeOnLan=magic
+  '';
+}

@@ -1,0 +1,17 @@
+# One disk with XFS for the data of a host that always boots from the network.
+{
+  imports = [ ../provision/netboot-host.nix ];
+
+  disko.devices.disk.main = {
+    device = "/dev/disk/by-n3x/main";
+    content.type = "gpt";
+    content.partitions.data = {
+      size = "100%";
+      content = {
+        type = "filesystem";
+        format = "xfs";
+        mountpoint = "/var";
+      };
+    };
+  };
+}

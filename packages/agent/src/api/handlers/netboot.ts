@@ -1,0 +1,173 @@
+/** New machines: their discovery, and their installs. A boot server does the work with Nix. */
+
+import { type Discovered, discoveredSchema } from '@n3x/core/api/netboot-routes';
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { firstFew } from '@n3x/core/base/first-few';
+import { inForce } from '@n3x/core/machine/in-force';
+import { bootServers, installersOf, isDiscovering } from '@n3x/core/machine/netboot/images';
+import { installHold } from '@n3x/core/machine/netboot/install';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { bareMachineSchema } from '@n3x/core/model/hardware';
+import type { Host } from '@n3x/core/model/host';
+import { configurationsOf } from '@n3x/core/model/install';
+import { z } from 'zod';
+import { FORWARDED_HEADER } from '../../access/entrance.ts';
+import { DriverFailure } from '../../base/failure.ts';
+import { withDeadline } from '../../base/waiting.ts';
+import { serverAddresses } from '../../netboot/boot-script.ts';
+import type { Call } from '../calls/call.ts';
+import { documentOf, firstAnswer } from '../calls/forward.ts';
+import { pass } from './on-host.ts';
+import { openTunnel } from './vm-streams.ts';
+
+type AnyCall = Pick<Call, 'backend' | 'request'>;
+
+/** Time limit in ms for the list of another boot server. */
+const LIST_MS = 5_000;
+
+async function machinesOn({ backend, request }: AnyCall, { id, name }: Host): Promise<Discovered[]> {
+  const tunnel = await openTunnel(backend, { type: 'there', hostId: id, hostName: name }, LIST_MS, '');
+  try {
+    const answer = firstAnswer(tunnel, request, LIST_MS, '', '/v1/discovery?consistency=stale', 'GET').then(documentOf);
+    return z
+      .object({ machines: z.array(discoveredSchema) })
+      .parse(await withDeadline(answer, LIST_MS, name, () => undefined)).machines;
+  } finally {
+    tunnel.destroy();
+  }
+}
+
+/** Each key once, and the ids of the boot servers that did not answer. */
+async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machines: Discovered[]; silent: number[] }> {
+  const silent: number[] = [];
+  const isAsked = call.request.headers[FORWARDED_HEADER] !== undefined;
+  const others = bootServers(state).filter(
+    ({ id, reachable }) => !isAsked && reachable && id !== call.backend.local().hostId,
+  );
+  const theirs = others.map((host) =>
+    machinesOn(call, host).catch(() => {
+      silent.push(host.id);
+      return [];
+    }),
+  );
+  const all = [...(await Promise.all(theirs)).flat(), ...(call.backend.netboot?.machines() ?? [])];
+  const strangers = all.filter(({ peerId }) => state.hostByPeer(peerId) === undefined);
+  return { machines: [...new Map(strangers.map((one) => [one.peerId, one])).values()], silent };
+}
+
+function findMachine(machines: readonly Discovered[], text: string): Discovered {
+  const plain = (word: string) => word.toUpperCase().replace(/[-:]/g, '').replace(/[IL]/g, '1').replaceAll('O', '0');
+  const found = machines.filter(
+    (one) => one.peerId === text || [one.code, ...one.macs].map(plain).includes(plain(text)),
+  );
+  const [only, second] = found;
+  if (only !== undefined && second === undefined) return only;
+  const names = (only ? found : machines).map(
+    ({ code, peerId, address }) => `${second?.code === only?.code && only ? peerId : code} at ${address}`,
+  );
+  const message = only
+    ? `several keys claim ${text}: name the one on the machine's screen, or wait a minute if it has restarted. They are ${firstFew(names, 8)}`
+    : `no machine is discovered as ${text}: ${names.length > 0 ? `there are ${firstFew(names, 8)}` : 'run `n3xctl host discover`, and switch it on'}`;
+  throw new N3xError('N3X_NOT_FOUND', message);
+}
+
+/** The boot server with this name if it is one, or else any. */
+function serverFor(state: ClusterState, name: string): Host {
+  if (!inForce(state, 6))
+    throw new N3xError('N3X_VERSION', 'netboot needs command format 6: finish the upgrade of all hosts first');
+  const all = bootServers(state);
+  const server = all.find((one) => one.name === name) ?? all.find(({ reachable }) => reachable);
+  if (server !== undefined) return server;
+  if (all.length > 0)
+    throw new N3xError(
+      'N3X_UNREACHABLE',
+      `no boot server is reachable: bring back ${all.map((one) => one.name).join(' or ')}`,
+    );
+  throw new N3xError(
+    'N3X_REFUSED',
+    'the cluster has no boot server: turn on services.n3x.netboot on a host that is no agent',
+  );
+}
+
+function flakeFor(state: ClusterState, named: string | undefined): string {
+  const flake = named ?? installersOf(state)[0]?.discovery?.flake;
+  if (flake === undefined)
+    throw new N3xError('N3X_INVALID', 'name the flake with the configurations of your hosts: add --flake');
+  return flake;
+}
+
+function ofNix(cause: unknown): never {
+  if (!(cause instanceof DriverFailure)) throw cause;
+  const { reason, message } = cause;
+  throw new N3xError(reason === 'AttributeMissing' ? 'N3X_NOT_FOUND' : 'N3X_DRIVER', message, { details: { reason } });
+}
+
+/** `GET /v1/discovery` */
+async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'getDiscovery'>> {
+  const state = await call.stateFor(call.query.consistency);
+  const { machines, silent } = await allMachines(call, state);
+  const installs = [...state.table('install').all()].filter(({ name }) => call.caller.sees('install', name));
+  return {
+    machines,
+    installs: installs.map((one) => ({
+      ...one,
+      waitsFor: state.host(one.hostId)?.reachable ? (installHold(state, one) ?? '') : 'its boot server is unreachable',
+    })),
+    installers: installersOf(state).map((one) => ({ ...one, isOpen: isDiscovering(one, Date.now()) })),
+    servers: bootServers(state).map((host) => ({
+      ...{ id: host.id, name: host.name, addresses: serverAddresses(host) },
+      reachable: host.reachable && !silent.includes(host.id),
+    })),
+  };
+}
+
+/** `POST /v1/discovery` */
+async function startDiscovery(call: Call<'startDiscovery'>): Promise<RouteResult<'startDiscovery'>> {
+  const [state, { netboot }, self] = [await call.stateFor('linearizable'), call.backend, call.backend.local().name];
+  const [server, flake] = [serverFor(state, self), flakeFor(state, call.body.flake)];
+  if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'startDiscovery'>;
+  const { flake: locked, name } = await netboot.builds.lock(flake, [call.body.installer], call.signal).catch(ofNix);
+  const { changed, index } = await call.command({
+    type: 'discoveryStart',
+    name,
+    flake,
+    locked,
+    forMs: call.body.forMs,
+  });
+  return { changed, index };
+}
+
+/** `DELETE /v1/discovery` */
+async function stopDiscovery(call: Call<'stopDiscovery'>): Promise<RouteResult<'stopDiscovery'>> {
+  const { changed, index } = await call.command({ type: 'discoveryStop' });
+  return { changed, index };
+}
+
+/** `PUT /v1/installs/:name` */
+async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'acceptMachine'>> {
+  const [state, { netboot }, self] = [await call.stateFor('linearizable'), call.backend, call.backend.local().name];
+  const [{ name }, { body }] = [call.params, call];
+  serverFor(state, self);
+  const machine = findMachine((await allMachines(call, state)).machines, body.machine);
+  const server = serverFor(state, machine.server);
+  if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'acceptMachine'>;
+  const locked = await netboot.builds
+    .lock(flakeFor(state, body.flake), configurationsOf(name, body.class), call.signal)
+    .catch(ofNix);
+  const layout = await netboot.builds.layout(locked, call.signal).catch(ofNix);
+  const { changed, index } = await call.command({
+    ...{ type: 'installAccept', ...body, name, peerId: machine.peerId, hostId: server.id, flake: locked.flake, layout },
+    machine: bareMachineSchema.strip().parse(machine),
+  });
+  return { changed, index, machine };
+}
+
+/** `DELETE /v1/installs/:name` */
+async function rejectMachine(call: Call<'rejectMachine'>): Promise<RouteResult<'rejectMachine'>> {
+  const { changed, index, values } = await call.command({ type: 'installCancel', ...call.params });
+  return { changed, index, hasWritten: values?.['hasWritten'] === 1 };
+}
+
+/** Handlers for new machines, by operation id. */
+export const NETBOOT_HANDLERS = { getDiscovery, startDiscovery, stopDiscovery, acceptMachine, rejectMachine };

@@ -1,0 +1,49 @@
+/** Reads the model, the firmware and the network cards of a machine. `root` has `sys` and `proc`. */
+
+import { join } from 'node:path';
+import { HARDWARE_PARTS_MAX, type HostHardware, hostHardwareSchema } from '@n3x/core/model/hardware';
+import { readFile } from '../../base/disk.ts';
+import type { Exec } from '../../base/exec.ts';
+import { exists, namesIn } from '../../base/files.ts';
+import { hardwareWord, readDisks } from './disks.ts';
+
+/** Four bytes of attributes, then 1 if it is on (the kernel's efivarfs, and UEFI 2.10, section 3.3). */
+const SECURE_BOOT = 'sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c';
+/** What makers of boards leave in the fields that they do not fill. */
+const UNFILLED = /^(?:default string|to be filled.*|system (?:product name|manufacturer))$/i;
+
+/** All hardware but the disks. */
+export async function readBoard(root: string): Promise<Omit<HostHardware, 'disks'>> {
+  // Each of these files may be missing or unreadable, and then says nothing.
+  const raw = (...path: string[]) => readFile(join(root, ...path), 'latin1').catch(() => '');
+  const read = async (...path: string[]) => hardwareWord(await raw(...path)).replace(UNFILLED, '');
+  const dmi = (name: string) => read('sys/class/dmi/id', name);
+  const tree = await read('sys/firmware/devicetree/base/model');
+  const macs = new Set<string>();
+  for (const name of await namesIn(join(root, 'sys/class/net'))) {
+    const card = join('sys/class/net', name);
+    if (!(await exists(join(root, card, 'device')))) continue;
+    // The cards of a bond all have one address.
+    const mac = (await read(card, 'bonding_slave/perm_hwaddr')) || (await read(card, 'address'));
+    if (mac.length === 17) macs.add(mac);
+  }
+  return {
+    model:
+      tree || hardwareWord(`${await dmi('sys_vendor')} ${(await dmi('product_name')) || (await dmi('board_name'))}`),
+    cpu: hardwareWord(/^model name\s*:(.*)$/m.exec(await raw('proc/cpuinfo'))?.[1] ?? ''),
+    firmware: (await exists(join(root, 'sys/firmware/efi'))) ? 'uefi' : tree === '' ? 'bios' : 'other',
+    secureBoot: (await raw(SECURE_BOOT)).charCodeAt(4) === 1,
+    watchdog:
+      (await read('sys/class/watchdog/watchdog0/identity')) ||
+      (await namesIn(join(root, 'sys/class/watchdog')))[0] ||
+      '',
+    macs: [...macs].slice(0, HARDWARE_PARTS_MAX),
+  };
+}
+
+/** The hardware of a member. n3xd starts without it too. */
+export async function readHostHardware(root: string, run: Exec): Promise<HostHardware | undefined> {
+  const found = await readDisks(run, false).catch(() => []);
+  const disks = found.slice(0, HARDWARE_PARTS_MAX).map(({ labels, pools, isMounted, ...disk }) => disk);
+  return hostHardwareSchema.safeParse({ ...(await readBoard(root)), disks }).data;
+}

@@ -1,0 +1,84 @@
+/** Reads the disks of a machine with lsblk(8). It changes nothing. */
+
+import type { BareDisk } from '@n3x/core/model/hardware';
+import { z } from 'zod';
+import { type Exec, toolEnvironment } from '../../base/exec.ts';
+import { withDeadline } from '../../base/waiting.ts';
+
+const LIST_MS = 10_000;
+const COLUMNS = 'KNAME,TYPE,SIZE,SERIAL,MODEL,PTUUID,UUID,FSTYPE,LABEL,PARTLABEL,MOUNTPOINT';
+/** Disks that are no hardware, and the boot areas of an eMMC, which repeat its serial number. */
+const VIRTUAL = /^(?:zd|zram|ram|drbd|rbd|nbd|fd)\d|^mmcblk\d+(?:boot|rpmb)/;
+
+const word = z
+  .string()
+  .nullish()
+  .transform((text) => text ?? '');
+const deviceSchema = z.object({
+  ...{ kname: word, type: word, serial: word, model: word, ptuuid: word, uuid: word },
+  ...{ fstype: word, label: word, partlabel: word, mountpoint: word },
+  size: z.coerce.number(),
+  children: z.array(z.unknown()).default([]),
+});
+type BlockDevice = z.infer<typeof deviceSchema>;
+
+/** A text of the hardware, as the cluster takes it. */
+export function hardwareWord(text: string): string {
+  return text
+    .replaceAll('\0', '')
+    .trim()
+    .replace(/[^ -~]/g, '?')
+    .slice(0, 96);
+}
+
+function withChildren(device: BlockDevice): BlockDevice[] {
+  return [device, ...device.children.flatMap((one) => withChildren(deviceSchema.parse(one)))];
+}
+
+async function output(run: Exec, argv: readonly [string, ...string[]], timeoutMs: number): Promise<string> {
+  // A program that waits for a dead disk cannot be killed.
+  const result = await withDeadline(
+    run(argv, { timeoutMs, env: toolEnvironment() }),
+    2 * timeoutMs,
+    argv[0],
+    () => undefined,
+  );
+  if (result.code !== 0) throw new Error(`${argv[0]} failed: ${result.spawnError ?? result.stderr.trim()}`);
+  return result.stdout;
+}
+
+async function poolsOf(run: Exec, { fstype, label, uuid, kname }: BlockDevice): Promise<string[]> {
+  if (fstype === 'zfs_member') return [`zfs:${label}`];
+  if (fstype === 'btrfs' || fstype === 'bcachefs') return [`${fstype}:${uuid}`];
+  // The label is HOST:NAME.
+  if (fstype.endsWith('_raid_member')) return [`md:${label.split(':').at(-1) || uuid}`];
+  if (fstype !== 'LVM2_member') return [];
+  const group = await output(
+    run,
+    ['pvs', '--readonly', '--foreign', '--noheadings', '--options=vg_name', `/dev/${kname}`],
+    6 * LIST_MS,
+  );
+  return group.trim() === '' ? [] : [`lvm:${group.trim()}`];
+}
+
+/** All disks. Only an installer needs their pools, which take longer. Rejects when a program fails. */
+export async function readDisks(run: Exec, withPools: boolean): Promise<BareDisk[]> {
+  const text = await output(run, ['lsblk', '--json', '--bytes', '--tree=KNAME', `--output=${COLUMNS}`], LIST_MS);
+  const { blockdevices } = z
+    .object({ blockdevices: z.array(deviceSchema) })
+    .parse(JSON.parse(text || '{"blockdevices":[]}'));
+  const disks: BareDisk[] = [];
+  for (const disk of blockdevices) {
+    if (disk.type !== 'disk' || disk.size === 0 || VIRTUAL.test(disk.kname)) continue;
+    const parts = withChildren(disk);
+    const pools = withPools ? (await Promise.all(parts.map((one) => poolsOf(run, one)))).flat() : [];
+    disks.push({
+      ...{ name: disk.kname, serial: hardwareWord(disk.serial), model: hardwareWord(disk.model) },
+      ...{ sizeMib: Math.floor(disk.size / 1_048_576), uuid: hardwareWord(disk.ptuuid || disk.uuid) },
+      labels: [...new Set(parts.flatMap(({ partlabel }) => hardwareWord(partlabel) || []))],
+      pools: [...new Set(pools.map(hardwareWord))],
+      isMounted: parts.some(({ mountpoint }) => mountpoint !== ''),
+    });
+  }
+  return disks;
+}

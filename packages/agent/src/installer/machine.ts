@@ -1,0 +1,126 @@
+/** What an installer does to its machine. Every function rejects with one line for the admin. */
+
+import { randomUUID } from 'node:crypto';
+import { availableParallelism, totalmem } from 'node:os';
+import { dirname, join } from 'node:path';
+import { backoffDelay } from '@n3x/core/base/backoff';
+import { describeError } from '@n3x/core/base/errors';
+import type { InstallerAction } from '@n3x/core/host/netboot/installer';
+import type { InstallOrder } from '@n3x/core/host/netboot/messages';
+import { type BareMachine, bareMachineSchema } from '@n3x/core/model/hardware';
+import { mkdir, realpath, rm, stat, symlink, writeFile } from '../base/disk.ts';
+import { exec, toolEnvironment } from '../base/exec.ts';
+import { pause } from '../base/waiting.ts';
+import { readBoard } from '../drivers/host/board.ts';
+import { readDisks } from '../drivers/host/disks.ts';
+import { nixSystem } from '../drivers/host/facts.ts';
+import { copyClosure, type StorePeer } from '../nix/store-exchange.ts';
+import type { Identity } from '../store/identity.ts';
+import { putFormerAside, writeInstalled } from '../store/installed.ts';
+
+/** disko mounts the layout here. */
+const ROOT = '/mnt';
+/** The only names by which a layout may reach disks. They exist for the disks of the order alone. */
+const LINKS = '/dev/disk/by-n3x';
+const STEP_MS = 3_600_000;
+/** Attempts of a copy. The boot server may restart meanwhile. */
+const COPY_ATTEMPTS = 5;
+const NEVER = new AbortController().signal;
+
+async function run(what: string, argv: readonly [string, ...string[]]): Promise<void> {
+  // Swap on a new disk would keep it busy.
+  const env = { ...toolEnvironment(), DISKO_SKIP_SWAP: '1' };
+  const { code, stderr, stdout, spawnError, timedOut } = await exec(argv, { timeoutMs: STEP_MS, env });
+  if (code === 0) return;
+  process.stderr.write(stderr.slice(-8_192));
+  // disko's scripts trace their commands.
+  const lines = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('+'));
+  throw new Error(`${what} failed: ${timedOut ? 'it did not end' : (spawnError ?? lines.slice(-3).join(' | '))}`);
+}
+
+/** The hardware as it is now. */
+export async function readMachine(): Promise<BareMachine> {
+  // lsblk shows what udev has seen.
+  await run('udevadm', ['udevadm', 'settle']);
+  const size = { system: nixSystem(), vcpu: availableParallelism(), memoryMib: Math.floor(totalmem() / 1_048_576) };
+  return bareMachineSchema.parse({ ...(await readBoard('/')), ...size, disks: await readDisks(exec, true) });
+}
+
+/** Copies a store path from the boot server: into memory, or into the store below `root`. */
+export async function fetchClosure(server: StorePeer, path: string, root?: string): Promise<void> {
+  const nix = { binary: 'nix', extraConfig: root === undefined ? '' : `store = ${root}`, buildTimeoutMs: STEP_MS };
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await copyClosure(server, path, { nix, directory: '/', silenceMs: 120_000 }, NEVER);
+    } catch (cause) {
+      if (attempt === COPY_ATTEMPTS) throw new Error(`the copy from the boot server failed: ${describeError(cause)}`);
+      await pause(backoffDelay(attempt, [2_000, 30_000]), NEVER);
+    }
+  }
+}
+
+/** The action `layOut`. */
+export async function layOut({ script, devices }: InstallerAction & { type: 'layOut' }): Promise<void> {
+  await rm(LINKS, { recursive: true, force: true });
+  for (const folder of [LINKS, ROOT]) await mkdir(folder, { recursive: true });
+  for (const [name, device] of devices) await symlink(`/dev/${device}`, join(LINKS, name));
+  await run('disko', [script]);
+}
+
+/** Makes a folder of the new host. A link on a disk that was not wiped may lead out of it. */
+async function folderOnDisk(path: string): Promise<string> {
+  await mkdir(join(ROOT, path), { recursive: true });
+  const real = await realpath(join(ROOT, path));
+  const isOnDisk = `${real}/`.startsWith(`${ROOT}/`) && (await stat(real)).dev !== (await stat('/')).dev;
+  if (!isOnDisk) throw new Error(`${path} is on no disk of the layout`);
+  return real;
+}
+
+/** The action `write`. */
+export async function writeHost(
+  { order, grant }: InstallerAction & { type: 'write' },
+  server: StorePeer,
+  identity: Identity,
+): Promise<void> {
+  const { layout, built, name } = order;
+  const dataDir = await folderOnDisk(layout.dataDir);
+  await putFormerAside(dataDir, randomUUID().slice(0, 8));
+  // sops-nix and agenix need their keys for the first activation.
+  for (const [path, content] of Object.entries(grant.files)) {
+    await folderOnDisk(dirname(path));
+    await rm(join(ROOT, path), { force: true });
+    await writeFile(join(ROOT, path), Buffer.from(content, 'base64'), { mode: 0o600, flag: 'wx' });
+  }
+  if (!layout.netboots) {
+    await fetchClosure(server, built.toplevel, ROOT);
+    await run('nixos-install', [
+      'nixos-install',
+      '--root',
+      ROOT,
+      '--system',
+      built.toplevel,
+      '--no-channel-copy',
+      '--no-root-password',
+    ]);
+  }
+  await run('sync', ['sync']);
+  await writeInstalled(dataDir, identity, name, grant.token);
+  await releaseDisks(order);
+}
+
+/** Unmounts what is mounted of a layout. The new host would refuse a ZFS pool that another system has open. */
+export async function releaseDisks({ layout }: InstallOrder): Promise<void> {
+  const holds = async (...argv: [string, ...string[]]) =>
+    (await exec(argv, { timeoutMs: STEP_MS, env: toolEnvironment() })).code === 0;
+  for (const path of layout.mounts.toSorted().map((mount) => join(ROOT, mount))) {
+    if (await holds('mountpoint', '--quiet', path)) await run('umount', ['umount', '--recursive', path]);
+  }
+  for (const pool of layout.pools.flatMap((one) => /^zfs:(.+)/.exec(one)?.[1] ?? [])) {
+    if (await holds('zpool', 'list', pool)) await run('zpool export', ['zpool', 'export', pool]);
+  }
+}
+
+/** The action `reboot`. */
+export function rebootMachine(): Promise<void> {
+  return run('the reboot', ['systemctl', 'reboot']);
+}

@@ -1,0 +1,131 @@
+/** `n3xd installer`: reports a machine to its boot servers, and carries out the order for its key. */
+
+import { setTimeout } from 'node:timers/promises';
+import { describeError, N3xError } from '@n3x/core/base/errors';
+import { Installer, type InstallerAction } from '@n3x/core/host/netboot/installer';
+import type { BareMachine } from '@n3x/core/model/hardware';
+import { disksText } from '@n3x/core/model/hardware-text';
+import { readFile } from '../base/disk.ts';
+import { createIdentity, type Identity, identityKey } from '../store/identity.ts';
+import { BootServerLink, codeOfKey } from '../transport/installer-link.ts';
+import { PeerNode } from '../transport/node.ts';
+import { fetchClosure, layOut, readMachine, rebootMachine, releaseDisks, writeHost } from './machine.ts';
+
+/** Time in ms between two reports to a server. */
+const REPORT_MS = 3_000;
+/** Time in ms between two looks at an idle machine, each of which shows its code again. */
+const LOOK_MS = 15_000;
+
+const SAYS = {
+  fetch: 'fetches its layout',
+  look: 'checks its disks',
+  layOut: 'lays out its disks',
+  write: 'writes its system',
+  reboot: 'is installed, and reboots',
+} as const;
+
+function say(line: string): void {
+  process.stdout.write(`n3x: ${line}\n`);
+}
+
+/** Addresses by key. Any server could order a wipe, so one without a key is refused. */
+async function serversOf(given: readonly string[] | undefined): Promise<Map<string, string[]>> {
+  const words =
+    given ??
+    (await readFile('/proc/cmdline', 'utf8')).split(/\s+/).flatMap((word) => /^n3x\.server=(.*)/.exec(word)?.[1] ?? []);
+  const servers = new Map<string, string[]>();
+  for (const word of words.length === 0 ? [''] : words) {
+    const [, address, key] = /^(\/.+\/tcp\/\d+)\/p2p\/(\w+)$/.exec(word) ?? [];
+    if (address === undefined || key === undefined) {
+      const what = word === '' ? 'the installer knows no boot server' : `"${word}" is no address with a key`;
+      throw new N3xError(
+        'N3X_CONFIG',
+        `${what}: set n3x.installer.servers as "n3xctl host list --discovered -o wide" says`,
+      );
+    }
+    servers.set(key, [...(servers.get(key) ?? []), address]);
+  }
+  return servers;
+}
+
+class Shell {
+  readonly #installer = new Installer();
+  readonly #identity: Identity;
+  #machine: BareMachine;
+  #isBusy = false;
+
+  constructor(identity: Identity, machine: BareMachine) {
+    this.#identity = identity;
+    this.#machine = machine;
+  }
+
+  /** Disks may be plugged in or out while it waits. */
+  async watch(): Promise<never> {
+    for (; ; await setTimeout(LOOK_MS)) {
+      if (this.#isBusy) continue;
+      say(`the code of this machine is ${codeOfKey(this.#identity.peerId)}. It has ${disksText(this.#machine)}`);
+      await this.#look().catch((error: unknown) => say(describeError(error)));
+    }
+  }
+
+  /** Reports go on during the work, so the server knows that the machine has not restarted. */
+  async talk(link: BootServerLink): Promise<never> {
+    for (let told = ''; ; await setTimeout(REPORT_MS)) {
+      try {
+        const answer = await link.report({ machine: this.#machine, wants: this.#installer.wantsOf(link.name) });
+        const action = this.#installer.heard(link.name, answer);
+        if (action !== undefined) void this.#work(action, link);
+        if (answer.order === undefined) link.hangUp();
+        told = '';
+      } catch (error) {
+        link.hangUp();
+        if (told !== describeError(error)) say(`the boot server ${link.name} does not answer: ${describeError(error)}`);
+        told = describeError(error);
+      }
+    }
+  }
+
+  async #look(): Promise<BareMachine> {
+    this.#machine = await readMachine();
+    return this.#machine;
+  }
+
+  async #work(first: InstallerAction, link: BootServerLink): Promise<void> {
+    this.#isBusy = true;
+    for (let action: InstallerAction | undefined = first; action !== undefined; ) {
+      const now: InstallerAction = action;
+      say(`${now.order.name} ${SAYS[now.type]}`);
+      try {
+        await this.#perform(now, link);
+        action = this.#installer.done(
+          now,
+          now.type === 'look' || now.type === 'fetch' ? await this.#look() : this.#machine,
+        );
+      } catch (error) {
+        await releaseDisks(now.order)
+          .then(() => this.#look())
+          .catch((cause: unknown) => say(describeError(cause)));
+        action = this.#installer.failed(now, describeError(error));
+      }
+    }
+    const wants = this.#installer.wantsOf(link.name);
+    if (wants?.step === 'failed') say(`the install has failed: ${wants.message}`);
+    this.#isBusy = false;
+  }
+
+  async #perform(action: InstallerAction, link: BootServerLink): Promise<void> {
+    if (action.type === 'fetch') await fetchClosure(link, action.script);
+    if (action.type === 'layOut') await layOut(action);
+    if (action.type === 'write') await writeHost(action, link, this.#identity);
+    if (action.type === 'reboot') await rebootMachine();
+  }
+}
+
+/** Runs until the machine reboots. Its key is new, and reaches a disk only at the end of an install. */
+export async function runInstaller(given: readonly string[] | undefined): Promise<void> {
+  const [servers, identity] = [await serversOf(given), await createIdentity()];
+  const shell = new Shell(identity, await readMachine());
+  const key = { peerId: identity.peerId, privateKey: identityKey(identity, 'the new key') };
+  const node = await PeerNode.start({ identity: key, listen: [], log: () => undefined });
+  await Promise.all([shell.watch(), ...[...servers].map((server) => shell.talk(new BootServerLink(node, ...server)))]);
+}

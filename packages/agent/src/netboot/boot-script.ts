@@ -1,0 +1,41 @@
+/** The scripts for iPXE. */
+
+import { bootServers, type Serving } from '@n3x/core/machine/netboot/images';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { storeHashOf } from '@n3x/core/model/boot-image';
+import type { Host } from '@n3x/core/model/host';
+
+/** Most boot servers on a kernel's command line, and most addresses of each. */
+const [SERVERS_MAX, ADDRESSES_MAX] = [3, 2];
+
+/** Asks again with the MAC. */
+export const FIRST_SCRIPT = `#!ipxe\nchain --replace --autofree /boot/\${netX/mac:hexhyp}/\${buildarch}\n`;
+/** UEFI takes its next boot device only after a failure. */
+export const DISK_SCRIPT = '#!ipxe\nexit 1\n';
+
+/** The addresses of a boot server, with its key. */
+export function serverAddresses({ addresses, peerId }: Host): string[] {
+  return addresses.slice(0, ADDRESSES_MAX).map((address) => `${address}/p2p/${peerId}`);
+}
+
+/** The words that tell an installer its servers. `near` is the address at which it has reached this one. */
+export function installerParams(state: ClusterState, hostId: number, near: string): string[] {
+  const servers = bootServers(state).sort((a, b) => Number(b.id === hostId) - Number(a.id === hostId));
+  const all = servers.slice(0, SERVERS_MAX).flatMap(serverAddresses);
+  const nearest = all.slice(0, 1).map((address) => address.replace(/^\/\w+\/[^/]+/, `/ip4/${near}`));
+  return [...new Set([...nearest, ...all])].map((address) => `n3x.server=${address}`);
+}
+
+/** Boots an image from the first server that sends it, beginning with this one. If none does, the machine starts again. */
+export function bootScript(from: readonly Serving[], hostId: number, more: readonly string[] = []): string {
+  const rank = ({ host }: Serving): number => (host.id === hostId ? 2 : Number(host.reachable));
+  const attempts = from
+    .toSorted((a, b) => rank(b) - rank(a))
+    .map(({ host, url, built }) => {
+      // Without a quorum, the state may have an old address of this server.
+      const folder = `${host.id === hostId ? '' : url}/images/${storeHashOf(built.path)}`;
+      const params = ['initrd=initrd', built.params, ...more].join(' ');
+      return `kernel --timeout 60000 ${folder}/kernel ${params} && initrd --timeout 60000 ${folder}/initrd && boot ||\nimgfree`;
+    });
+  return ['#!ipxe', ...attempts, 'echo n3x: no boot server has sent the image', 'sleep 30', 'reboot', ''].join('\n');
+}

@@ -1,0 +1,91 @@
+/** The netboot port. Only a host with `netboot.interface` loads this folder. */
+import type { Server } from 'node:http';
+import { networkInterfaces } from 'node:os';
+import { dirname } from 'node:path';
+import type { Discovered } from '@n3x/core/api/netboot-routes';
+import { describeError } from '@n3x/core/base/errors';
+import type { NetbootAction, NetbootOutcome, NetbootPort } from '@n3x/core/ports/netboot';
+import { DriverFailure } from '../base/failure.ts';
+import { endStrayBuilds } from '../nix/nix-calls.ts';
+import { serveInstallers } from '../transport/installer-link.ts';
+import { NetbootBuilds } from './builds.ts';
+import { Desk } from './desk.ts';
+import type { BootServerHost } from './host.ts';
+import { startBootHttp } from './http.ts';
+import { type ProxyDhcp, proxyOptions, startProxyDhcp } from './proxy-dhcp.ts';
+
+/** A boot server, for as long as its host is a member. */
+export class BootServer implements NetbootPort {
+  readonly builds: NetbootBuilds;
+  readonly #host: BootServerHost;
+  readonly #desk: Desk;
+  readonly #running = new Map<number, { readonly end: AbortController; readonly done: Promise<void> }>();
+  #closeDesk: (() => Promise<void>) | undefined;
+  #address: string | undefined;
+  #http: Server | undefined;
+  #proxy: ProxyDhcp | undefined;
+
+  constructor(host: BootServerHost) {
+    this.#host = host;
+    this.#desk = new Desk(host);
+    this.builds = new NetbootBuilds(host);
+  }
+
+  /** Begins to listen to installers. One from a USB stick may come at any time. */
+  async start(): Promise<void> {
+    await endStrayBuilds(dirname(this.builds.directory));
+    this.#closeDesk = await serveInstallers(this.#host.node, this.#desk);
+  }
+
+  /** The machines that it hears. */
+  machines(): Discovered[] {
+    return this.#desk.sightings.list(performance.now());
+  }
+
+  perform(token: number, action: NetbootAction): void {
+    const end = new AbortController();
+    const done = (action.type === 'serve' ? this.#serve(action) : this.builds.build(action, end.signal))
+      .catch((error: unknown): NetbootOutcome => {
+        const retriable = !(error instanceof DriverFailure) || error.retriable || end.signal.aborted;
+        return { type: 'failure', message: describeError(error), retriable };
+      })
+      .then((outcome) => {
+        this.#running.delete(token);
+        this.#host.deliver({ type: 'netbootDone', token, outcome });
+      });
+    this.#running.set(token, { end, done });
+  }
+
+  cancel(token: number): void {
+    this.#running.get(token)?.end.abort();
+  }
+
+  /** Ends builds and servers. The loop must have stopped. */
+  async stop(): Promise<void> {
+    for (const token of this.#running.keys()) this.cancel(token);
+    await Promise.all([...this.#running.values()].map(({ done }) => done));
+    await this.#closeDesk?.();
+    await this.#moveTo(undefined);
+  }
+
+  async #serve({ isOn, roots }: NetbootAction & { type: 'serve' }): Promise<NetbootOutcome> {
+    const { config } = this.#host;
+    if (roots !== undefined) await this.builds.keep(roots);
+    const address = isOn
+      ? networkInterfaces()[config.interface]?.find(({ family }) => family === 'IPv4')?.address
+      : undefined;
+    if (address !== this.#address) await this.#moveTo(address);
+    if (!isOn) return { type: 'serve', url: undefined };
+    if (address === undefined) throw new Error(`${config.interface} has no IPv4 address: check netboot.interface`);
+    const url = `http://${address}:${config.port}`;
+    this.#http ??= await startBootHttp(this.#host, address);
+    if (this.#proxy?.isRunning() !== true) this.#proxy = await startProxyDhcp(proxyOptions(config, address, url));
+    return { type: 'serve', url };
+  }
+
+  async #moveTo(address: string | undefined): Promise<void> {
+    await this.#proxy?.stop();
+    this.#http?.close().closeAllConnections();
+    [this.#address, this.#proxy, this.#http] = [address, undefined, undefined];
+  }
+}

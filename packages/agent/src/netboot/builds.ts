@@ -1,0 +1,75 @@
+/** Asks Nix about installers and classes, and builds them. Methods reject with a `DriverFailure` or a system error. */
+
+import { join } from 'node:path';
+import { builtImageSchema } from '@n3x/core/model/boot-image';
+import { builtInstallSchema, type DiskLayout, diskLayoutSchema } from '@n3x/core/model/install';
+import type { NetbootBuild, NetbootOutcome } from '@n3x/core/ports/netboot';
+import type { z } from 'zod';
+import { readFile, realpath, rm } from '../base/disk.ts';
+import { DriverFailure } from '../base/failure.ts';
+import { namesIn } from '../base/files.ts';
+import { HostConfiguration } from '../drivers/system/configuration.ts';
+import { hostPlaces } from '../drivers/system/places.ts';
+import type { BootServerHost } from './host.ts';
+
+const CLASS = 'a layout of n3x, or n3x.nixosModules.class';
+const PARTS = {
+  image: { part: 'n3xImage', module: 'n3x.nixosModules.installer' },
+  install: { part: 'n3xInstall', module: CLASS },
+} as const;
+
+function checked<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
+  const { data, error } = schema.safeParse(value);
+  if (data !== undefined) return data;
+  const [issue] = error?.issues ?? [];
+  throw new DriverFailure('Unsupported', `n3x cannot use ${what}: ${issue?.path.join('.')}: ${issue?.message}`, false);
+}
+
+/** The builds of a boot server. Links in one folder keep them from garbage collection. */
+export class NetbootBuilds {
+  readonly directory: string;
+  readonly #nix: HostConfiguration;
+
+  constructor(host: Pick<BootServerHost, 'dataDir' | 'name' | 'nix'>) {
+    this.directory = join(host.dataDir, 'netboot', 'builds');
+    const places = { ...hostPlaces(host.dataDir), directory: this.directory };
+    this.#nix = new HostConfiguration({ places, hostName: () => host.name, nix: () => host.nix() });
+  }
+
+  /** The flake with its revision, and the first of these configurations that it has. */
+  async lock(
+    ref: string,
+    configurations: readonly string[],
+    signal: AbortSignal,
+  ): Promise<{ flake: string; name: string }> {
+    const flake = await this.#nix.revision(ref, { signal });
+    return { flake, name: await this.#nix.choose(flake, configurations, { signal }) };
+  }
+
+  /** Evaluates, and builds nothing. */
+  async layout(of: { flake: string; name: string }, signal: AbortSignal): Promise<DiskLayout> {
+    const text = await this.#nix.ask({ ...of, part: 'n3xLayout', module: CLASS }, ['eval', '--json'], { signal });
+    return checked(diskLayoutSchema, JSON.parse(text), `the layout of ${of.name}`);
+  }
+
+  async build({ type, root, flake, configurations }: NetbootBuild, signal: AbortSignal): Promise<NetbootOutcome> {
+    const [name, link] = [await this.#nix.choose(flake, configurations, { signal }), join(this.directory, root)];
+    const args = ['build', '--print-build-logs', '--option', 'fsync-store-paths', 'true', '--out-link', link];
+    await this.#nix.ask({ flake, name, ...PARTS[type] }, args, { signal });
+    const path = await realpath(link);
+    const [found, what] = [
+      { ...JSON.parse(await readFile(join(path, `${type}.json`), 'utf8')), path },
+      `the ${type} of ${name}`,
+    ];
+    if (type === 'image') return { type, built: checked(builtImageSchema, found, what) };
+    const { layout, ...built } = checked(builtInstallSchema.extend({ layout: diskLayoutSchema }), found, what);
+    return { type, built, layout };
+  }
+
+  /** Leaves all other builds to the garbage collector. */
+  async keep(roots: readonly string[]): Promise<void> {
+    for (const name of await namesIn(this.directory)) {
+      if (!roots.includes(name)) await rm(join(this.directory, name), { force: true });
+    }
+  }
+}

@@ -1,0 +1,31 @@
+/** The machines that a boot server has heard lately. They are in memory only, so strangers cannot grow the log. */
+
+import type { Discovered } from '@n3x/core/api/netboot-routes';
+import { INSTALLER_SILENCE_MS } from '@n3x/core/model/install';
+
+/** Most machines that nobody has accepted: in all, and behind one address. */
+export const [STRANGERS_MAX, PER_ADDRESS_MAX] = [64, 8];
+
+/** A full list refuses new keys, so a flood does not push out a machine that is already there. */
+export class MachineSightings {
+  readonly #all = new Map<string, { readonly machine: Discovered; readonly atMs: number }>();
+  readonly #isAccepted: (peerId: string) => boolean;
+
+  constructor(isAccepted: (peerId: string) => boolean) {
+    this.#isAccepted = isAccepted;
+  }
+
+  /** Takes a report. `nowMs` is monotonic. */
+  add(machine: Discovered, nowMs: number): void {
+    const others = this.list(nowMs).filter(({ peerId }) => peerId !== machine.peerId && !this.#isAccepted(peerId));
+    const neighbours = others.filter(({ address }) => address === machine.address);
+    const hasRoom = others.length < STRANGERS_MAX && neighbours.length < PER_ADDRESS_MAX;
+    if (hasRoom || this.#isAccepted(machine.peerId)) this.#all.set(machine.peerId, { machine, atMs: nowMs });
+  }
+
+  /** In the order of their first reports. */
+  list(nowMs: number): Discovered[] {
+    for (const [peerId, { atMs }] of this.#all) if (nowMs - atMs > INSTALLER_SILENCE_MS) this.#all.delete(peerId);
+    return [...this.#all.values()].map(({ machine }) => machine);
+  }
+}

@@ -1,0 +1,114 @@
+/** Both sides of the two protocols between an installer and a boot server. Noise proves both keys. */
+
+import { createHash } from 'node:crypto';
+import type { Duplex } from 'node:stream';
+import type { Connection, Stream } from '@libp2p/interface';
+import {
+  type InstallerAnswer,
+  type InstallerReport,
+  installerAnswerSchema,
+  installerReportSchema,
+} from '@n3x/core/host/netboot/messages';
+import { asError } from './error-text.ts';
+import { jsonExchange } from './json-exchange.ts';
+import type { PeerNode } from './node.ts';
+import { StreamDuplex } from './stream-duplex.ts';
+
+const [REPORT_PROTOCOL, STORE_PROTOCOL] = ['/n3x/installer/1', '/n3x/installer-store/1'];
+/** Largest message in bytes: of a stranger, and with the files for an accepted key. */
+const [REPORT_BYTES, ANSWER_BYTES] = [32_768, 1_048_576];
+const EXCHANGE_MS = 20_000;
+/** Crockford's base 32, which has no letters that look like digits. */
+const DIGITS = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
+
+/** The short form of a key, such as `7KQM-4TXD`. */
+export function codeOfKey(peerId: string): string {
+  const code = [...createHash('sha256').update(peerId).digest().subarray(0, 8)]
+    .map((byte) => DIGITS[byte % 32])
+    .join('');
+  return `${code.slice(0, 4)}-${code.slice(4)}`;
+}
+
+/** The side of a boot server. */
+export interface InstallerDesk {
+  isAccepted(peerId: string): boolean;
+  answer(report: InstallerReport, peerId: string, address: string): Promise<InstallerAnswer>;
+  /** Gets a stream of an accepted key, for `nix/store-exchange.ts`. */
+  serveStore(duplex: Duplex, peerId: string): void;
+}
+
+async function answer(desk: InstallerDesk, stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> {
+  const peerId = remotePeer.toString();
+  const exchange = jsonExchange(stream, desk.isAccepted(peerId) ? ANSWER_BYTES : REPORT_BYTES);
+  using _timer = setTimeout(() => exchange.abort(new Error('no report in time')), EXCHANGE_MS);
+  const report = installerReportSchema.parse(await exchange.receive());
+  exchange.send(await desk.answer(report, peerId, remoteAddr.getComponents()[0]?.value ?? ''));
+  await exchange.close();
+}
+
+/** Starts to answer installers. The result ends that. */
+export async function serveInstallers(node: PeerNode, desk: InstallerDesk): Promise<() => Promise<void>> {
+  const limits = { maxInboundStreams: 4, maxOutboundStreams: 4 };
+  node.expect((peerId) => desk.isAccepted(peerId));
+  await node.serve(
+    REPORT_PROTOCOL,
+    // The installer shows the failure, and asks again. A stranger must not fill the journal.
+    (stream, connection) =>
+      void answer(desk, stream, connection).catch((error: unknown) => stream.abort(asError(error))),
+    limits,
+  );
+  await node.serve(
+    STORE_PROTOCOL,
+    (stream, { remotePeer }) => {
+      if (desk.isAccepted(remotePeer.toString())) desk.serveStore(new StreamDuplex(stream), remotePeer.toString());
+      else stream.abort(new Error('this machine is not accepted'));
+    },
+    limits,
+  );
+  return async () => {
+    node.expect(() => false);
+    for (const protocol of [REPORT_PROTOCOL, STORE_PROTOCOL]) await node.unserve(protocol);
+  };
+}
+
+/** An installer's way to one boot server. Its methods reject when that key does not answer. */
+export class BootServerLink {
+  readonly name: string;
+  readonly #node: PeerNode;
+  readonly #addresses: readonly string[];
+
+  /** `name` is the server's key. */
+  constructor(node: PeerNode, name: string, addresses: readonly string[]) {
+    this.#node = node;
+    this.name = name;
+    this.#addresses = addresses;
+  }
+
+  async report(report: InstallerReport): Promise<InstallerAnswer> {
+    const exchange = jsonExchange(await this.#open(REPORT_PROTOCOL), ANSWER_BYTES);
+    using _timer = setTimeout(() => exchange.abort(new Error('no answer in time')), EXCHANGE_MS);
+    exchange.send(report);
+    const answered = installerAnswerSchema.parse(await exchange.receive());
+    await exchange.close();
+    return answered;
+  }
+
+  /** A stream to its store. */
+  async open(): Promise<Duplex> {
+    return new StreamDuplex(await this.#open(STORE_PROTOCOL));
+  }
+
+  /** A server takes only a few strangers at a time. */
+  hangUp(): void {
+    for (const connection of this.#node.connections(this.name)) connection.abort(new Error('no longer needed'));
+  }
+
+  async #open(protocol: string): Promise<Stream> {
+    // The connection keeps listening to this signal, so no later timer may abort it.
+    const late = new AbortController();
+    using _timer = setTimeout(() => late.abort(new Error('no answer in time')), EXCHANGE_MS);
+    const connection = await this.#node.connect(this.name, this.#addresses, late.signal);
+    if (connection.remotePeer.toString() !== this.name) throw new Error('another key answers');
+    return await connection.newStream([protocol], { signal: late.signal });
+  }
+}

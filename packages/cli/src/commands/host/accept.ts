@@ -1,0 +1,95 @@
+/** `host accept` and `host reject`. */
+
+import { acceptRequestSchema } from '@n3x/core/api/netboot-routes';
+import { diskText } from '@n3x/core/model/hardware-text';
+import type { HostRole } from '@n3x/core/model/host';
+import { nameSchema } from '@n3x/core/model/names';
+import { parseHostsFlake } from '../../arguments/rollout-request.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { installText } from '../../output/install-text.ts';
+import { follow } from '../../wait/poll.ts';
+import { SYSTEM_BUILD_MS } from './discover.ts';
+
+interface Flags {
+  readonly name: string;
+  readonly class?: string;
+  readonly flake?: string;
+  readonly role?: HostRole;
+  readonly wipe?: readonly string[];
+  readonly file?: readonly string[];
+  readonly dryRun?: true;
+  readonly wait: boolean;
+}
+
+function pairs(flag: string, form: string, texts: readonly string[] = []): Record<string, string> {
+  const found = new Map<string, string>();
+  for (const text of texts) {
+    const [, key, value] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+    if (key === undefined || value === undefined) throw new UsageError(`${flag} ${text}: write ${form}`);
+    if (found.has(key)) throw new UsageError(`${flag} names ${key} twice`);
+    found.set(key, value);
+  }
+  return Object.fromEntries(found);
+}
+
+async function untilMember(context: Context, name: string, peerId: string, deadline: Deadline): Promise<void> {
+  let now = 'is accepted';
+  const options = { deadline, signal: context.terminal.interrupted };
+  const standing = () => ({ what: `${name} (${now})`, show: 'n3xctl host list --discovered' });
+  await follow(context, deadline, standing, async () => {
+    const install = (await context.call('getDiscovery', options)).installs.find((one) => one.peerId === peerId);
+    now = install === undefined ? 'joins' : installText(install);
+    if (install?.step === 'failed')
+      throw new CommandFailure('N3X_DRIVER', `the install of ${name} has ${now}`, {
+        hint: 'fix that, and accept the machine again',
+      });
+    if (install !== undefined) return undefined;
+    const host = (await context.call('listHosts', options)).items.find((one) => one.peerId === peerId);
+    if (host === undefined)
+      throw new CommandFailure('N3X_CONFLICT', `somebody has rejected or replaced the install of ${name}`);
+    return host.membership === 'joining' ? undefined : host;
+  });
+}
+
+/** `host accept CODE`. */
+export async function accept(context: Context, [code = '']: readonly string[], flags: Flags): Promise<void> {
+  context.refuseStale();
+  const { data, error } = acceptRequestSchema.extend({ name: nameSchema }).safeParse({
+    ...{ machine: code, name: flags.name, class: flags.class, role: flags.role },
+    flake: flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase),
+    wipe: pairs('--wipe', 'DISK=SERIAL, like main=S4EWNX0R1', flags.wipe),
+    files: pairs('--file', 'PATH=SECRET', flags.file),
+  });
+  if (data === undefined) {
+    const [issue] = error.issues;
+    const message = issue?.code === 'invalid_key' ? issue.issues[0]?.message : issue?.message;
+    throw new UsageError(`--${issue?.path.join(' ').replace(/^files/, 'file')}: ${message}`);
+  }
+  const [{ name, ...body }, deadline, { dryRun }] = [data, context.deadline(SYSTEM_BUILD_MS), flags];
+  const answer = await context.call('acceptMachine', { params: { name }, body, deadline, dryRun });
+  const { machine } = answer;
+  const wiped = machine.disks.filter(({ serial }) => Object.values(body.wipe).includes(serial)).map(diskText);
+  const plan = `${machine.code} ${dryRun ? 'would be' : 'is'} accepted as ${name}, to wipe ${wiped.join(' and ') || 'no disk'}`;
+  const waits = flags.wait && !dryRun;
+  if (waits) {
+    context.tell(plan);
+    await untilMember(context, name, machine.peerId, deadline);
+  }
+  await context.show(
+    { name, ...answer },
+    { names: [name], text: () => (waits ? `host ${name}: joined\n` : `${plan}\n`) },
+  );
+}
+
+/** `host reject NAME`. */
+export async function reject(context: Context, [name = '']: readonly string[]): Promise<void> {
+  context.refuseStale();
+  const answer = await context.call('rejectMachine', { params: { name } });
+  const disks = answer.hasWritten
+    ? 'Its installer had begun to write, so its named disks may be changed'
+    : 'No disk was touched';
+  await context.show({ name, ...answer }, { names: [name], text: () => `${name} will not join. ${disks}\n` });
+}

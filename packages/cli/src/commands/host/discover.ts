@@ -1,0 +1,78 @@
+/** `host discover`. */
+
+import type { Discovery } from '@n3x/core/api/netboot-routes';
+import { DISCOVERY_MS_MAX, type ImageHolder } from '@n3x/core/model/boot-image';
+import { parseDuration } from '../../arguments/duration.ts';
+import { parseHostsFlake } from '../../arguments/rollout-request.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { follow } from '../../wait/poll.ts';
+import { bootIntoInstaller, sshTarget } from './kexec.ts';
+
+/** Time limit in ms when `--timeout` does not say. A host downloads and builds a whole system. */
+export const SYSTEM_BUILD_MS = 3_600_000;
+
+interface Flags {
+  readonly flake?: string;
+  readonly installer: string;
+  readonly for: string;
+  readonly stop?: true;
+  readonly yes?: true;
+  readonly wait: boolean;
+}
+
+/** Waits until all reachable boot servers have tried, and one of them serves. */
+function untilServed(context: Context, name: string, deadline: Deadline): Promise<[ImageHolder, Discovery['servers']]> {
+  const standing = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
+  return follow(context, deadline, standing, async () => {
+    const { installers, servers } = await context.call('getDiscovery', {
+      deadline,
+      signal: context.terminal.interrupted,
+    });
+    const image = installers.find((one) => one.name === name);
+    if (image?.isOpen !== true) throw new CommandFailure('N3X_CONFLICT', 'the discovery has ended meanwhile');
+    const all = servers
+      .filter(({ reachable }) => reachable)
+      .map((one) => ({ ...one, holder: image.holders.find(({ hostId }) => hostId === one.id) }));
+    if (all.length === 0 || all.some(({ holder }) => holder === undefined)) return undefined;
+    const problems = all.flatMap((one) =>
+      one.holder?.problem ? `${one.name} cannot serve ${name}: ${one.holder.problem}` : [],
+    );
+    const holder = all.find((one) => one.holder?.url)?.holder;
+    if (holder === undefined)
+      throw new CommandFailure('N3X_DRIVER', problems[0] ?? '', { hint: 'fix that, and run this again' });
+    context.warn(problems);
+    return [holder, servers];
+  });
+}
+
+/** `host discover [ssh://MACHINE]`. */
+export async function discover(context: Context, [url]: readonly (string | undefined)[], flags: Flags): Promise<void> {
+  context.refuseStale();
+  if (flags.stop) {
+    if (url !== undefined || flags.flake !== undefined) throw new UsageError('--stop takes no machine and no flake');
+    return await context.show(await context.call('stopDiscovery'), {
+      names: [],
+      text: () => 'unknown machines get no installer\n',
+    });
+  }
+  const [forMs, target] = [parseDuration('--for', flags.for), url === undefined ? undefined : sshTarget(url)];
+  if (forMs < 1_000 || forMs > DISCOVERY_MS_MAX) throw new UsageError('--for takes 1s to 7d');
+  const flake = flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase);
+  if (target !== undefined) {
+    const warning = `This shuts down all that runs on ${target.host}, and starts the installer in its memory. Its disks stay as they are.`;
+    await agree(context, warning, target.host, flags.yes === true);
+  }
+  const [deadline, { installer }] = [context.deadline(SYSTEM_BUILD_MS), flags];
+  const answer = await context.call('startDiscovery', { deadline, body: { flake, installer, forMs } });
+  const served = flags.wait || target ? await untilServed(context, installer, deadline) : undefined;
+  if (target !== undefined && served !== undefined) await bootIntoInstaller(context, target, ...served);
+  const line = target
+    ? `${target.host} starts the installer`
+    : `unknown machines get the installer for ${flags.for}${served ? '' : ', once it is built'}`;
+  await context.show(answer, { names: [], text: () => `${line}\n` });
+  context.tell('they appear in "n3xctl host list --discovered"');
+}

@@ -1,0 +1,52 @@
+/** `host list --discovered`. */
+
+import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
+import { disksText, suggestedProfile } from '@n3x/core/model/hardware-text';
+import { roughSizeMib } from '@n3x/core/model/quantity';
+import type { Context } from '../../context.ts';
+import { installText, type NewMachine, newMachines } from '../../output/install-text.ts';
+import { type Column, printable, renderTable } from '../../output/table.ts';
+
+function column(head: string, cell: (machine: Discovered) => string, wide = false): Column<NewMachine> {
+  return { head, wide, cell: ({ machine }) => (machine === undefined ? '-' : printable(cell(machine))) };
+}
+
+const COLUMNS: readonly Column<NewMachine>[] = [
+  column('CODE', ({ code }) => code),
+  { head: 'MAC', cell: ({ machine, install }) => (machine ?? install)?.macs.join(', ') ?? '' },
+  column('ADDRESS', ({ address }) => address, true),
+  column('MODEL', ({ model }) => model, true),
+  column('SYSTEM', ({ system, firmware }) => `${system}, ${firmware}`, true),
+  column('CPU', ({ vcpu, cpu, system }) => `${vcpu} x ${cpu || system}`),
+  column('MEMORY', ({ memoryMib }) => roughSizeMib(memoryMib)),
+  column('DISKS', disksText),
+  column('PROFILE', suggestedProfile),
+  {
+    head: 'STATE',
+    cell: ({ install }) => (install ? printable(`${install.name}: ${installText(install)}`) : 'not accepted'),
+  },
+];
+
+function whyEmpty({ servers, installers }: Discovery): string {
+  if (servers.length === 0) return 'turn on services.n3x.netboot on a host that is no agent';
+  const open = installers.filter(({ isOpen }) => isOpen);
+  if (open.length === 0) return 'run "n3xctl host discover", and switch one on';
+  const holders = open.flatMap((one) => one.holders);
+  if (holders.some(({ url }) => url)) return 'let one boot from the network, with Secure Boot off';
+  return printable(holders[0]?.problem ?? 'the installer is still being built');
+}
+
+/** `host list --discovered`. */
+export async function listDiscovered(context: Context): Promise<void> {
+  const answer = await context.call('getDiscovery', { query: context.consistency });
+  const [rows, isWide] = [newMachines(answer), context.options.output === 'wide'];
+  context.warn(
+    answer.servers.flatMap(({ name, reachable }) => (reachable ? [] : `the boot server ${name} does not answer`)),
+  );
+  const text = () => (rows.length === 0 ? '' : renderTable(COLUMNS, rows, isWide));
+  await context.show(answer, { names: answer.machines.map(({ code }) => code), text });
+  if (rows.length === 0) context.tell(`no machine is discovered: ${whyEmpty(answer)}`);
+  const addresses = answer.servers.flatMap((one) => one.addresses).map((one) => JSON.stringify(one));
+  if (isWide && addresses.length > 0)
+    context.tell(`for a USB stick: n3x.installer.servers = [ ${addresses.join(' ')} ];`);
+}

@@ -1,0 +1,31 @@
+/** Installs in words. The web page uses it too. */
+
+import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
+
+type InstallView = Discovery['installs'][number];
+
+const STEPS = {
+  building: 'its boot server builds its system',
+  ready: 'fetches its layout',
+  writing: 'writes its disks',
+  installed: 'reboots, and joins',
+} as const;
+
+/** What an install does now. */
+export function installText({ step, message, waitsFor }: InstallView): string {
+  return step === 'failed' ? `failed: ${message}` : waitsFor || STEPS[step];
+}
+
+/** A machine, an install, or both. */
+export interface NewMachine {
+  readonly machine?: Discovered | undefined;
+  readonly install?: InstallView | undefined;
+}
+
+/** The machines that are heard, then the installs of all others. */
+export function newMachines({ machines, installs }: Discovery): NewMachine[] {
+  return [
+    ...machines.map((machine) => ({ machine, install: installs.find(({ peerId }) => peerId === machine.peerId) })),
+    ...installs.filter(({ peerId }) => !machines.some((one) => one.peerId === peerId)).map((install) => ({ install })),
+  ];
+}

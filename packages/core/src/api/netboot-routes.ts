@@ -1,0 +1,106 @@
+/** Routes for new machines; `routes.ts` joins them with all others. */
+
+import { z } from 'zod';
+import { bootImageSchema, DISCOVERY_MS_MAX } from '../model/boot-image.ts';
+import { bareMachineSchema } from '../model/hardware.ts';
+import { installFields, installSchema } from '../model/install.ts';
+import { flakeRefSchema, nameSchema } from '../model/names.ts';
+import { routeTable } from './route.ts';
+import { CHANGE, READ } from './route-errors.ts';
+import { changeResponseSchema, readQuerySchema } from './schemas.ts';
+
+/** A machine that runs the installer. Only its key is proven. */
+export const discoveredSchema = bareMachineSchema.extend({
+  /** The short form of its key, which its screen shows. */
+  code: z.string(),
+  peerId: z.string(),
+  address: z.string(),
+  /** The boot server that hears it. */
+  server: z.string(),
+});
+/** A machine that runs the installer. */
+export type Discovered = z.infer<typeof discoveredSchema>;
+
+const discoverySchema = z.object({
+  machines: z.array(discoveredSchema),
+  installs: z.array(installSchema.extend({ waitsFor: z.string() })),
+  installers: z.array(bootImageSchema.extend({ isOpen: z.boolean() })),
+  /** `addresses` is what an installer needs to find the server, and to know it. */
+  servers: z.array(z.object({ id: z.int(), name: z.string(), reachable: z.boolean(), addresses: z.array(z.string()) })),
+});
+/** All that concerns new machines. */
+export type Discovery = z.infer<typeof discoverySchema>;
+
+/** Accepts a machine. */
+export const acceptRequestSchema = z.strictObject({
+  /** Its code, its key, or a MAC that only one key claims. */
+  machine: z.string().min(1).max(128),
+  class: installFields.class,
+  /** Default: the flake of the last discovery, as it is now. */
+  flake: flakeRefSchema.optional(),
+  role: installFields.role.default('agent'),
+  wipe: installFields.wipe.default({}),
+  files: installFields.files.default({}),
+});
+
+const params = z.strictObject({ name: nameSchema });
+const changed = { type: 'json', schema: changeResponseSchema } as const;
+const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const WITH_NIX = [...EDIT, 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
+
+/** Routes for new machines, by operation id. */
+export const NETBOOT_ROUTES = routeTable('hosts', {
+  getDiscovery: {
+    method: 'GET',
+    path: '/v1/discovery',
+    summary: 'List the machines that run the installer, and their installs',
+    access: { action: 'read', resource: 'install', verb: 'list' },
+    query: readQuerySchema,
+    answer: { type: 'json', schema: discoverySchema },
+    errors: READ,
+  },
+  startDiscovery: {
+    method: 'POST',
+    path: '/v1/discovery',
+    summary: 'Build an installer, and let unknown machines boot it for a while',
+    access: { action: 'govern', resource: 'bootimage', verb: 'discover' },
+    body: z.strictObject({
+      flake: flakeRefSchema.optional(),
+      /** Its name in `nixosConfigurations`. */
+      installer: nameSchema.default('installer'),
+      forMs: z.int().min(1_000).max(DISCOVERY_MS_MAX).default(1_800_000),
+    }),
+    answer: changed,
+    errors: WITH_NIX,
+  },
+  stopDiscovery: {
+    method: 'DELETE',
+    path: '/v1/discovery',
+    summary: 'Stop sending installers to unknown machines',
+    access: { action: 'govern', resource: 'bootimage', verb: 'discover' },
+    answer: changed,
+    errors: EDIT,
+  },
+  acceptMachine: {
+    method: 'PUT',
+    path: '/v1/installs/:name',
+    summary: 'Install a discovered machine, and let it join under this name',
+    description: 'A boot server first evaluates the configuration, which may take minutes.',
+    access: { action: 'govern', resource: 'install', verb: 'accept' },
+    dryRun: true,
+    params,
+    body: acceptRequestSchema,
+    answer: { type: 'json', schema: changeResponseSchema.extend({ machine: discoveredSchema }) },
+    errors: WITH_NIX,
+  },
+  rejectMachine: {
+    method: 'DELETE',
+    path: '/v1/installs/:name',
+    summary: 'End an install, and revoke its token',
+    description: 'With hasWritten, the installer had the permission to write already, and goes on.',
+    access: { action: 'govern', resource: 'install', verb: 'reject' },
+    params,
+    answer: { type: 'json', schema: changeResponseSchema.extend({ hasWritten: z.boolean() }) },
+    errors: EDIT,
+  },
+});

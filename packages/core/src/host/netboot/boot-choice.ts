@@ -1,0 +1,53 @@
+/** What a boot server sends to a machine. A MAC proves nothing, so every answer is public. */
+
+import type { NetbootCommand } from '../../machine/netboot/commands.ts';
+import { installersOf, isDiscovering, type Serving, servingOf } from '../../machine/netboot/images.ts';
+import { dueTrial } from '../../machine/netboot/trials.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { bootImageName } from '../../model/boot-image.ts';
+import type { Host } from '../../model/host.ts';
+import type { NixSystem } from '../../model/names.ts';
+
+/** The answer by one server's own state, which needs no quorum. */
+export type BootChoice =
+  /** The firmware goes on to its next boot device. */
+  | { readonly type: 'disk' }
+  | { readonly type: 'installer'; readonly from: readonly Serving[] }
+  | {
+      readonly type: 'host';
+      readonly from: readonly Serving[];
+      /** Replaces the default if its command succeeds. */
+      readonly trial?:
+        | { readonly from: readonly Serving[]; readonly command: NetbootCommand<'bootTrialUse'> }
+        | undefined;
+    };
+
+function hasMac({ facts, netboot }: Host, mac: string): boolean {
+  return [netboot?.macs, facts?.hardware?.macs].some((macs) => macs?.includes(mac));
+}
+
+/** Chooses for the machine with this MAC. */
+export function chooseBoot(state: ClusterState, mac: string, system: NixSystem, wallMs: number): BootChoice {
+  const from = (toplevel: string) => servingOf(state, state.table('bootimage').get(bootImageName(toplevel)));
+  const hosts = [...state.hosts()].filter((one) => hasMac(one, mac));
+  // An admin has accepted the MACs of an install. Any agent can put MACs into its facts.
+  const host =
+    hosts.find(({ netboot }) => netboot?.macs.includes(mac)) ?? hosts.find(({ netboot }) => !netboot) ?? hosts[0];
+  if (host?.netboot !== undefined) {
+    const due = dueTrial(state, host);
+    const trial = due && {
+      from: from(due.to),
+      command: { type: 'bootTrialUse', hostId: host.id, token: due.token } as const,
+    };
+    return { type: 'host', from: from(host.netboot.toplevel), trial };
+  }
+  if (host !== undefined) return { type: 'disk' };
+  const installs = [...state.table('install').all()].filter(({ macs }) => macs.includes(mac));
+  const { layout, built } = installs.find(({ step }) => step === 'installed') ?? {};
+  if (built !== undefined) return layout?.netboots ? { type: 'host', from: from(built.toplevel) } : { type: 'disk' };
+  const installer = installersOf(state)
+    .filter((image) => isDiscovering(image, wallMs))
+    .map((image) => servingOf(state, image))
+    .find(([first]) => first?.built.system === system);
+  return installer === undefined ? { type: 'disk' } : { type: 'installer', from: installer };
+}

@@ -1,0 +1,58 @@
+/** The words between an installer and a boot server. The installer reports every few seconds, and the server answers. */
+
+import { z } from 'zod';
+import type { NetbootCommand } from '../../machine/netboot/commands.ts';
+import { installHold, installOfPeer } from '../../machine/netboot/install.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import type { Token } from '../../model/cluster.ts';
+import { bareMachineSchema } from '../../model/hardware.ts';
+import { builtInstallSchema, installSchema, isInstalling } from '../../model/install.ts';
+
+/** The report of an installer. Its connection proves its key. */
+export const installerReportSchema = z.object({
+  machine: bareMachineSchema,
+  /** The step that it wants the log to have, for the order with this index. */
+  wants: z
+    .object({ createdIndex: z.int(), step: z.enum(['writing', 'installed', 'failed']), message: z.string().max(1024) })
+    .optional(),
+});
+/** The report of an installer. */
+export type InstallerReport = z.infer<typeof installerReportSchema>;
+
+const { name, createdIndex, layout, wipe, step } = installSchema.shape;
+
+/** The answer. It is empty for a key that nobody has accepted. */
+export const installerAnswerSchema = z.object({
+  order: z.object({ name, createdIndex, layout, wipe, step, built: builtInstallSchema }).optional(),
+  /** The permission to write, with the join token and the files in base64. It comes only after the log has it. */
+  grant: z.object({ token: z.string(), files: z.record(z.string(), z.string()) }).optional(),
+});
+/** The answer of a boot server. */
+export type InstallerAnswer = z.infer<typeof installerAnswerSchema>;
+/** What an installer must do. */
+export type InstallOrder = NonNullable<InstallerAnswer['order']>;
+
+/** The order of this boot server for a key. An order alone allows no write, so any state will do. */
+export function orderFor(state: ClusterState, hostId: number, peerId: string): InstallOrder | undefined {
+  const install = installOfPeer(state, peerId);
+  if (install?.hostId !== hostId || install.built === undefined || installHold(state, install)) return undefined;
+  const { name, createdIndex, layout, wipe, step, built } = install;
+  return { name, createdIndex, layout, wipe, step, built };
+}
+
+/** The command for a report; undefined if it has no news. A stranger never causes one. */
+export function commandForInstaller(
+  state: ClusterState,
+  peerId: string,
+  { wants }: InstallerReport,
+  newToken: () => Pick<Token, 'id' | 'secretHash'>,
+): NetbootCommand<'installReport'> | undefined {
+  const install = installOfPeer(state, peerId);
+  if (install === undefined || install.createdIndex !== wants?.createdIndex) return undefined;
+  const about = { type: 'installReport', name: install.name, createdIndex: install.createdIndex } as const;
+  const { step, message } = wants;
+  if (step === 'installed')
+    return install.step === step || !install.hasWritten ? undefined : { ...about, report: { step } };
+  if (!isInstalling(install)) return undefined;
+  return { ...about, report: step === 'failed' ? { step, message } : { step, ...newToken() } };
+}

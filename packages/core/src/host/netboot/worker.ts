@@ -1,0 +1,135 @@
+/** The worker of a boot server: it builds images and systems, serves while a machine may ask, and misses silent installers. */
+
+import type { BackoffLimits } from '../../base/backoff.ts';
+import type { InstallReport } from '../../machine/netboot/commands.ts';
+import { isBootServer, isDiscovering } from '../../machine/netboot/images.ts';
+import { same } from '../../machine/state/difference.ts';
+import { clip } from '../../machine/state/transaction.ts';
+import type { BootImage, ImageHolder } from '../../model/boot-image.ts';
+import { configurationsOf, INSTALLER_SILENCE_MS, type Install, isInstalling } from '../../model/install.ts';
+import type { DriverInput } from '../../ports/driver-input.ts';
+import type { NetbootAction, NetbootBuild, NetbootOutcome } from '../../ports/netboot.ts';
+import { Attempts } from '../attempts.ts';
+import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
+
+const RETRY: BackoffLimits = [5_000, 600_000];
+/** Attempts to fetch what an install needs, before it fails. */
+const INSTALL_ATTEMPTS = 3;
+/** Time in ms between two checks that it still serves, and at which address. */
+const SERVE_MS = 10_000;
+
+function buildOf(one: BootImage | Install): NetbootBuild {
+  const { name, flake } = one;
+  if (one.kind === 'bootimage')
+    return { type: 'image', root: `image.${name}`, flake, configurations: one.configurations };
+  return { type: 'install', root: `install.${name}`, flake, configurations: configurationsOf(name, one.class) };
+}
+
+function purposeOf(one: BootImage | Install): string {
+  return String(one.kind === 'bootimage' ? one.askedIndex : one.createdIndex);
+}
+
+/** It serves on any state, because netboot hosts may be the missing part of a quorum. */
+export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
+  protected override readonly schedule: Schedule = {
+    runsAlways: true,
+    revision: (state) => state.table('bootimage').version + state.table('install').version,
+  };
+  /** The last build of each root. */
+  readonly #builds = new Attempts<{ readonly outcome: NetbootOutcome }>(RETRY);
+  #building: { readonly token: number; readonly root: string; readonly purpose: string } | undefined;
+  #served: { readonly action: NetbootAction; readonly outcome: NetbootOutcome; readonly atMs: number } | undefined;
+  /** When each accepted installer was last heard, by its key. */
+  #heard = new Map<string, number>();
+
+  override run(turn: WholeTurn): void {
+    if (this.host.ports.netboot !== undefined) super.run(turn);
+  }
+
+  override handle(input: DriverInput, nowMs: number): void {
+    if (input.type === 'installerHeard' && this.#heard.has(input.peerId)) this.#heard.set(input.peerId, nowMs);
+    if (input.type !== 'netbootDone') return;
+    const [action, { outcome }] = [this.ended(input.token), input];
+    if (action?.type === 'serve') this.#served = { action, outcome, atMs: nowMs };
+    if (this.#building?.token !== input.token) return;
+    const retriable = outcome.type === 'failure' && outcome.retriable;
+    this.#builds.record(this.#building.root, this.#building.purpose, nowMs, { outcome, retriable });
+    this.#building = undefined;
+  }
+
+  protected reconcile({ state, current, nowMs, wallMs }: WholeTurn): void {
+    const self = state.host(this.host.id);
+    const images = [...state.table('bootimage').all()];
+    const installs = [...state.table('install').all()].filter((one) => one.hostId === self?.id && isInstalling(one));
+    const isServer = self !== undefined && isBootServer(self);
+    const needed = images.filter((one) => isServer && (one.toplevel !== undefined || isDiscovering(one, wallMs)));
+    const roots = [...installs, ...images].map((one) => buildOf(one).root);
+    // An old state may lack an image that the log says this host holds.
+    this.#serve({ type: 'serve', isOn: needed.length > 0, roots: current ? roots : undefined }, nowMs);
+    if (!current) return;
+    this.#builds.forget((root) => !roots.includes(root));
+    this.#heard = new Map(installs.map(({ peerId }) => [peerId, this.#heard.get(peerId) ?? nowMs]));
+    for (const install of installs) {
+      const [{ name, createdIndex }, report] = [install, this.#installReport(install, nowMs)];
+      if (report) this.host.offer(`installReport/${name}`, { type: 'installReport', name, createdIndex, report });
+    }
+    for (const image of needed) {
+      const [{ name, askedIndex }, holder] = [image, this.#holder(image)];
+      if (holder === undefined || same(holder, this.#reported(image))) continue;
+      this.host.offer(`bootImageReport/${name}`, { type: 'bootImageReport', name, askedIndex, holder });
+    }
+    const unbuilt = needed.filter((image) => this.#reported(image)?.built === undefined);
+    this.#build([...installs.filter(({ step }) => step === 'building'), ...unbuilt], nowMs);
+  }
+
+  #serve(action: NetbootAction & { type: 'serve' }, nowMs: number): void {
+    if (this.lanes(({ type }) => type).has('serve')) return;
+    const isDue = action.isOn && nowMs - (this.#served?.atMs ?? 0) >= SERVE_MS;
+    if (isDue || !same(action, this.#served?.action)) this.begin(this.host.ports.netboot, action);
+  }
+
+  #build(wanted: readonly (BootImage | Install)[], nowMs: number): void {
+    const { netboot } = this.host.ports;
+    const all = wanted.map((one) => ({ ...buildOf(one), purpose: purposeOf(one) }));
+    const now = this.#building;
+    if (now !== undefined) {
+      if (!all.some(({ root, purpose }) => root === now.root && purpose === now.purpose)) netboot?.cancel(now.token);
+      return;
+    }
+    const next = all.find(({ root, purpose }) => !this.#builds.isWaiting(root, purpose, nowMs));
+    this.#building = next && { ...next, token: this.begin(netboot, next) };
+  }
+
+  #installReport(install: Install, nowMs: number): InstallReport | undefined {
+    const failed = (message: string): InstallReport => ({ step: 'failed', message: clip(message, 1024) });
+    if (nowMs - (this.#heard.get(install.peerId) ?? nowMs) > INSTALLER_SILENCE_MS)
+      return failed('its installer is silent: if the machine has restarted, accept its new code');
+    const { outcome, attempts = 0 } = this.#builds.of(buildOf(install).root, purposeOf(install)) ?? {};
+    if (install.step !== 'building') return undefined;
+    if (outcome?.type === 'failure' && (!outcome.retriable || attempts >= INSTALL_ATTEMPTS))
+      return failed(outcome.message);
+    if (outcome?.type !== 'install') return undefined;
+    // The disks were checked against that layout.
+    if (!same(outcome.layout, install.layout))
+      return failed('the layout has changed since the accept: accept it again');
+    return { step: 'ready', built: outcome.built };
+  }
+
+  #reported({ holders }: BootImage): ImageHolder | undefined {
+    return holders.find(({ hostId }) => hostId === this.host.id);
+  }
+
+  /** Undefined while there is nothing to say. */
+  #holder(image: BootImage): ImageHolder | undefined {
+    const { id: hostId } = this.host;
+    const outcome = this.#builds.of(buildOf(image).root, purposeOf(image))?.outcome;
+    const built = this.#reported(image)?.built ?? (outcome?.type === 'image' ? outcome.built : undefined);
+    if (built === undefined)
+      return outcome?.type === 'failure' ? { hostId, problem: clip(outcome.message, 1024) } : undefined;
+    if ((image.toplevel ?? built.toplevel) !== built.toplevel)
+      return { hostId, problem: 'its flake gives another system there: use a flake that is the same on all hosts' };
+    const served = this.#served?.outcome;
+    if (served?.type === 'failure') return { hostId, built, problem: clip(served.message, 1024) };
+    return served?.type === 'serve' && served.url !== undefined ? { hostId, built, url: served.url } : undefined;
+  }
+}

@@ -1,0 +1,44 @@
+/** Commands about installs and boot images. */
+
+import { z } from 'zod';
+import { DISCOVERY_MS_MAX, imageHolderSchema } from '../../model/boot-image.ts';
+import { tokenSchema } from '../../model/cluster.ts';
+import { bareMachineSchema } from '../../model/hardware.ts';
+import { builtInstallSchema, installFields } from '../../model/install.ts';
+import { flakeRefSchema, nameSchema } from '../../model/names.ts';
+
+const { name, hostId } = installFields;
+
+const installReportSchema = z.discriminatedUnion('step', [
+  z.strictObject({ step: z.literal('ready'), built: builtInstallSchema }),
+  /** The installer asks to write. If it has missed the answer, it asks again, and gets another token. */
+  tokenSchema.pick({ id: true, secretHash: true }).extend({ step: z.literal('writing') }),
+  z.strictObject({ step: z.literal('installed') }),
+  z.strictObject({ step: z.literal('failed'), message: z.string().max(1024) }),
+]);
+/** The next step of an install. */
+export type InstallReport = z.infer<typeof installReportSchema>;
+
+/** Commands about installs and boot images. */
+export const NETBOOT_COMMANDS = [
+  /** `name` is the installer's configuration, and `locked` is `flake` with its revision. */
+  z.strictObject({
+    type: z.literal('discoveryStart'),
+    name: nameSchema,
+    flake: flakeRefSchema,
+    locked: flakeRefSchema,
+    forMs: z.int().min(1).max(DISCOVERY_MS_MAX),
+  }),
+  z.strictObject({ type: z.literal('discoveryStop') }),
+  z.strictObject({ type: z.literal('bootImageReport'), name, askedIndex: z.int(), holder: imageHolderSchema }),
+  z.strictObject({ type: z.literal('installAccept'), ...installFields, machine: bareMachineSchema }),
+  z.strictObject({ type: z.literal('installCancel'), name }),
+  z.strictObject({ type: z.literal('installReport'), name, createdIndex: z.int(), report: installReportSchema }),
+  /** A netboot host has armed its guard, and wants its new system at the next boot. */
+  z.strictObject({ type: z.literal('bootTrialAsk'), hostId, token: z.int() }),
+  /** A boot server may send that system only if this command succeeds. */
+  z.strictObject({ type: z.literal('bootTrialUse'), hostId, token: z.int() }),
+] as const;
+
+/** One of these commands. */
+export type NetbootCommand<Type> = Extract<z.infer<(typeof NETBOOT_COMMANDS)[number]>, { type: Type }>;

@@ -1,0 +1,75 @@
+/**
+ * Which disks an install may touch. `apply` asks at the `accept`, and the installer asks again just before it writes.
+ * disko asks nothing. It finds partitions by their labels, and destroys the whole pool of a disk that it wipes.
+ */
+
+import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
+import type { BareDisk, BareMachine } from '../../model/hardware.ts';
+import { disksText, diskText } from '../../model/hardware-text.ts';
+import type { Install } from '../../model/install.ts';
+
+type Asked = Pick<Install, 'layout' | 'wipe'>;
+
+/** The machine's disks by their names in the layout, or why there is no install. */
+export type DiskChoice = { readonly disks: ReadonlyMap<string, BareDisk> } | { readonly error: ErrorBody };
+
+const invalid = (message: string): DiskChoice => ({ error: { code: ERROR_CODES.invalid, message } });
+const refused = (message: string): DiskChoice => ({ error: { code: ERROR_CODES.refused, message } });
+
+function advice(machine: BareMachine, { layout }: Asked): string {
+  const flags = Object.keys(layout.disks).map((name) => `--wipe ${name}=SERIAL`);
+  return `write ${flags.join(' ')}. The machine has ${disksText(machine)}`;
+}
+
+function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
+  const disks = new Map<string, BareDisk>();
+  const wrong = (what: string) => invalid(`${what}: ${advice(machine, asked)}`);
+  for (const [name, serial] of Object.entries(asked.wipe)) {
+    if (!Object.hasOwn(asked.layout.disks, name)) return wrong(`the layout has no disk "${name}"`);
+    if (serial.startsWith('/dev/')) return wrong(`${serial} may be another disk after each boot`);
+    const [disk, twin] = machine.disks.filter((one) => one.serial === serial);
+    if (disk === undefined) return wrong(`no disk has the serial number ${serial}`);
+    if (twin !== undefined)
+      return invalid(`two disks have the serial number ${serial}: unplug one. The machine has ${disksText(machine)}`);
+    if ([...disks.values()].includes(disk)) return wrong(`the disk ${serial} is named twice`);
+    disks.set(name, disk);
+  }
+  const missing = Object.keys(asked.layout.disks).find((name) => !disks.has(name));
+  return missing === undefined ? { disks } : wrong(`the layout also needs a disk "${missing}"`);
+}
+
+function byLabel(machine: BareMachine, asked: Asked): DiskChoice {
+  const disks = new Map<string, BareDisk>();
+  for (const [name, labels] of Object.entries(asked.layout.disks)) {
+    const disk = machine.disks.find((one) => labels.length > 0 && labels.every((label) => one.labels.includes(label)));
+    if (disk === undefined)
+      return refused(`no disk has the layout yet, so there is nothing to mount: ${advice(machine, asked)}`);
+    disks.set(name, disk);
+  }
+  return { disks };
+}
+
+/** Whether an install wipes its disks. */
+export function wipes({ wipe }: Pick<Install, 'wipe'>): boolean {
+  return Object.keys(wipe).length > 0;
+}
+
+/** Finds the disks of an install, and makes sure that disko can reach no others. */
+export function chooseDisks(machine: BareMachine, asked: Asked): DiskChoice {
+  const choice = wipes(asked) ? bySerial(machine, asked) : byLabel(machine, asked);
+  if ('error' in choice) return choice;
+  const chosen = [...choice.disks.values()];
+  const mounted = chosen.find(({ isMounted }) => isMounted);
+  if (mounted !== undefined)
+    return refused(`the disk ${diskText(mounted)} is mounted, so the installer may run from it: name another one`);
+  const labels = Object.values(asked.layout.disks).flat();
+  const pools = [...asked.layout.pools, ...chosen.flatMap((one) => one.pools)];
+  for (const other of machine.disks.filter((one) => !chosen.includes(one))) {
+    const label = other.labels.find((one) => labels.includes(one));
+    const pool = other.pools.find((one) => pools.includes(one));
+    if (label === undefined && pool === undefined) continue;
+    const what = label === undefined ? `belongs to the pool ${pool}` : `has a partition ${label}`;
+    return refused(`the disk ${diskText(other)} ${what} too, so the install could damage it: unplug it first`);
+  }
+  return choice;
+}

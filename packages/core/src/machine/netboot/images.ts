@@ -1,0 +1,139 @@
+/** Boot images: who builds them, who holds them, and when they go. */
+
+import { ERROR_CODES } from '../../base/errors.ts';
+import { type BootImage, type BuiltImage, bootImageName, INSTALLERS_MAX, NETBOOT } from '../../model/boot-image.ts';
+import type { Host } from '../../model/host.ts';
+import { isFinished } from '../../model/rollout.ts';
+import { hostNameOf } from '../about.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { NetbootCommand } from './commands.ts';
+
+/** Whether a host serves netboot. An agent must not choose the code of other machines. */
+export function isBootServer({ facts, settings, membership }: Host): boolean {
+  const isMember = membership === 'voter' || membership === 'learner';
+  return isMember && settings.role !== 'agent' && facts?.features.includes(NETBOOT) === true;
+}
+
+/** All boot servers. */
+export function bootServers(state: ClusterState): Host[] {
+  return [...state.hosts()].filter(isBootServer);
+}
+
+/** A boot server that serves an image. */
+export interface Serving {
+  readonly host: Host;
+  readonly built: BuiltImage;
+  readonly url: string;
+}
+
+/** The boot servers that serve an image. */
+export function servingOf(state: ClusterState, image: BootImage | undefined): Serving[] {
+  return (image?.holders ?? []).flatMap(({ hostId, built, url }) => {
+    const host = state.host(hostId);
+    return host && built && url && isBootServer(host) ? { host, built, url } : [];
+  });
+}
+
+/** Why a machine could not boot this system now; undefined when all reachable boot servers serve it. */
+export function whyNotServed(state: ClusterState, toplevel: string): string | undefined {
+  const image = state.table('bootimage').get(bootImageName(toplevel));
+  if (image === undefined) return `no image boots ${toplevel}: roll out a configuration from a flake`;
+  const servers = bootServers(state).filter(({ reachable }) => reachable);
+  if (servers.length === 0) return 'no boot server is reachable';
+  const serving = servingOf(state, image);
+  const late = servers.find(({ id }) => !serving.some(({ host }) => host.id === id));
+  if (late === undefined) return undefined;
+  const problem = image.holders.find(({ hostId }) => hostId === late.id)?.problem;
+  return problem === undefined
+    ? `${late.name} builds the boot image`
+    : `${late.name} cannot serve the boot image: ${problem}`;
+}
+
+/** The installers, the latest first. */
+export function installersOf(state: ClusterState): BootImage[] {
+  return [...state.table('bootimage').all()]
+    .filter(({ discovery }) => discovery)
+    .sort((a, b) => b.askedIndex - a.askedIndex);
+}
+
+/** Whether unknown machines get this image at that wall clock, once it is built. */
+export function isDiscovering({ discovery }: BootImage, wallMs: number): boolean {
+  if (discovery?.untilMs === undefined) return discovery !== undefined;
+  // A clock that was set far back must not open it again.
+  return wallMs < discovery.untilMs && wallMs > discovery.untilMs - discovery.forMs - 3_600_000;
+}
+
+function ask(tx: Transaction, image: Omit<BootImage, 'kind' | 'createdAtMs' | 'modifiedIndex' | 'askedIndex'>): void {
+  tx.put<BootImage>({
+    kind: 'bootimage',
+    createdAtMs: tx.atMs,
+    modifiedIndex: tx.index,
+    askedIndex: tx.index,
+    ...image,
+  });
+}
+
+/** Has all boot servers build the image of a system. Those with a failure try again. */
+export function wantImage(tx: Transaction, toplevel: string, flake: string, configurations: string[]): void {
+  const name = bootImageName(toplevel);
+  const before = tx.state.table('bootimage').get(name);
+  const holders = before?.holders.filter(({ built }) => built) ?? [];
+  if (before?.flake !== flake || holders.length < before.holders.length)
+    ask(tx, { name, toplevel, flake, configurations, holders });
+}
+
+/** Deletes the images of systems that no host can be asked to boot. */
+export function sweepImages(tx: Transaction): void {
+  const { state } = tx;
+  if (state.table('bootimage').size === 0) return;
+  const used = new Set([...state.hosts()].map(({ netboot }) => netboot?.toplevel));
+  for (const { built } of state.table('install').all()) used.add(built?.toplevel);
+  for (const { rollout: name, from, to } of state.table('rollouthost').all()) {
+    const rollout = state.table('rollout').get(name);
+    if (rollout !== undefined && !isFinished(rollout)) used.add(from).add(to);
+  }
+  for (const image of [...state.table('bootimage').all()]) {
+    if (image.toplevel !== undefined && !used.has(image.toplevel)) tx.delete(image);
+  }
+}
+
+/** `discoveryStart`. */
+export function applyDiscoveryStart(tx: Transaction, command: NetbootCommand<'discoveryStart'>): Verdict {
+  const { name, flake, locked, forMs } = command;
+  if (/^system-\w{32}$/.test(name))
+    return no(ERROR_CODES.refused, `the name ${name} is reserved: rename the installer`);
+  const others = installersOf(tx.state).filter((one) => one.name !== name);
+  for (const old of others.slice(INSTALLERS_MAX - 1)) tx.delete(old);
+  ask(tx, { name, flake: locked, configurations: [name], discovery: { flake, forMs }, holders: [] });
+  tx.event({ kind: 'bootimage', name }, 'DiscoveryStarted', `unknown machines get it, from ${locked}`);
+  return done();
+}
+
+/** `discoveryStop`. */
+export function applyDiscoveryStop(tx: Transaction): Verdict {
+  const open = installersOf(tx.state).filter(({ discovery }) => discovery?.untilMs !== 0);
+  for (const image of open) {
+    tx.put({ ...image, discovery: image.discovery && { ...image.discovery, untilMs: 0 } });
+    tx.event({ kind: 'bootimage', name: image.name }, 'DiscoveryStopped', 'unknown machines no longer get it');
+  }
+  return open.length === 0 ? unchanged() : done();
+}
+
+/** `bootImageReport`. */
+export function applyBootImageReport(tx: Transaction, command: NetbootCommand<'bootImageReport'>): Verdict {
+  const { name, askedIndex, holder } = command;
+  const image = tx.state.table('bootimage').get(name);
+  if (image?.askedIndex !== askedIndex || image.holders.some((one) => same(one, holder))) return unchanged();
+  const others = image.holders.filter(({ hostId }) => hostId !== holder.hostId && tx.state.host(hostId) !== undefined);
+  const { discovery } = image;
+  const opened = discovery && holder.built && { discovery: { untilMs: tx.atMs + discovery.forMs, ...discovery } };
+  tx.put({ ...image, ...opened, holders: [...others, holder] });
+  if (holder.problem !== undefined) {
+    const message = `${hostNameOf(tx.state, holder.hostId)} cannot serve it: ${holder.problem}`;
+    tx.event({ kind: 'bootimage', name }, 'BootImageFailed', message, 'warning');
+  }
+  return done();
+}

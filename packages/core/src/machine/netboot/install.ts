@@ -1,0 +1,195 @@
+/** Installs, from `host accept` to the join. */
+
+import { ERROR_CODES } from '../../base/errors.ts';
+import { firstFew } from '../../base/first-few.ts';
+import { CLASS_LABEL } from '../../model/boot-image.ts';
+import type { Token } from '../../model/cluster.ts';
+import type { BareDisk } from '../../model/hardware.ts';
+import { diskText } from '../../model/hardware-text.ts';
+import type { Host } from '../../model/host.ts';
+import { configurationsOf, INSTALLS_MAX, type Install, isInstalling } from '../../model/install.ts';
+import { vmVolumes } from '../../model/vm.ts';
+import { applyTokenCreate } from '../host/token.ts';
+import { same } from '../state/difference.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { InstallReport, NetbootCommand } from './commands.ts';
+import { chooseDisks } from './disks.ts';
+import { sweepImages, wantImage, whyNotServed } from './images.ts';
+
+/** Lifetime in ms of an install's token. It is of no use to another key. */
+const TOKEN_MS = 7 * 86_400_000;
+/** Most tokens of one install. */
+const TOKENS_MAX = 16;
+
+type Accept = NetbootCommand<'installAccept'>;
+
+/** The install of a key. */
+export function installOfPeer(state: ClusterState, peerId: string): Install | undefined {
+  for (const install of state.table('install').all()) if (install.peerId === peerId) return install;
+  return undefined;
+}
+
+/** Why the installer may not write yet, although its system is built. A netboot host would have nothing to boot. */
+export function installHold(state: ClusterState, { layout, built, step }: Install): string | undefined {
+  return step === 'ready' && layout.netboots && built !== undefined ? whyNotServed(state, built.toplevel) : undefined;
+}
+
+function whyUnfit({ name, layout, machine, files }: Accept): string | undefined {
+  if (layout.system !== machine.system)
+    return `the configuration is for ${layout.system}, and the machine is ${machine.system}: choose another class`;
+  if (!layout.firmware.includes(machine.firmware))
+    return `the configuration needs the firmware ${layout.firmware.join(' or ')}, and the machine has booted with ${machine.firmware}: change that in its setup, or choose another class`;
+  if ((layout.name ?? name) !== name)
+    return `the configuration names its host ${layout.name}: remove services.n3x.settings.name from it`;
+  const isKept = (path: string) => layout.mounts.some((mount) => mount === '/' || `${path}/`.startsWith(`${mount}/`));
+  const lost = [layout.dataDir, ...Object.keys(files)].find((path) => !isKept(path) || path.startsWith('/run/'));
+  return (
+    lost &&
+    `${lost} is on no disk of the layout, so a reboot would lose it: use a path in ${layout.mounts.join(' or ') || 'a file system of disko'}`
+  );
+}
+
+/** Members report the ids of their disks. */
+function whyOfMember(state: ClusterState, disk: BareDisk): string | undefined {
+  const host = [...state.hosts()].find(({ facts }) =>
+    facts?.hardware?.disks.some(({ uuid }) => uuid && uuid === disk.uuid),
+  );
+  if (host === undefined) return undefined;
+  const vms = [...state.vms()].filter((vm) => vmVolumes(vm).some(({ place }) => place?.hostId === host.id));
+  const data =
+    vms.length === 0
+      ? ''
+      : `, which has the volumes of ${firstFew(
+          vms.map(({ name }) => name),
+          5,
+        )}`;
+  return `the disk ${diskText(disk)} belongs to host ${host.name}${data}: boot that host again, or give it up with \`n3xctl host delete ${host.name}\``;
+}
+
+function acceptRefusal(state: ClusterState, command: Accept): Verdict | undefined {
+  const { name, machine, files } = command;
+  if (state.hostByName(name) !== undefined)
+    return no(ERROR_CODES.conflict, `the cluster has a host ${name} already: choose another name`, { name });
+  const unfit = whyUnfit(command);
+  if (unfit !== undefined) return no(ERROR_CODES.invalid, unfit, { name });
+  const missing = Object.values(files).find((secret) => state.table('secret').get(secret) === undefined);
+  if (missing !== undefined) return notFound('secret', missing, `create it with \`n3xctl secret set ${missing}\``);
+  const choice = chooseDisks(machine, command);
+  if ('error' in choice) return { ok: false, error: choice.error };
+  const [taken] = [...choice.disks.values()].flatMap((disk) => whyOfMember(state, disk) ?? []);
+  return taken === undefined ? undefined : no(ERROR_CODES.refused, taken, { name });
+}
+
+/** An install has a token for each request to write. The log does not know which answer has arrived. */
+function unusedTokens(state: ClusterState, { peerId }: Install): Token[] {
+  return [...state.table('token').all()].filter(({ forPeer, usedBy }) => forPeer === peerId && usedBy === undefined);
+}
+
+function revokeTokens(tx: Transaction, install: Install): void {
+  for (const token of unusedTokens(tx.state, install)) tx.delete(token);
+}
+
+function drop(tx: Transaction, install: Install): void {
+  revokeTokens(tx, install);
+  tx.delete(install);
+  sweepImages(tx);
+}
+
+/** `installAccept`. It replaces a failed install, or the install of the same name on a machine that has restarted. */
+export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
+  const { type: _, machine, ...fields } = command;
+  const { name, peerId, wipe } = fields;
+  const all = [...tx.state.table('install').all()];
+  const earlier = all.filter((one) => one.name === name || one.peerId === peerId);
+  for (const one of earlier.filter(({ step }) => step !== 'failed')) {
+    if (same(one, { ...one, ...fields })) return unchanged();
+    if (one.peerId !== peerId && one.macs.some((mac) => machine.macs.includes(mac))) continue;
+    const who = one.peerId === peerId ? 'this machine' : 'another machine';
+    const message = `${who} is accepted as ${one.name} already: wait, or end that with \`n3xctl host reject ${one.name}\``;
+    return no(ERROR_CODES.conflict, message, { name });
+  }
+  const refusal = acceptRefusal(tx.state, command);
+  if (refusal !== undefined) return refusal;
+  if (all.length - earlier.length >= INSTALLS_MAX)
+    return no(ERROR_CODES.refused, `the cluster has ${INSTALLS_MAX} installs: end some with \`n3xctl host reject\``);
+  for (const one of earlier) drop(tx, one);
+  const times = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
+  tx.put<Install>({ kind: 'install', ...fields, ...times, macs: machine.macs, step: 'building', message: '' });
+  tx.event({ kind: 'install', name }, 'Accepted', `${peerId} may wipe ${Object.values(wipe).join(', ') || 'no disk'}`);
+  return done();
+}
+
+/** `installCancel`. */
+export function applyInstallCancel(tx: Transaction, { name }: NetbootCommand<'installCancel'>): Verdict {
+  const install = tx.state.table('install').get(name);
+  if (install === undefined) return notFound('install', name, '`n3xctl host list --discovered` shows all installs');
+  drop(tx, install);
+  tx.event({ kind: 'install', name }, 'Rejected', 'its machine may no longer join');
+  return done({ hasWritten: Number(install.hasWritten === true) });
+}
+
+function fail(tx: Transaction, install: Install, why: string): Verdict {
+  const message = `${why}. ${install.hasWritten ? 'Its named disks may be changed' : 'No disk was touched'}`;
+  tx.put<Install>({ ...install, step: 'failed', message });
+  tx.event({ kind: 'install', name: install.name }, 'InstallFailed', message, 'error');
+  return done();
+}
+
+/** Only a result with the value `tokenId` allows it. */
+function allowWriting(
+  tx: Transaction,
+  install: Install,
+  { id, secretHash }: InstallReport & { step: 'writing' },
+): Verdict {
+  const { name, role, peerId, step } = install;
+  const hold = step === 'ready' || step === 'writing' ? installHold(tx.state, install) : `its step is ${step}`;
+  if (hold !== undefined) return no(ERROR_CODES.refused, `the install of ${name} may not write: ${hold}`);
+  if (unusedTokens(tx.state, install).length >= TOKENS_MAX)
+    return fail(tx, install, `its installer has missed ${TOKENS_MAX} answers: check its network`);
+  const verdict = applyTokenCreate(tx, { type: 'tokenCreate', id, secretHash, role, expiresAtMs: tx.atMs + TOKEN_MS });
+  const token = tx.state.table('token').get(id);
+  if (!verdict.ok || !verdict.changed || token === undefined) return verdict;
+  tx.put({ ...token, forPeer: peerId, forName: name });
+  tx.put<Install>({ ...install, step: 'writing', hasWritten: true });
+  return done({ tokenId: id });
+}
+
+/** `installReport`. */
+export function applyInstallReport(tx: Transaction, command: NetbootCommand<'installReport'>): Verdict {
+  const { name, createdIndex, report } = command;
+  const install = tx.state.table('install').get(name);
+  if (install?.createdIndex !== createdIndex) return notFound('install', name, 'it was rejected or replaced');
+  switch (report.step) {
+    case 'ready':
+      if (install.step !== 'building') return unchanged();
+      tx.put({ ...install, ...report });
+      if (install.layout.netboots)
+        wantImage(tx, report.built.toplevel, install.flake, configurationsOf(name, install.class));
+      return done();
+    case 'writing':
+      return allowWriting(tx, install, report);
+    case 'installed':
+      // An installer that counted as gone may have been only cut off.
+      if (!install.hasWritten || install.step === 'installed') return unchanged();
+      tx.put({ ...install, ...report, message: '' });
+      tx.event({ kind: 'install', name }, 'Installed', 'its machine reboots, and joins');
+      return done();
+    case 'failed':
+      return isInstalling(install) ? fail(tx, install, report.message) : unchanged();
+  }
+}
+
+/** Ends the install of a host that joins with this token. Returns what the host keeps of it. */
+export function finishInstall(tx: Transaction, { forName = '' }: Token): Pick<Host, 'ownLabels' | 'netboot'> {
+  const install = tx.state.table('install').get(forName);
+  if (install === undefined) return {};
+  revokeTokens(tx, install);
+  tx.delete(install);
+  const { layout, built, macs } = install;
+  return {
+    ...(install.class && { ownLabels: { [CLASS_LABEL]: install.class } }),
+    ...(layout.netboots && built && { netboot: { macs, toplevel: built.toplevel } }),
+  };
+}

@@ -1,0 +1,80 @@
+/**
+ * The log as the boot loader of netboot hosts. A new system is sent at most once, and becomes the default only when its
+ * host has kept it. So a panic, a power cut or a stranger's request all lead back to the previous system.
+ */
+
+import { ERROR_CODES } from '../../base/errors.ts';
+import { bootImageName, CLASS_LABEL } from '../../model/boot-image.ts';
+import { type Host, hostLabels } from '../../model/host.ts';
+import { configurationsOf } from '../../model/install.ts';
+import type { Rollout } from '../../model/rollout.ts';
+import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
+import { aboutHost } from '../about.ts';
+import { hostOf, hostsOf } from '../rollout/guard.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { NetbootCommand } from './commands.ts';
+import { isBootServer, servingOf, wantImage, whyNotServed } from './images.ts';
+
+/** A host has built its new system. The boot servers build its image. */
+export function wantTrialImage(tx: Transaction, { locked, spec }: Rollout, hostId: number, to: string): void {
+  const [host, flake] = [tx.state.host(hostId), locked ?? spec.flake];
+  if (host?.netboot === undefined || flake === undefined) return;
+  wantImage(tx, to, flake, configurationsOf(host.name, hostLabels(host)[CLASS_LABEL]));
+}
+
+/** Why a host must wait for its turn because of netboot, in one line; undefined when it need not. */
+export function netbootHold(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
+  if (host.netboot === undefined && !isBootServer(host)) return undefined;
+  const away = hostsOf(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
+  const other = away.find((one) => (host.netboot === undefined ? one.netboot !== undefined : isBootServer(one)));
+  if (other !== undefined) return `${other.name} is being updated, and a netboot host needs its boot servers`;
+  if (host.netboot === undefined) return undefined;
+  const { toplevel } = host.netboot;
+  const holders = servingOf(state, state.table('bootimage').get(bootImageName(toplevel)));
+  if (!holders.some((one) => one.host.reachable))
+    return `${host.name} could not go back: ${whyNotServed(state, toplevel)}`;
+  const { to = toplevel } = hostOf(state, rollout, host.id) ?? {};
+  return to === toplevel ? undefined : whyNotServed(state, to);
+}
+
+function turnOf(state: ClusterState, hostId: number, token: number): RolloutHost | undefined {
+  const all = [...state.table('rollout').all()].map((rollout) => hostOf(state, rollout, hostId));
+  return all.find((one) => one?.token === token && one.step === 'switching');
+}
+
+/** The system that a host gets once, with the token of its turn. */
+export function dueTrial(state: ClusterState, { id, netboot }: Host): { token: number; to: string } | undefined {
+  if (netboot?.trial?.isUsed !== false) return undefined;
+  const { token } = netboot.trial;
+  const to = turnOf(state, id, token)?.to;
+  return to === undefined ? undefined : { token, to };
+}
+
+/** `bootTrialAsk`. */
+export function applyBootTrialAsk(tx: Transaction, { hostId, token }: NetbootCommand<'bootTrialAsk'>): Verdict {
+  const host = tx.state.host(hostId);
+  if (host?.netboot === undefined || host.netboot.trial?.token === token || !turnOf(tx.state, hostId, token))
+    return unchanged();
+  tx.put({ ...host, netboot: { ...host.netboot, trial: { token, isUsed: false } } });
+  return done();
+}
+
+/** `bootTrialUse`. */
+export function applyBootTrialUse(tx: Transaction, { hostId, token }: NetbootCommand<'bootTrialUse'>): Verdict {
+  const host = tx.state.host(hostId);
+  if (host?.netboot === undefined || dueTrial(tx.state, host)?.token !== token)
+    return no(ERROR_CODES.refused, 'the trial boot is over');
+  tx.put({ ...host, netboot: { ...host.netboot, trial: { token, isUsed: true } } });
+  tx.event(aboutHost(host), 'TrialBoot', 'gets its new system for one boot');
+  return done();
+}
+
+/** A host has ended its turn. */
+export function endTrial(tx: Transaction, { hostId, to }: RolloutHost, isKept: boolean): void {
+  const host = tx.state.host(hostId);
+  if (host?.netboot === undefined || to === undefined) return;
+  const { macs, toplevel } = host.netboot;
+  tx.put({ ...host, netboot: { macs, toplevel: isKept ? to : toplevel } });
+}

@@ -1,0 +1,39 @@
+/** The work of a boot server. Actions are messages, and idempotent. At most one build runs at a time. */
+
+import type { BuiltImage } from '../model/boot-image.ts';
+import type { BuiltInstall, DiskLayout } from '../model/install.ts';
+
+/** A build from the first of `configurations` that the flake has. `root` names the link that keeps its result. */
+export interface NetbootBuild {
+  readonly type: 'image' | 'install';
+  readonly root: string;
+  readonly flake: string;
+  readonly configurations: readonly string[];
+}
+
+/** One action. */
+export type NetbootAction =
+  | NetbootBuild
+  /** Answer machines that boot from the network, or stop that. With `roots`, give up all other builds. */
+  | { readonly type: 'serve'; readonly isOn: boolean; readonly roots: readonly string[] | undefined };
+
+/** The result of an action. */
+export type NetbootOutcome =
+  | { readonly type: 'image'; readonly built: BuiltImage }
+  | { readonly type: 'install'; readonly built: BuiltInstall; readonly layout: DiskLayout }
+  | { readonly type: 'serve'; readonly url: string | undefined }
+  | { readonly type: 'failure'; readonly message: string; readonly retriable: boolean };
+
+/** News of the driver. */
+export type NetbootInput =
+  | { readonly type: 'netbootDone'; readonly token: number; readonly outcome: NetbootOutcome }
+  /** An accepted installer has reported. */
+  | { readonly type: 'installerHeard'; readonly peerId: string };
+
+/** What a boot server must implement. */
+export interface NetbootPort {
+  /** The `netbootDone` input repeats `token`. */
+  perform(token: number, action: NetbootAction): void;
+  /** Ends a build soon. Its outcome still follows. */
+  cancel(token: number): void;
+}
