@@ -104,6 +104,8 @@ let
         pkgs.dnsmasq
         # Announces the cluster's address.
         pkgs.iputils
+        # Switches the power of other hosts.
+        pkgs.ipmitool
         # Connects to guests over vsock.
         pkgs.socat
         # Backups. They also need setpriv from util-linux.

@@ -61,6 +61,7 @@ in
         message = "services.n3x.netboot chooses the code of other machines, which an agent may not do: turn it on elsewhere.";
       }
     ];
+    warnings = lib.optional (lib.hasPrefix "2.92" pkgs.dnsmasq.version) "services.n3x.netboot: dnsmasq 2.92 is reported to break PXE as a proxy. Update nixpkgs if machines do not boot.";
     services.n3x.settings.netboot = {
       inherit interface;
       ipxe = lib.mkDefault "${ipxe}";

@@ -28,10 +28,24 @@ let
       one: one.device == "/dev/disk/by-partlabel/${one.label}" && one.content.device or one.device == one.device
     ) (partitionsOf disk);
 
+  # A device may also hide deeper in the layout, or in GRUB's settings.
+  otherDevices =
+    map lib.head (
+      lib.filter lib.isList (
+        builtins.split "(/dev/([shv]d[a-z]|xvd|nvme|mmcblk|disk/by-(id|path|uuid|label|partuuid)/)[[:alnum:]_.:-]*)" (
+          lib.replaceStrings [ "/dev/disk/by-id/md-name" ] [ "" ] (devices._create + devices._mount)
+        )
+      )
+    )
+    ++ lib.subtractLists ([ "nodev" ] ++ lib.catAttrs "device" (lib.attrValues devices.disk)) (
+      lib.optionals loader.grub.enable (lib.concatMap (one: one.devices) loader.grub.mirroredBoots)
+    );
+
   problems =
     lib.optional (!cfg.enable) "set services.n3x.enable"
     ++ lib.optional (cfg.settings.cluster.init or false) "remove services.n3x.settings.cluster.init"
     ++ lib.optional (devices.disk == { }) "give it a disk, or it would forget its key and its votes"
+    ++ map (device: "remove ${device}, which may be any disk") (lib.unique otherDevices)
     ++ lib.mapAttrsToList (
       name: _:
       "give disko.devices.disk.${name} the device /dev/disk/by-n3x/${name} and a GPT whose partitions have plain labels, and no uuid or device"
@@ -55,7 +69,7 @@ let
     pools = poolsOf "zfs" devices.zpool ++ poolsOf "lvm" devices.lvm_vg ++ poolsOf "md" devices.mdadm;
     # Of disko's own file systems, without those in memory.
     mounts = lib.filter (mount: !lib.elem config.fileSystems.${mount}.fsType [ "tmpfs" "none" ]) (
-      lib.unique (lib.concatMap lib.attrNames (devices._config.fileSystems.contents or [ ]))
+      lib.attrNames (lib.mergeAttrsList (devices._config.fileSystems.contents or [ ]))
     );
   };
 in
@@ -76,12 +90,12 @@ in
   services.n3x.openFirewall = lib.mkDefault true;
   disko.rootMountPoint = "/mnt";
 
-  # GRUB's installer needs the same links later.
+  # GRUB's installer needs the same links later. A disk that comes afterwards does not get them.
   services.udev.extraRules = lib.concatStrings (
     lib.mapAttrsToList (
       name: all:
       lib.optionalString (all != [ ]) ''
-        ACTION!="remove", ENV{ID_PART_ENTRY_NAME}=="${lib.head all}", RUN+="${pkgs.coreutils}/bin/mkdir -p /dev/disk/by-n3x", RUN+="${pkgs.coreutils}/bin/ln -sfn /dev/$parent /dev/disk/by-n3x/${name}"
+        ACTION!="remove", KERNEL!="zd*|loop*|nbd*|rbd*|dm-*", TEST!="/dev/disk/by-n3x/${name}", ENV{ID_PART_ENTRY_NAME}=="${lib.head all}", RUN+="${pkgs.coreutils}/bin/mkdir -p /dev/disk/by-n3x", RUN+="${pkgs.coreutils}/bin/ln -sT /dev/$parent /dev/disk/by-n3x/${name}"
       ''
     ) labels
   );

@@ -67,10 +67,12 @@ in
     networking.hostName = lib.mkDefault "n3x-installer";
     networking.hostId = lib.mkDefault "6e337869";
 
-    boot.kernelParams = [ "systemd.gpt_auto=no" ] ++ map (server: "n3x.server=${server}") cfg.servers;
+    boot.kernelParams = [ "systemd.gpt_auto=no" "noresume" ] ++ map (server: "n3x.server=${server}") cfg.servers;
     # An active volume may write to its disk.
     environment.etc."lvm/lvm.conf".text = "activation/auto_activation_volume_list = []";
     boot.initrd.services.lvm.enable = false;
+    boot.bcache.enable = false;
+    boot.swraid.enable = false;
 
     # Nobody can log in, and a prompt would clear the code from the screen.
     systemd.services."getty@".enable = false;

@@ -2,6 +2,7 @@
 {
   config,
   lib,
+  pkgs,
   ...
 }:
 let
@@ -46,6 +47,19 @@ in
     };
   };
 
+  # NixOS would also make a system on trial the default, and the guard of a rollout reads that profile.
+  systemd.services.register-nix-paths = {
+    before = [ "n3x-rollout-boot.service" ];
+    path = [ config.nix.package ];
+    script = lib.mkForce ''
+      nix-store --load-db </nix/store/nix-path-registration
+      touch /etc/NIXOS
+      profiles=/nix/var/nix/profiles
+      [ $profiles/system-profiles/n3xtrial -ef /run/current-system ] || nix-env -p $profiles/system --set /run/current-system
+    '';
+  };
+
+  boot.initrd.systemd.extraBin.fallocate = lib.getExe' pkgs.util-linux "fallocate";
   boot.initrd.systemd.enable = lib.mkDefault true;
   boot.initrd.systemd.services.n3x-unpack-store = {
     description = "n3x: copy of the system to the disk";
@@ -62,6 +76,9 @@ in
     serviceConfig.RemainAfterExit = true;
     script = ''
       mkdir -p /n3x-image
+      # The host must boot even if its guests have filled the disk.
+      reserve=/sysroot/nix/reserve
+      rm -f $reserve
       mount -t squashfs -o loop,ro /nix-store.squashfs /n3x-image
       (
       set -- /n3x-image /sysroot/nix
@@ -69,6 +86,12 @@ in
       )
       # That frees the memory of the image.
       umount /n3x-image
+      id=/sysroot/nix/machine-id
+      [ -s $id ] || tr -d - </proc/sys/kernel/random/uuid >$id
+      install -D -m 444 $id /sysroot/etc/machine-id
+      for size in 4G 64M; do
+        if fallocate --length $size $reserve; then break; else rm -f $reserve; fi
+      done
     '';
   };
 }

@@ -4,6 +4,7 @@ import { allFiles, read } from '../architecture/sources.ts';
 import { MODULE_SOURCES } from './flake.ts';
 import type { Item, Nix } from './item.ts';
 import { nixBlocks } from './markdown.ts';
+import { MACHINE_SOURCES } from './new-machines.ts';
 import { nixString } from './nix.ts';
 import { evaluateSystem, MACHINE } from './systems.ts';
 
@@ -57,7 +58,11 @@ function blockItem(name: string, text: string): Item {
   const isFlake = /^\s*(?:\{ )?outputs =/m.test(flake);
   const usesModule = isFlake ? /\bn3x\.nixosModules\b/.test(text) : !GUEST_OPTIONS.test(text) || /\bn3x\./.test(text);
   return {
-    ...{ name, text, sources: usesModule ? MODULE_SOURCES : [] },
+    ...{
+      name,
+      text,
+      sources: /nixosModules\.(?:installer|layout-)/.test(text) ? MACHINE_SOURCES : usesModule ? MODULE_SOURCES : [],
+    },
     run: (nix) => (isFlake ? evaluateFlake(nix, flake) : evaluateModule(nix, text)),
   };
 }

@@ -8,7 +8,9 @@ import { nixString } from './nix.ts';
 const CHECK = /^nix\/checks\/[^/]+\.nix$/;
 
 /** The files that the package and the NixOS module are made from. */
-export const MODULE_SOURCES = allFiles().filter((path) => /^flake\.nix$|^nix\/(?!checks\/|dev-shell\.nix)/.test(path));
+export const MODULE_SOURCES = allFiles().filter((path) =>
+  /^flake\.nix$|^nix\/(?!checks\/|hardware\/|layouts\/|provision\/|dev-shell\.nix)/.test(path),
+);
 
 function packageItem(system: string): Item {
   return {

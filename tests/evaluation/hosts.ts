@@ -13,6 +13,7 @@ const FULL = `microvm.nixosModules.host {
   services.n3x = {
     drbd.version = 9;
     qemu.enable = true;
+    netboot = { enable = true; interface = "eno1"; systems = [ "x86_64-linux" "aarch64-linux" ]; };
     joinTokenFile = "/run/secrets/n3x-token";
     restartAfterFailedBoot = true;
     settings.network.storage = "eno2";

@@ -17,16 +17,21 @@ let
       self = outputs // {
         inherit inputs outputs;
         _type = "flake";
+        narHash = name;
         outPath = outPathOf name folder;
       };
     in
     self;
 
-  known = builtins.mapAttrs call folders;
+  known = builtins.mapAttrs (
+    name: folder:
+    # jetpack-nixos needs only its overlay, and its flake would fetch others.
+    if name == "cuda-legacy" then { overlays.default = import (folder + "/overlays"); } else call name folder
+  ) folders;
 in
 known
 // {
   inherit (known.nixpkgs) lib;
-  # The flake in a folder. Its inputs may be `nixpkgs`, `microvm` and `n3x`, whatever their URLs are.
+  # The flake in a folder. Its inputs may be `nixpkgs`, `microvm`, `n3x` and the flakes of --others, whatever their URLs are.
   callFlake = call "flake";
 }

@@ -4,9 +4,10 @@ import { flakeItems } from './flake.ts';
 import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
+import { machineItems } from './new-machines.ts';
 
 /** Each lists its items without Nix. */
-const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, exampleItems, guestItems];
+const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, machineItems, exampleItems, guestItems];
 
 /** All items. */
 export function allItems(): Item[] {

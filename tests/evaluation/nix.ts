@@ -18,6 +18,8 @@ export interface Setup {
   readonly program: string;
   /** Folders of the flakes, without links in their paths. */
   readonly flakes: { readonly nixpkgs: string; readonly microvm: string; readonly n3x: string };
+  /** Folders of further flakes, by their names. */
+  readonly others?: Readonly<Record<string, string>>;
   /** A temporary directory. */
   readonly directory: string;
   readonly store: Store;
@@ -57,7 +59,8 @@ export function nixString(text: string): string {
  * `callFlake ./.` is the flake among them. Rejects with the message of Nix.
  */
 export async function evaluate(setup: Setup, expression: string, files: Files = {}): Promise<Evaluation> {
-  const { program, flakes, directory, store, signal } = setup;
+  const { program, directory, store, signal } = setup;
+  const flakes = { ...setup.flakes, ...setup.others };
   const here = mkdtempSync(join(directory, 'item-'));
   const folders = Object.entries(flakes).map(([name, folder]) => `${name} = /. + ${nixString(folder)};`);
   const inputs = `import ${nixString(join(import.meta.dirname, 'inputs.nix'))} { ${folders.join(' ')} }`;

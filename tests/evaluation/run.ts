@@ -18,6 +18,7 @@ Evaluates n3x's Nix code with a whole nixpkgs. Builds nothing, and needs no netw
   ITEM               only the items with this text in their names
   --nixpkgs FOLDER   a checkout of nixpkgs (default: $NIXPKGS)
   --microvm FOLDER   a checkout of microvm.nix (default: $MICROVM_NIX)
+  --others FOLDER    has the checkouts disko, nixos-hardware, jetpack-nixos and cuda-legacy, for the items about new machines
   --nix FOLDER       the folder with nix-instantiate, of Nix 2.18 or later (default: from PATH)
   --changed          only the items whose sources have changed since they passed
   --jobs N           evaluations at a time; each needs up to 2 GB of memory (default: 1)
@@ -25,7 +26,16 @@ Evaluates n3x's Nix code with a whole nixpkgs. Builds nothing, and needs no netw
 
 const TEXT = { type: 'string' } as const;
 const FLAG = { type: 'boolean' } as const;
-const OPTIONS = { nixpkgs: TEXT, microvm: TEXT, nix: TEXT, jobs: TEXT, changed: FLAG, list: FLAG, help: FLAG };
+const OPTIONS = {
+  nixpkgs: TEXT,
+  microvm: TEXT,
+  others: TEXT,
+  nix: TEXT,
+  jobs: TEXT,
+  changed: FLAG,
+  list: FLAG,
+  help: FLAG,
+};
 
 function refuse(why: string): never {
   console.error(`nix:eval: ${why}`);
@@ -95,6 +105,11 @@ if (!Number.isInteger(jobs) || jobs < 1 || jobs > 64)
 const { NIXPKGS, MICROVM_NIX } = process.env;
 const nixpkgs = checkout('--nixpkgs', values.nixpkgs ?? NIXPKGS, 'nixpkgs', 'pkgs/top-level/all-packages.nix');
 const microvm = checkout('--microvm', values.microvm ?? MICROVM_NIX, 'microvm.nix', 'nixos-modules/microvm');
+const others = Object.fromEntries(
+  ['disko', 'nixos-hardware', 'jetpack-nixos', 'cuda-legacy'].flatMap((name) =>
+    values.others === undefined ? [] : [[name, checkout('--others', join(values.others, name), name, 'flake.nix')]],
+  ),
+);
 const program = values.nix === undefined ? 'nix-instantiate' : join(typed(values.nix), 'nix-instantiate');
 const unfit = whyUnfit(program);
 if (unfit !== undefined) refuse(unfit);
@@ -107,7 +122,7 @@ try {
   const n3x = join(directory, 'n3x');
   for (const file of allFiles()) cpSync(join(ROOT, file), join(n3x, file), { verbatimSymlinks: true });
   const store = new Store(join(directory, 'store'));
-  const setup = { program, flakes: { nixpkgs, microvm, n3x }, directory, store, signal: ending.signal };
+  const setup = { program, flakes: { nixpkgs, microvm, n3x }, others, directory, store, signal: ending.signal };
   // Two processes of Nix cannot create the database of a store at the same time.
   await evaluate(setup, 'builtins.toFile "first" ""');
   const passed = await runAll(setup, items, current, jobs);

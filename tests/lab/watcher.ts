@@ -3,6 +3,8 @@
  * JSON. Every 20 ms it looks for the QEMU processes of each VM on all hosts. It also receives the guests' counters, and
  * reports starts, ends and duplicates to its parent through the IPC channel. It ends with its parent.
  */
+
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { constants, setPriority } from 'node:os';
 import { createInterface } from 'node:readline';
@@ -37,10 +39,24 @@ const counters = new GuestCounters(tell);
 let there = new Map<string, Seen>();
 /** VMs that ran twice at the last check, so that each overlap is reported once. */
 let doubled = new Set<string>();
+const receivers = new Set<string>();
 let samples = 0;
 let lastMs = 0;
 let longestGapMs = 0;
 let gapsOver50 = 0;
+
+/** Whether the later of two processes was started as a paused receiver. `tests/hosts/live` asks both which one executes. */
+function isLiveMove(of: readonly Seen[]): boolean {
+  const [, later, third] = of.toSorted((a, b) => Number(a.startTicks) - Number(b.startTicks));
+  if (later === undefined || third !== undefined) return false;
+  const key = `${later.pid} ${later.startTicks}`;
+  try {
+    if (readFileSync(`/proc/${later.pid}/cmdline`, 'utf8').includes('\0-S\0-incoming\0')) receivers.add(key);
+  } catch {
+    // It has just ended, so an earlier look decides.
+  }
+  return receivers.has(key);
+}
 
 function look(): void {
   const atMs = monotonicMs();
@@ -61,7 +77,7 @@ function look(): void {
   there = now;
   const twice = new Set<string>();
   for (const [vm, of] of byVm) {
-    if (of.length < 2) continue;
+    if (of.length < 2 || isLiveMove(of)) continue;
     twice.add(vm);
     if (!doubled.has(vm)) tell({ type: 'twice', atMs, vm, processes: of });
   }

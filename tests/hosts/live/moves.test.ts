@@ -57,3 +57,7 @@ await t.test('on a VXLAN, its name, its published port and its gateway follow', 
   t.notMatch(await to.must(['journalctl', '-u', 'n3xd']), 'notAnnounced');
   await ctl('vm delete web --yes --wait');
 });
+
+await t.test('the lab sees no second boot beside a running guest', async (t) => {
+  t.same(scene.lab.watch.violations, []);
+});

@@ -16,8 +16,9 @@ import { addressTexts } from '@n3x/core/model/allocated-texts';
 import type { Cluster, Token } from '@n3x/core/model/cluster';
 import { type Host, hostCapacity } from '@n3x/core/model/host';
 import { FAMILIES } from '@n3x/core/model/ip';
+import { liveText } from '@n3x/core/model/live-text';
 import type { Lock } from '@n3x/core/model/lock';
-import { type Moving, moveTargetId } from '@n3x/core/model/move';
+import { type Moving, moveOf, moveTargetId } from '@n3x/core/model/move';
 import { heldCount, type Network } from '@n3x/core/model/network';
 import type { ClusterObject } from '@n3x/core/model/object';
 import { poolAbilities, poolCapacity, poolFailure, poolNames } from '@n3x/core/model/pool';
@@ -52,7 +53,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     phase: status.phase,
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
-    liveObstacle: liveObstacle(vm) ?? '',
+    liveObstacle: liveObstacle(vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
     ports: portsOf(vm),
   };
 }
@@ -62,6 +63,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
   const host = state.host(vm.assignment?.hostId ?? 0);
   const { phase, reason, message, sinceMs } = effectiveStatus(vm, host);
   const { vcpu, memoryMib } = vmResources(vm);
+  const move = moveOf(vm);
   return {
     kind: 'vm',
     name: vm.name,
@@ -73,6 +75,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     sinceMs,
     power: vm.power,
     deleting: vm.deleting,
+    ...(move && { move: { sinceMs: move.sinceMs, text: liveText(move) ?? '' } }),
     hostName: host?.name ?? null,
     movingTo: state.host(moveTargetId(vm) ?? 0)?.name,
     vcpu,

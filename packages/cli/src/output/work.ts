@@ -101,7 +101,14 @@ function ofVm(vm: Workers['vm']): Found {
   if (work === undefined) return undefined;
   // The status is about the phase.
   if (work === phase) return { name, work, host, detail: message, sinceMs };
-  return { name, work, host, detail: work === 'moving' ? `to ${movingTo}` : '' };
+  if (work !== 'moving') return { name, work, host };
+  return {
+    name,
+    work,
+    host,
+    detail: `to ${movingTo}${vm.move?.text ? `, ${vm.move.text}` : ''}`,
+    sinceMs: vm.move?.sinceMs ?? null,
+  };
 }
 
 function ofVolume({ uid: name, state, host, move, restoring, growing, sizeMib }: VolumeView): Found {

@@ -16,6 +16,8 @@ export const vmBriefSchema = vmViewSchema
     labels: z.record(z.string(), z.string()),
     /** Its addresses on networks, for display. Absent if it is on no network. */
     addresses: z.array(z.string()).optional(),
+    /** When its move began, and how far a live one is, for display. */
+    move: z.object({ sinceMs: z.number(), text: z.string() }).optional(),
     /** The state of its latest build. */
     revision: z.object({ state: revisionStateSchema }).optional(),
     /** The set that it belongs to. */

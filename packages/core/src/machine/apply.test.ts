@@ -10,6 +10,7 @@ import { playImages } from './image/test-cluster.ts';
 import { checkInvariants, checkStep, firstDifference } from './invariants.ts';
 import { arbitraryMirrorHistory } from './mirror/test-arbitrary.ts';
 import { playLiveMove } from './move/test-live.ts';
+import { playNetboot } from './netboot/test-cluster.ts';
 import { playLan } from './network/test-lan.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
@@ -123,6 +124,7 @@ t.test('the random commands have every kind of effect', (t) => {
     for (const type of play().effects) effects.add(type);
   }
   for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMove()]) effects.add(type);
+  for (const type of playNetboot()) effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

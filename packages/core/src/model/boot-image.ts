@@ -69,6 +69,8 @@ export const hostNetbootSchema = z.strictObject({
   macs: macsSchema,
   /** Its default. */
   toplevel: systemPathSchema,
+  /** The default before that. Its image stays, so that a finished rollout can be taken back. */
+  previous: systemPathSchema.optional(),
   /** The host has asked for one boot of the new system, in the turn of a rollout with this token. */
   trial: z.strictObject({ token: z.int(), isUsed: z.boolean() }).optional(),
 });

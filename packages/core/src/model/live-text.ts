@@ -8,5 +8,7 @@ export function liveText({ live, step, whyCold }: Pick<Move, 'live' | 'step' | '
   if (live === undefined) return whyCold === undefined ? undefined : `cold, because ${whyCold}`;
   if (live.progress === undefined) return step === 'prepare' ? 'live, its new host gets ready' : 'live, begins to copy';
   const { part, doneMib, totalMib } = live.progress;
-  return `live, copies its ${part}: ${roughSizeMib(doneMib)} of ${roughSizeMib(totalMib)}`;
+  // QEMU first looks for the data in a disk.
+  const share = totalMib === 0 ? '' : `: ${roughSizeMib(doneMib)} of ${roughSizeMib(totalMib)}`;
+  return `live, copies its ${part}${share}${live.mibPerSecond ? `, at most ${roughSizeMib(live.mibPerSecond)}/s` : ''}`;
 }

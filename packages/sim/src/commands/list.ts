@@ -21,6 +21,7 @@ import { CLUSTER_ADDRESS, GUEST_NETWORKS } from '../checkers/guest-networks.ts';
 import { GUEST_ADDRESS, GUEST_REACH } from '../checkers/guest-reach.ts';
 import { GUEST_TIME } from '../checkers/guest-time.ts';
 import { IMAGE_CONTENT } from '../checkers/images.ts';
+import { ACCEPTED_KEYS, NAMED_DISKS } from '../checkers/installs.ts';
 import { LINEARIZABILITY } from '../checkers/linearizability.ts';
 import { LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS } from '../checkers/locks.ts';
 import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
@@ -154,6 +155,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [NOTIFIED_ONCE]: 'every lasting warning and its end arrive, and twice only after a lost answer or sender',
   [GUEST_MEMORY]: 'after one side of a live move has executed the guest, the other side never does',
   [DEVICE_ONCE]: 'no VM gets a device that the process of another has, even a frozen one',
+  [NAMED_DISKS]: 'an installer wipes only the disks that an accept names for this boot, and only once',
+  [ACCEPTED_KEYS]: 'only an accepted key gets a token, and no other key can use it',
   [SOURCES]: "guests get the cluster's sources, keep them until a rebuild, and share them within a set",
   [STAYS_PROTECTED]: 'a protected VM and its data stay until a user lifts the protection',
   [CLONE_RENAME]: 'a clone gets the volumes of its source, and a renamed VM keeps all that it has',

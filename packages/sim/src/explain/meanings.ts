@@ -447,6 +447,16 @@ export const MEANINGS: Readonly<Record<string, Meaning>> = {
     broken: 'A VM had to be built or copied after a failover. Look at its standby hosts, and at their last reports.',
     shows: ['entries', 'applies'],
   },
+  'named-disks': {
+    promise: 'An installer wipes only the disks that an accept names for this boot, and only once.',
+    broken: 'Data is lost that nobody gave up. Look at the last accept, and at the disks of the machine.',
+    shows: ['entries', 'applies'],
+  },
+  'accepted-keys': {
+    promise: 'Only an accepted key gets a token, and no other key can use it.',
+    broken: 'The wrong machine can join, or the right one cannot. Look at the reports of its install.',
+    shows: ['entries', 'applies'],
+  },
   'device-once': {
     promise: 'No VM gets a device that the process of another has, even a frozen one.',
     broken: 'A claim ended too early. Look at the last update or failover of the holder, and at the release.',

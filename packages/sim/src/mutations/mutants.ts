@@ -13,6 +13,7 @@ import { DURABILITY_MUTATIONS } from './durability.ts';
 import { ELECTION_MUTATIONS } from './elections.ts';
 import { HOST_MUTATIONS } from './hosts.ts';
 import { IMAGE_MUTATIONS } from './images.ts';
+import { INSTALL_MUTATIONS } from './installs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LIVE_MUTATIONS } from './live-moves.ts';
 import { LOCK_MUTATIONS } from './locks.ts';
@@ -90,6 +91,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BACKUP_MUTATIONS,
   ...NOTIFICATION_MUTATIONS,
   ...DEVICE_MUTATIONS,
+  ...INSTALL_MUTATIONS,
   ...LIVE_MUTATIONS,
   ...IMAGE_MUTATIONS,
   ...PROTECTED_MUTATIONS,

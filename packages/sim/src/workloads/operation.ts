@@ -125,6 +125,8 @@ export interface Workload {
   readonly notifications?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
+  /** Adds machines that run the installer. */
+  readonly installs?: true;
   /** Adds guests that move live, and faults that aim at them. */
   readonly live?: true;
   /** Adds images, and VMs that need them. */

@@ -441,6 +441,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 1, pauseMs: 1_500, membership: false, notifications: true },
     next: (source) => vmWrite(source, 'running'),
   },
+  installs: {
+    ...{ name: 'installs', summary: 'machines that are installed while they lose power and change their disks' },
+    ...{ clients: 1, pauseMs: 3_000, membership: false, installs: true, next: vmRead },
+  },
   devices: {
     ...{ name: 'devices', summary: 'VMs that compete for devices while they change, move and fail over' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, devices: true, moves: true, next: vmRead },

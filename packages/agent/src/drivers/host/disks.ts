@@ -50,6 +50,8 @@ async function output(run: Exec, argv: readonly [string, ...string[]], timeoutMs
 async function poolsOf(run: Exec, { fstype, label, uuid, kname }: BlockDevice): Promise<string[]> {
   if (fstype === 'zfs_member') return [`zfs:${label}`];
   if (fstype === 'btrfs' || fstype === 'bcachefs') return [`${fstype}:${uuid}`];
+  // lsblk does not say which cache belongs to which disk.
+  if (fstype === 'bcache') return ['bcache'];
   // The label is HOST:NAME.
   if (fstype.endsWith('_raid_member')) return [`md:${label.split(':').at(-1) || uuid}`];
   if (fstype !== 'LVM2_member') return [];

@@ -77,7 +77,13 @@ function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, fou
   return { type: 'report', rollout, report: { type: 'passed', token } };
 }
 
-function goOn(rollout: Rollout, one: RolloutHost, change: SystemChange, system: ObservedSystem): SystemStep {
+function goOn(
+  rollout: Rollout,
+  one: RolloutHost,
+  change: SystemChange,
+  system: ObservedSystem,
+  netboots: boolean,
+): SystemStep {
   const { token } = change;
   const found = system.change;
   const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => ({
@@ -93,6 +99,8 @@ function goOn(rollout: Rollout, one: RolloutHost, change: SystemChange, system: 
     return one.step === 'keeping' ? ended(false, 'the record of the change was lost') : act({ type: 'arm', change });
   }
   if (found.decision === 'open') return whileOpen(rollout, one, change, found);
+  if (netboots && found.isOver && found.decision === 'keep' && system.running !== change.to)
+    return ended(false, 'the host restarted before its boot servers knew that it keeps the new system');
   // A system that was kept has a message only if the host still runs another one.
   if (found.isOver)
     return ended(found.decision === 'keep' && found.message === '', found.message, found.interrupted !== undefined);
@@ -118,7 +126,7 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowed(rollout, one);
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
   if (rollout === undefined || one === undefined) return undefined;
-  if (change !== undefined) return goOn(rollout, one, change, system);
+  if (change !== undefined) return goOn(rollout, one, change, system, state.host(hostId)?.netboot !== undefined);
   if (one.step === 'building') {
     const step = revisionStep(state, rollout, hostId);
     return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');

@@ -65,7 +65,7 @@ t.test('a move: built ahead, stopped, and only then another host has it', (t) =>
     ['web'],
   );
   t.match(lab.move('web', 2), { ok: true, changed: false }, 'the same again changes nothing');
-  t.match(lab.move('web', 3), refusal(/^VM web moves to n2 already: wait until it has$/));
+  t.match(lab.move('web', 3), refusal(/^VM web moves to n2 already: wait, or end that move with --cancel$/));
   t.match(lab.removed(), refusal(/its host must not remove it/), 'not while it runs on');
   t.match(lab.built(3), { ok: true, changed: false }, 'only its target has a say');
   t.match(lab.built(2), { ok: true, changed: true });

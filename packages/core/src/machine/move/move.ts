@@ -10,6 +10,7 @@ import { liveText } from '../../model/live-text.ts';
 import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
 import type { Vm } from '../../model/vm.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
+import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { setHold, sparesSets } from '../set/spare.ts';
@@ -72,7 +73,8 @@ export function beginMove(tx: Transaction, command: Omit<MoveCommand<'vmMove'>, 
     if (targetId !== undefined && moveTargetId(vm) === targetId && isSameWay) return unchanged({ hostId: targetId });
     const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(tx.state, moveTargetId(vm))}`;
     const what = displacedBy(vm) === undefined ? moves : 'makes room';
-    return refused(vm, `${what} already: wait until it has`);
+    const canCancel = inForce(tx.state, 6) && vm.moving.cause === 'migrate';
+    return refused(vm, `${what} already: ${canCancel ? 'wait, or end that move with --cancel' : 'wait until it has'}`);
   }
   const stays = staysPut(vm, cause);
   if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);

@@ -69,7 +69,9 @@ export function chooseDisks(machine: BareMachine, asked: Asked): DiskChoice {
     const pool = other.pools.find((one) => pools.includes(one));
     if (label === undefined && pool === undefined) continue;
     const what = label === undefined ? `belongs to the pool ${pool}` : `has a partition ${label}`;
-    return refused(`the disk ${diskText(other)} ${what} too, so the install could damage it: unplug it first`);
+    return refused(
+      `the disk ${diskText(other)} ${what} too, so the install could damage it: unplug it${label === undefined ? ' first' : ', and leave it out while it has that label'}`,
+    );
   }
   return choice;
 }

@@ -89,7 +89,7 @@ export function wantImage(tx: Transaction, toplevel: string, flake: string, conf
 export function sweepImages(tx: Transaction): void {
   const { state } = tx;
   if (state.table('bootimage').size === 0) return;
-  const used = new Set([...state.hosts()].map(({ netboot }) => netboot?.toplevel));
+  const used = new Set([...state.hosts()].flatMap(({ netboot }) => [netboot?.toplevel, netboot?.previous]));
   for (const { built } of state.table('install').all()) used.add(built?.toplevel);
   for (const { rollout: name, from, to } of state.table('rollouthost').all()) {
     const rollout = state.table('rollout').get(name);

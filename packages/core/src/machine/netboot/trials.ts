@@ -75,6 +75,7 @@ export function applyBootTrialUse(tx: Transaction, { hostId, token }: NetbootCom
 export function endTrial(tx: Transaction, { hostId, to }: RolloutHost, isKept: boolean): void {
   const host = tx.state.host(hostId);
   if (host?.netboot === undefined || to === undefined) return;
-  const { macs, toplevel } = host.netboot;
-  tx.put({ ...host, netboot: { macs, toplevel: isKept ? to : toplevel } });
+  const { trial: _, ...rest } = host.netboot;
+  const isNew = isKept && to !== rest.toplevel;
+  tx.put({ ...host, netboot: isNew ? { ...rest, toplevel: to, previous: rest.toplevel } : rest });
 }

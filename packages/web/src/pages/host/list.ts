@@ -1,14 +1,17 @@
 /** The list of hosts. */
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import { h } from 'preact';
 import { useCell } from '../../live/cell.ts';
 import { cluster } from '../../live/cluster.ts';
 import { ctl } from '../../parts/command.ts';
 import { badge, link, meter, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
 import { hostState, objectLink } from '../../parts/objects.ts';
+import { onDemand } from '../../parts/on-demand.ts';
 import { page } from '../../parts/page.ts';
 
+const NewMachines = onDemand<object>(null, async () => (await import('../later/pages.ts')).NewMachines);
 const zoneOf = (host: HostView) => host.ownLabels?.['zone'] ?? host.settings.labels['zone'] ?? '';
 
 /** The page. */
@@ -47,5 +50,6 @@ export function HostsPage(): View {
         ],
       },
     ),
+    data?.hosts.some(({ facts }) => facts?.features.includes('netboot')) && h(NewMachines, {}),
   );
 }

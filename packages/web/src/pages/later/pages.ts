@@ -2,4 +2,5 @@
 export { AuditPage } from './audit.ts';
 export { Backups, BackupsPage } from './backups.ts';
 export { DevicesPage } from './devices.ts';
+export { NewMachines } from './new-machines.ts';
 export { UsersPage } from './users.ts';

@@ -262,7 +262,8 @@ export class Transfers {
   async #lastWords({ name }: DriverVm): Promise<string> {
     const text = await consoleEnd(this.#context.layout.directory(name), 0);
     const [, words] = /^\S+: (?!warning:)(.+)$/m.exec(text) ?? [];
-    return words === undefined ? '' : ` (${words})`;
+    // After a broken link, QEMU only complains about the end of its stream, with EIO.
+    return words === undefined || /: -5$|Input\/output error/.test(words.trim()) ? '' : ` (${words})`;
   }
 
   async #kill(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<void> {

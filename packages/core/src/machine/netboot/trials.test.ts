@@ -1,0 +1,50 @@
+import fc from 'fast-check';
+import t from 'tap';
+import { said } from '../snapshot/test-cluster.ts';
+import { NetbootCluster } from './test-cluster.ts';
+
+t.test('a new system is sent at most once before it is kept, and never without a guard or a quorum', async (t) => {
+  const steps = fc.array(fc.constantFrom('ask', 'boot', 'boot alone', 'pass', 'keep', 'go back'), { maxLength: 10 });
+  const property = fc.property(steps, (all) => {
+    const lab = new NetbootCluster();
+    lab.installNetboot();
+    const { begin, report } = lab.rollOut(1, 2);
+    lab.serve();
+    const token = begin().index;
+    let model: 'new' | 'asked' | 'used' | 'keep' | 'go back' = 'new';
+    for (const step of all) {
+      const isOver: boolean = model === 'keep' || model === 'go back';
+      if (step === 'ask') lab.apply({ type: 'bootTrialAsk', hostId: 3, token });
+      else if (step === 'pass') report({ type: 'passed', token });
+      else if (step === 'keep' || step === 'go back')
+        report({ type: 'ended', token, kept: step === 'keep', message: '' });
+      else if (lab.boot(step === 'boot') !== (model === 'keep' || (model === 'asked' && step === 'boot') ? '2' : '1'))
+        return false;
+      if (isOver) continue;
+      if (step === 'keep' || step === 'go back') model = step;
+      if (step === 'pass' || (step === 'boot' && model === 'asked')) model = 'used';
+      if (step === 'ask' && model === 'new') model = 'asked';
+    }
+    return true;
+  });
+  t.doesNotThrow(() => fc.assert(property));
+});
+
+t.test('a turn waits for its image, and the last two images stay', async (t) => {
+  const lab = new NetbootCluster();
+  lab.installNetboot();
+  for (const to of [2, 3]) {
+    const { begin, report, finish } = lab.rollOut(to - 1, to);
+    t.match(said(begin()), 'n2 builds the boot image');
+    lab.serve();
+    lab.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+    t.match(said(begin()), 'n3 could not go back: no boot server is reachable');
+    lab.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+    report({ type: 'ended', token: begin().index, kept: true, message: '' });
+    finish();
+  }
+  t.same(
+    [...lab.state.table('bootimage').all()].map(({ name }) => name.at(-1)),
+    ['2', '3'],
+  );
+});

@@ -1,0 +1,43 @@
+/** A disk is wiped only once for each `accept` that names it for this very boot, and only an accepted key can join. */
+
+import type { Install } from '@n3x/core/model/install';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { Violation } from '../world/observer.ts';
+
+/** Names of the rules. */
+export const [NAMED_DISKS, ACCEPTED_KEYS] = ['named-disks', 'accepted-keys'] as const;
+
+/** The rules about installs. They know the log, and what really happens to disks. */
+export class InstallRules {
+  readonly counts = { accepts: 0, wipes: 0, installsDone: 0, installsCut: 0 };
+  /** The installs that the log has allowed to write, by their index. */
+  readonly #allowed = new Map<number, Install>();
+  readonly #used = new Set<number>();
+
+  applied(changes: readonly ObjectChange[]): void {
+    for (const { object } of changes) {
+      if (object?.kind !== 'install') continue;
+      if (object.step === 'building') this.counts.accepts++;
+      if (object.step === 'writing') this.#allowed.set(object.createdIndex, object);
+    }
+  }
+
+  /** The installer with this key gets a token, and files. */
+  granted(peerId: string): void {
+    if (![...this.#allowed.values()].some((one) => one.peerId === peerId))
+      throw new Violation(ACCEPTED_KEYS, `${peerId} gets a token, and nobody has accepted it`);
+  }
+
+  /** That installer destroys the data on the disks with these serial numbers. `all` are the serial numbers in its machine. */
+  wiped(peerId: string, createdIndex: number, serials: readonly string[], all: readonly string[]): void {
+    const broken = (how: string) => new Violation(NAMED_DISKS, `${peerId} wipes ${serials.join(' and ')} ${how}`);
+    const install = this.#allowed.get(createdIndex);
+    if (install?.peerId !== peerId) throw broken('without the permission of the log');
+    if (this.#used.has(createdIndex)) throw broken('again, without a new accept');
+    const named = Object.values(install.wipe).filter((one) => all.indexOf(one) === all.lastIndexOf(one));
+    if (serials.some((one) => !named.includes(one)))
+      throw broken(`although the accept identifies ${named.join() || 'none'}`);
+    this.#used.add(createdIndex);
+    this.counts.wipes++;
+  }
+}

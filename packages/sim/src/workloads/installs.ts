@@ -1,0 +1,166 @@
+/** The parts of a run with installs: machines that lose power and change disks, and an admin who accepts and rejects them. */
+
+import type { Random } from '@n3x/core/base/random';
+import { commandForInstaller, orderFor } from '@n3x/core/host/netboot/messages';
+import type { LoopInput } from '@n3x/core/loop/input';
+import { joinRefusal } from '@n3x/core/machine/host/host';
+import type { NetbootCommand } from '@n3x/core/machine/netboot/commands';
+import { SAMPLE_INSTALL, SAMPLE_LAYOUT } from '@n3x/core/machine/netboot/sample';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isInstalling } from '@n3x/core/model/install';
+import type { NetbootOutcome, NetbootPort } from '@n3x/core/ports/netboot';
+import { ACCEPTED_KEYS, InstallRules } from '../checkers/installs.ts';
+import type { Trace } from '../trace/trace.ts';
+import { SIMULATED_FACTS } from '../world/host-facts.ts';
+import { Violation } from '../world/observer.ts';
+import { BOOT_SERVERS, type InstallerWorld, SimulatedInstaller } from '../world/simulated-installer.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+const MACHINES = 4;
+/** All tokens have this secret. */
+const SECRET_HASH = 'a'.repeat(64);
+
+type Asked = NetbootCommand<'installAccept' | 'installCancel'>;
+
+/** The parts. */
+export class InstallParts implements Parts {
+  readonly rules = new InstallRules();
+  readonly #world: () => World;
+  readonly #state: () => ClusterState | undefined;
+  readonly #random: Random;
+  #machines: SimulatedInstaller[] = [];
+  #admin: Asker<Asked> | undefined;
+  #requests = 0;
+
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+    [this.#world, this.#state, this.#random] = [world, state, random];
+  }
+
+  around(planted: Tampering): Tampering {
+    return {
+      ...planted,
+      ports: (host, ports, deliver) => {
+        const own = BOOT_SERVERS.includes(host.name) ? { ...ports, netboot: this.#port(deliver) } : ports;
+        return planted.ports?.(host, own, deliver) ?? own;
+      },
+    };
+  }
+
+  start(trace: Trace): void {
+    const world: InstallerWorld = {
+      after: (delayMs, run) => this.#world().timeline.after(delayMs, run),
+      report: (...all) => this.#answer(...all),
+      wiped: (...all) => this.rules.wiped(...all),
+      booted: (...all) => this.#booted(...all),
+    };
+    // Two machines claim each MAC.
+    this.#machines = Array.from(
+      { length: MACHINES },
+      (_, at) => new SimulatedInstaller(`m${at}`, `02:00:00:00:00:0${at % 2}`, world, this.#random.fork(`m${at}`)),
+    );
+    this.#admin = new Asker(this.#world(), this.#random, trace, {
+      ...{ name: 'installs', pauseMs: 200 },
+      choose: (state, _through, pick) => this.#choose(state, pick),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#admin.start();
+  }
+
+  finish(): void {
+    this.#admin?.finish();
+    for (const machine of this.#machines) machine.isFlaky = false;
+  }
+
+  /** An install whose machine has restarted takes longer to fail than a run may settle. */
+  whyNotSettled(state: ClusterState): string | undefined {
+    const isAlive = (peerId: string) => this.#machines.some((one) => one.peerId === peerId);
+    const left = [...state.table('install').all()].find(
+      (one) => isInstalling(one) && isAlive(one.peerId) && state.host(one.hostId)?.reachable,
+    );
+    return left && `the install of ${left.name} is still ${left.step}`;
+  }
+
+  #choose(state: ClusterState, pick: Pick): Asked[] {
+    const [target, server, kind] = [
+      pick(this.#machines),
+      state.hostByName(pick(BOOT_SERVERS) ?? ''),
+      this.#random.below(20),
+    ];
+    if (target === undefined || server === undefined) return [];
+    const [name, { peerId, machine }] = [`new${this.#machines.indexOf(target)}`, target];
+    if (kind < 2 && target.action !== undefined) this.rules.counts.installsCut++;
+    if (kind < 2) target.boot();
+    else if (kind < 5) target.replug();
+    else if (kind === 5) return [{ type: 'installCancel', name }];
+    if (kind < 12) return [];
+    const wipe = kind < 14 ? {} : { main: 'A' };
+    const fixed = {
+      type: 'installAccept',
+      flake: 'sim:infra',
+      role: 'agent',
+      layout: SAMPLE_LAYOUT,
+      files: {},
+    } as const;
+    return [{ ...fixed, name, peerId, machine, hostId: server.id, wipe }];
+  }
+
+  #port(deliver: (input: LoopInput) => void): NetbootPort {
+    return {
+      cancel: () => undefined,
+      perform: (token, { type }) => {
+        const outcome: NetbootOutcome =
+          type === 'serve'
+            ? { type, url: undefined }
+            : { type: 'install', built: SAMPLE_INSTALL, layout: SAMPLE_LAYOUT };
+        this.#world().timeline.after(1 + this.#random.below(500), () =>
+          deliver({ type: 'netbootDone', token, outcome }),
+        );
+      },
+    };
+  }
+
+  /** The twin of n3xd's `Desk`. It loses one answer in five. */
+  #answer(...[server, peerId, report, heard]: Parameters<InstallerWorld['report']>): void {
+    const host = this.#world().host(server);
+    if (host?.loop === undefined || host.isStalled) return;
+    host.input({ type: 'installerHeard', peerId });
+    const id = (++this.#requests).toString(16).padStart(16, '0');
+    const answer = (isGranted: boolean): void => {
+      const order = host.loop && orderFor(host.loop.state, host.id, peerId);
+      if (this.#random.below(5) === 0) return;
+      this.#world().timeline.after(1 + this.#random.below(900), () => {
+        if (isGranted) this.rules.granted(peerId);
+        heard({ order, grant: isGranted ? { token: id, files: {} } : undefined });
+      });
+    };
+    const command = commandForInstaller(host.loop.state, peerId, report, () => ({ id, secretHash: SECRET_HASH }));
+    if (command === undefined) answer(false);
+    else
+      host.command(`installer.${id}`, command, 5_000, (outcome) =>
+        answer(
+          outcome !== undefined &&
+            outcome.type !== 'failure' &&
+            outcome.result.ok &&
+            outcome.result.values?.['tokenId'] === id,
+        ),
+      );
+  }
+
+  /** Asks whether it could join, and whether a thief could. */
+  #booted(peerId: string, name: string, tokenId: string): void {
+    const state = this.#state();
+    if (state?.cluster === undefined) return;
+    this.rules.counts.installsDone++;
+    const isAccepted =
+      state.table('install').get(name)?.step === 'installed' && state.table('install').get(name)?.peerId === peerId;
+    for (const key of [peerId, 'thief']) {
+      const applicant = { tokenId, secretHash: SECRET_HASH, peerId: key, name, facts: SIMULATED_FACTS };
+      const mayJoin = joinRefusal(state, 0, applicant, state.cluster) === undefined;
+      if (mayJoin !== (isAccepted && key === peerId))
+        throw new Violation(ACCEPTED_KEYS, `${key} ${mayJoin ? 'may' : 'may not'} join with the token of ${name}`);
+    }
+  }
+}

@@ -1,0 +1,38 @@
+/** The subjects that a workload adds to a run. */
+
+import type { Random } from '@n3x/core/base/random';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { World } from '../world/world.ts';
+import { BackupParts } from './backups.ts';
+import { deviceParts } from './devices.ts';
+import { ImageParts } from './images.ts';
+import { InstallParts } from './installs.ts';
+import { LiveParts } from './live-moves.ts';
+import { MirrorParts } from './mirrors.ts';
+import { NotificationParts } from './notifications.ts';
+import type { Workload } from './operation.ts';
+import type { Parts } from './parts.ts';
+import { SecretParts } from './secrets.ts';
+import { StandbyParts } from './standby.ts';
+
+/** Their parts. */
+export function partsOf(
+  workload: Workload,
+  world: () => World,
+  state: () => ClusterState | undefined,
+  random: Random,
+  trustsLeases: boolean,
+): Parts[] {
+  const parts: Parts[] = [];
+  if (workload.secrets) parts.push(new SecretParts(world, state, random.fork('secrets')));
+  if (workload.standby) parts.push(new StandbyParts(world, random.fork('standby')));
+  if (workload.backups) parts.push(new BackupParts(world, state, random.fork('backups')));
+  if (workload.notifications) parts.push(new NotificationParts(world, random.fork('notify')));
+  if (workload.devices) parts.push(deviceParts(world, random.fork('devices')));
+  if (workload.live) parts.push(new LiveParts(world, random.fork('live')));
+  if (workload.images) parts.push(new ImageParts(world, random.fork('images'), !workload.casualties));
+  const { mirrors } = workload;
+  if (mirrors) parts.push(new MirrorParts(world, state, random, mirrors, trustsLeases));
+  if (workload.installs) parts.push(new InstallParts(world, state, random.fork('installs')));
+  return parts;
+}

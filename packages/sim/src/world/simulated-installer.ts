@@ -1,0 +1,101 @@
+/** A machine that runs the real decisions of an installer, on disks that change their names, and with a twin of disko. */
+
+import type { Random } from '@n3x/core/base/random';
+import { Installer, type InstallerAction } from '@n3x/core/host/netboot/installer';
+import type { InstallerAnswer, InstallerReport } from '@n3x/core/host/netboot/messages';
+import { SAMPLE_INSTALL, SAMPLE_LAYOUT, sampleMachine } from '@n3x/core/machine/netboot/sample';
+import type { BareMachine } from '@n3x/core/model/hardware';
+
+/** What the machine needs of its run. */
+export interface InstallerWorld {
+  after(delayMs: number, run: () => void): void;
+  /** Sends a report to a boot server. The answer may come late, or never. */
+  report(server: string, peerId: string, report: InstallerReport, heard: (answer: InstallerAnswer) => void): void;
+  wiped(peerId: string, createdIndex: number, serials: readonly string[], all: readonly string[]): void;
+  /** The new system has booted with this key and token. */
+  booted(peerId: string, name: string, token: string): void;
+}
+
+/** The hosts that serve netboot. */
+export const BOOT_SERVERS = ['n1', 'n2'];
+const LABELS = Object.values(SAMPLE_LAYOUT.disks).flat();
+
+/** One machine. */
+export class SimulatedInstaller {
+  peerId = '';
+  /** What it has found at its last look. */
+  machine: BareMachine;
+  /** The action that is under way. */
+  action: InstallerAction | undefined;
+  /** Whether actions fail at random. */
+  isFlaky = true;
+  readonly #name: string;
+  readonly #world: InstallerWorld;
+  readonly #random: Random;
+  #real: BareMachine;
+  #installer = new Installer();
+  #boots = 0;
+  #token = '';
+
+  constructor(name: string, mac: string, world: InstallerWorld, random: Random) {
+    [this.#name, this.#world, this.#random] = [name, world, random];
+    this.#real = sampleMachine([], mac);
+    this.machine = this.#real;
+    this.replug();
+    this.boot();
+    for (const server of BOOT_SERVERS) this.#talk(server);
+  }
+
+  /** Somebody changes the disks beside `A`, and the kernel may find them in another order. */
+  replug(): void {
+    const others = [{ serial: 'A' }, { serial: 'B', labels: LABELS }, { serial: 'B', pools: ['zfs:tank'] }];
+    const own = { serial: 'A', pools: ['zfs:tank'], labels: this.#random.below(2) === 0 ? LABELS : [] };
+    const disks = [own, others[this.#random.below(8)] ?? { serial: 'B' }];
+    this.#real = sampleMachine(this.#random.below(2) === 0 ? disks : disks.reverse(), this.#real.macs[0]);
+  }
+
+  /** It starts the installer again, as after a power cut. */
+  boot(): void {
+    this.peerId = `key-${this.#name}-${++this.#boots}`;
+    [this.#installer, this.action, this.machine] = [new Installer(), undefined, this.#real];
+  }
+
+  #talk(server: string): void {
+    this.#world.after(200 + this.#random.below(400), () => {
+      const installer = this.#installer;
+      this.#world.report(server, this.peerId, { machine: this.machine, wants: installer.wantsOf(server) }, (answer) => {
+        if (installer === this.#installer) this.#begin(installer.heard(server, answer));
+      });
+      this.#talk(server);
+    });
+  }
+
+  #begin(action: InstallerAction | undefined): void {
+    if (action === undefined) return;
+    this.action = action;
+    if (action.type === 'layOut' && action.script === SAMPLE_INSTALL.wipe) this.#wipe(action);
+    this.#world.after(50 + this.#random.below(600), () => {
+      if (this.action !== action) return;
+      this.action = undefined;
+      if (action.type === 'reboot') {
+        this.#world.booted(this.peerId, action.order.name, this.#token);
+        return this.boot();
+      }
+      if (this.isFlaky && this.#random.below(12) === 0) return this.#begin(this.#installer.failed(action, 'I/O error'));
+      if (action.type === 'write') this.#token = action.grant.token;
+      if (action.type === 'look') this.machine = this.#real;
+      this.#begin(this.#installer.done(action, this.machine));
+    });
+  }
+
+  /** disko also destroys the pools of its disks, and may format any partition with one of its labels. */
+  #wipe({ devices, order }: InstallerAction & { type: 'layOut' }): void {
+    const { disks } = this.#real;
+    const given = disks.filter(({ name }) => [...devices.values()].includes(name));
+    const isHit = (disk: (typeof disks)[number]): boolean =>
+      given.some((one) => one === disk || one.pools.some((pool) => disk.pools.includes(pool))) ||
+      disk.labels.length > 0;
+    const serials = (of: typeof disks) => of.map(({ serial }) => serial);
+    this.#world.wiped(this.peerId, order.createdIndex, serials(disks.filter(isHit)), serials(disks));
+  }
+}

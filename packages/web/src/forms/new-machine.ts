@@ -1,0 +1,38 @@
+/** The form that accepts a discovered machine. */
+import type { Discovered } from '@n3x/core/api/netboot-routes';
+import { diskText } from '@n3x/core/model/hardware-text';
+import { PATIENT } from '../api/client.ts';
+import { NAME } from './common-fields.ts';
+import { type Form, lineOf, type Option, step } from './form.ts';
+
+/** `host accept`, for layouts with the one disk `main`. No disk is chosen at first. */
+export function acceptMachine({ code, peerId, disks }: Discovered): Form {
+  const options = disks.flatMap((disk): Option[] => (disk.serial ? [[disk.serial, diskText(disk)]] : []));
+  return {
+    title: `Accept ${code}`,
+    submit: 'Install',
+    intro:
+      'Compare this code with the screen of the machine. Layouts with several disks, and keys for it, need n3xctl.',
+    fields: () => [
+      NAME,
+      { name: 'class', label: 'Class', hint: 'Its configuration in the flake, unless one has its name.' },
+      { name: 'flake', label: 'Flake', hint: 'Default: the flake of the last discovery.' },
+      { name: 'serial', label: 'Disk to wipe', options: [['', 'none: it has the layout already'], ...options] },
+    ],
+    steps: ({ name = 'NAME', class: className, flake, serial }) => [
+      step(
+        lineOf('host accept', [code], { name, class: className, flake, wipe: serial && `main=${serial}` }),
+        'acceptMachine',
+        () => ({
+          ...PATIENT,
+          params: { name },
+          body: { machine: peerId, class: className, flake, wipe: serial ? { main: serial } : {} },
+        }),
+        () => ({
+          effects: [`${code} is installed as ${name}.`],
+          warnings: serial ? [`All data on the disk ${serial} is lost.`] : [],
+        }),
+      ),
+    ],
+  };
+}
