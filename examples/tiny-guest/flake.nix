@@ -6,6 +6,8 @@
   outputs = _: {
     lib = import ./lib.nix;
 
+    legacyPackages.x86_64-linux = import ./packages.nix "x86_64-linux";
+
     nixosModules.microvm = import ./microvm-module.nix;
 
     nixosConfigurations.hello = import ./nixos-system.nix {

@@ -28,6 +28,7 @@
       guest.enable = { type = bool; default = true; };
       optimize.enable = { type = bool; default = true; };
       cpu = { type = nullOr str; default = null; };
+      vmHostPackages = { type = anything; default = pkgs; };
       hypervisor = {
         type = enum [ "qemu" "cloud-hypervisor" "firecracker" "crosvm" "kvmtool" "stratovirt" "alioth" "vfkit" ];
         default = "qemu";
@@ -57,6 +58,7 @@
       prettyProcnames = { type = bool; default = true; };
       credentialFiles = { type = attrsOf path; default = { }; };
       binScripts = { type = attrsOf lines; default = { }; };
+      qemu.package = { type = anything; default = pkgs.qemu; };
       qemu.machine = { type = str; default = "microvm"; };
       qemu.extraArgs = { type = listOf str; default = [ ]; };
       qemu.serialConsole = { type = bool; default = true; };

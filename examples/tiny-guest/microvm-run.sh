@@ -6,6 +6,7 @@
 #   N3X_GUEST_BUSYBOX  a statically linked busybox
 #   N3X_GUEST_DROPBEAR an ssh server, for guests with logins
 #   N3X_GUEST_AGENT    qemu-ga, for guests with the parameter tiny.agent
+#   N3X_GUEST_FOREIGN  for a guest of another architecture: a directory with its kernel, modules and programs
 #   N3X_KVM            yes or no, if it is already known whether KVM works
 set -eu
 PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin
@@ -13,6 +14,13 @@ name=@name@
 fail() { echo "microvm-run: $*" >&2; exit 1; }
 @preStart@
 @createVolumes@
+foreign=
+if [ "$(uname -m)" != @arch@ ]; then
+  foreign=${N3X_GUEST_FOREIGN:-}
+  [ -d "$foreign" ] || fail "this machine has no kernel and programs for @arch@: set N3X_GUEST_FOREIGN"
+  N3X_GUEST_KERNEL=$foreign/kernel N3X_GUEST_MODULES=$foreign/modules N3X_KVM=no
+  N3X_GUEST_DROPBEAR=$foreign/programs/bin/dropbear N3X_GUEST_AGENT=$foreign/programs/bin/qemu-ga
+fi
 # --- kernel
 kernel=${N3X_GUEST_KERNEL:-}
 modules=${N3X_GUEST_MODULES:-}
@@ -36,6 +44,7 @@ root=.initrd.$$
 rm -rf .initrd.*
 mkdir -p $root/bin $root/etc $root/lib
 cp "$busybox" $root/bin/busybox
+[ -z "$foreign" ] || cp -Rf "$foreign/programs/." $root
 cp @init@ $root/init
 set -- @deviceArgs@
 {
@@ -48,6 +57,7 @@ chmod 755 $root/init
 # Copies a program with the libraries that its loader lists.
 add_program() {
   cp "$1" "$root/bin/$2"
+  [ -z "$foreign" ] || return 0
   LD_TRACE_LOADED_OBJECTS=1 "$1" | grep -o '/[^ ]*' | while read -r library; do
     mkdir -p "$root${library%/*}"
     cp -L "$library" "$root$library"
@@ -73,6 +83,7 @@ if [ -n "$hook" ]; then
 fi
 # Devices and folders from n3x are on PCI.
 case " $* " in *" -readconfig "*) drivers='virtiofs xhci-pci' no_pci= ;; *) drivers= no_pci=pci=off ;; esac
+[ @arch@ = x86_64 ] || drivers="$drivers gpio_keys crc32c_generic ext4"
 order=
 if [ -r "$modules/modules.dep" ]; then
   for wanted in virtio_mmio virtio_pci virtio_net virtio_blk button evdev $drivers ${hook:+virtio_console}; do
@@ -134,7 +145,7 @@ fi
 
 case @arch@ in
   x86_64) machine="-M microvm,accel=$accel,acpi=on,rtc=on" console=ttyS0 quirks="$no_pci $clock" ;;
-  *) machine="-M virt,accel=$accel" console=ttyAMA0 quirks=; [ "$kvm" = yes ] || cpu="-cpu max $cpu" ;;
+  *) machine="-M virt,accel=$accel" console=ttyAMA0 quirks=; [ "$kvm" = yes ] || cpu="-cpu "@cpu@" $cpu" ;;
 esac
 
 # The monitor on a pair of pipes is microvm-shutdown's way in: it needs no other tool than the shell.

@@ -13,18 +13,7 @@ let
     options.microvm = declared.microvm mergeTree;
     modulesPath = throw "tiny-guest has no NixOS modules to import from modulesPath";
     utils = { };
-    pkgs = {
-      inherit system lib;
-      stdenv.hostPlatform = { inherit system; };
-      runtimeShell = "/bin/sh";
-      writeText =
-        name: text:
-        derivation {
-          inherit name system text;
-          builder = "/bin/sh";
-          args = [ "-c" ''printf %s "$text" >$out'' ];
-        };
-    };
+    pkgs = import ./packages.nix system;
   }
   // specialArgs;
 

@@ -133,6 +133,7 @@ let
   values = {
     name = lib.escapeShellArg hostName;
     inherit arch;
+    cpu = lib.escapeShellArg (if microvm.cpu == null then "max" else microvm.cpu);
     vcpu = toString microvm.vcpu;
     mem = toString microvm.mem;
     socket = lib.escapeShellArg (if microvm.socket == null then "" else microvm.socket);

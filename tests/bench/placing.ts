@@ -18,7 +18,7 @@ const ROUNDS = 3;
 const IN_FLIGHT = 64;
 /** Replaces Nix: prints its version, and builds forever. */
 const ENDLESS = `#!/bin/sh
-case "$*" in *--version*) echo "nix (Nix) 2.24.0"; exit 0 ;; esac
+case "$*" in *--version*) echo "nix (Nix) 2.24.0"; exit 0 ;; show-config) exit 0 ;; esac
 while :; do sleep 1; done
 `;
 /** Enough room for all VMs on any machine, because none of them ever starts. */

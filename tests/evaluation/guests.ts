@@ -39,6 +39,7 @@ interface Guest {
 }
 
 async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
+  const qemu = input.spec.placement.emulate ? 'qemu' : inlineOf(input).devices ? 'qemu_kvm' : 'qemu_test';
   const expression = `let
     inherit ((callFlake ./.).nixosConfigurations.${nixString(input.name)}) config;
     plain = nixpkgs.legacyPackages.${input.system};
@@ -50,9 +51,9 @@ async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
     inherit (lib.trivial) release;
     withoutUuid = lib.attrNames (lib.filterAttrs (_: one: lib.elem "nouuid" one.options) config.fileSystems);
     cached = {
-      qemu = if config.microvm.hypervisor == "qemu" then plain.${inlineOf(input).devices ? 'qemu_kvm' : 'qemu_test'}.drvPath else "";
+      qemu = if config.microvm.hypervisor == "qemu" then plain.${qemu}.drvPath else "";
       stratovirt = if config.microvm.hypervisor == "stratovirt" then plain.stratovirt.drvPath else "";
-      erofs-utils = plain.erofs-utils.drvPath;
+      erofs-utils = nixpkgs.legacyPackages.${input.spec.placement.system ?? input.system}.erofs-utils.drvPath;
     };
   }`;
   return (await nix.evaluate(expression, writeFlake(input).files)) as Guest;
@@ -233,6 +234,26 @@ function templateItems(): Item[] {
   ];
 }
 
+const ARM = testGuest('arm', fullSource('qemu'), { placement: { system: 'aarch64-linux', emulate: true } });
+
+/** An emulated guest has the system of a native one, and a runner of its host. */
+const foreignItem: Item = {
+  name: 'guest/foreign',
+  sources: SOURCES,
+  run: async (nix) => {
+    const guest = await evaluateGuest(nix, ARM);
+    const native = await evaluateGuest(nix, { ...ARM, system: 'aarch64-linux' });
+    deepEqual([guest.storeDisk, guest.initrd], [native.storeDisk, native.initrd]);
+    const runner = layOut(nix.store, guest.runner);
+    await refuseWithoutKvm(ARM.name, runner, ['/no/kvm']);
+    const shell = await nix.evaluate('nixpkgs.legacyPackages.x86_64-linux.runtimeShell', {});
+    const script = readFileSync(join(runner, 'bin/microvm-run'), 'utf8');
+    equal((await readNotes(runner))?.shell, shell);
+    equal(script.split('\n')[0], `#!${shell}`);
+    match(script, /bin\/qemu-system-aarch64/);
+  },
+};
+
 /** What the modules of users did before systems were shared, they still do. */
 const modulesItem: Item = {
   name: 'guest/modules',
@@ -287,6 +308,8 @@ export function guestItems(): Item[] {
   return [
     ...hypervisorSchema.options.flatMap((hypervisor) => SYSTEMS.map((system) => hypervisorItem(hypervisor, system))),
     ...templateItems(),
+    foreignItem,
+    templateItem('foreign', ARM, ['neoverse-n1', 'virtio-keyboard-pci']),
     modulesItem,
     sharedItem,
   ];

@@ -1,6 +1,7 @@
 /** The keys of the configuration file, as users write them. docs/configuration.md describes every key. */
 
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import { EMULATES } from '@n3x/core/model/emulation';
 import { hostCostSchema, hostRoleSchema, overcommitSchema } from '@n3x/core/model/host';
 import { lockSlotsSchema } from '@n3x/core/model/lock';
 import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
@@ -118,7 +119,7 @@ const collectorUrl = z
   });
 
 /** n3x relies on these features, so nobody may claim them. */
-const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper'];
+const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper', EMULATES];
 
 /** Most groups of FleetLock clients. */
 const GROUPS_MAX = 64;

@@ -10,6 +10,7 @@ import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
+import { emulationFeatures } from '../drivers/host/emulation.ts';
 import { collectFacts, nixSystem } from '../drivers/host/facts.ts';
 import { probeKvm } from '../drivers/host/kvm.ts';
 import { findProcessor } from '../drivers/host/processor.ts';
@@ -161,7 +162,7 @@ export async function createDrivers(
   });
   const facts = await collectFacts({
     nixos: system.canChange,
-    features: config.features,
+    features: [...config.features, ...(await emulationFeatures(nixSystem(), config.nix))],
     pools: await measurePools(pools, journal, volumes.store.reads),
     n3xVersion: N3X_VERSION,
     commandFormats: COMMAND_FORMATS,

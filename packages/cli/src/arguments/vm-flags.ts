@@ -168,6 +168,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--system <system>', 'run only on hosts of this system')
       .sets('placement', 'system', oneOf(SYSTEMS))
       .removedBy('any'),
+    flag('--emulate', 'with --system aarch64-linux: hosts of x86_64 may emulate the guest, which is slow')
+      .sets(
+        'placement',
+        'emulate',
+        one((): true => true),
+      )
+      .removedBy('false'),
     flag('--feature <feature>', 'run only on hosts with this feature, for example kvm')
       .sets('placement', 'features', each(plain))
       .removedBy('none'),

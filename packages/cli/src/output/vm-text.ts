@@ -210,7 +210,7 @@ function placementFields({ placement, priority, disposable }: VmView['spec']): [
   const company = (wishes: typeof spread) =>
     wishes?.map(({ label, per, weight }) => `${label} per ${per}, weight ${weight}`).join('; ');
   return [
-    ['System', system],
+    ['System', placement.emulate === true ? `${system}, native or emulated` : system],
     ['Features', features?.join(', ')],
     ['Near', near?.join(', ')],
     ['Apart', apart?.join(', ')],

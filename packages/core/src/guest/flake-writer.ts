@@ -7,6 +7,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { usedDevices } from '../model/device-uses.ts';
+import { emulatedOn } from '../model/emulation.ts';
 import type { NixSystem } from '../model/names.ts';
 import {
   type Allocation,
@@ -23,7 +24,14 @@ import { HYPERVISOR_SUPPORT, hasRoomForSettings } from './hypervisor-support.ts'
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
 import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
-import { afterTapUp, type LabelledMount, LIVE_MODULE, mountsByLabel, RUNNER_MODULE } from './runner-modules.ts';
+import {
+  afterTapUp,
+  EMULATION_MODULE,
+  type LabelledMount,
+  LIVE_MODULE,
+  mountsByLabel,
+  RUNNER_MODULE,
+} from './runner-modules.ts';
 import { SECRETS_MODULE } from './secrets.ts';
 import { guestFiles, portsOfFirewalld, SETTINGS_DISK, SETTINGS_MODULE, settingsDisk } from './settings.ts';
 import { DEFAULTS_MODULE, IDENTITY_MODULE } from './shared-system.ts';
@@ -80,12 +88,14 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
   const isMounting = source.volumes.some(({ mountPoint }) => mountPoint !== undefined);
   const keepers = idKeepers(source.volumes);
   const routes = routeCommands(source, input.allocation);
+  const isEmulated = guestSystem(input) !== input.system;
   const modules = [
     file('defaults', DEFAULTS_MODULE, 'inputs.nixpkgs'),
     file('identity', IDENTITY_MODULE),
     file('runner', RUNNER_MODULE),
     file('settings', SETTINGS_MODULE),
     file('live', LIVE_MODULE),
+    ...(isEmulated ? [file('emulation', EMULATION_MODULE, `inputs.nixpkgs.legacyPackages.${input.system}`)] : []),
     lastingOptions(input),
     portsOfFirewalld(source),
     ...(routes.length === 0 ? [] : [afterTapUp(routes)]),
@@ -102,6 +112,10 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
   ];
   files['flake.nix'] = flakeText(input, inputs, modules, outputs);
   return { files, unsupported: findUnsupported(input.spec) };
+}
+
+function guestSystem({ spec, system }: FlakeInput): NixSystem {
+  return emulatedOn(spec.placement, system) ?? system;
 }
 
 /** The source of a VM that n3x writes a flake for. */
@@ -248,7 +262,7 @@ ${nixBindings(inputs, '    ')}  };
 
   outputs = inputs: let
     guest = own: inputs.nixpkgs.lib.nixosSystem {
-      system = ${nixValue(input.system)};
+      system = ${nixValue(guestSystem(input))};
       modules = [
 ${list.map((item) => `        ${item}\n`).join('')}      ];
     };

@@ -1,4 +1,6 @@
 /** Limits of hypervisors that a user should know before creating a VM. */
+
+import { emulatedOn, offersSystem } from '../model/emulation.ts';
 import type { Host } from '../model/host.ts';
 import type { NixSystem } from '../model/names.ts';
 import type { VmSpec } from '../model/vm.ts';
@@ -65,7 +67,7 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
     ({ name, facts }) =>
       facts !== undefined &&
       (placement.host === undefined || placement.host === name) &&
-      (placement.system === undefined || placement.system === facts.system),
+      offersSystem(placement, facts),
   );
   const notes: string[] = [];
   const hard = candidates.filter(({ facts }) => facts !== undefined && !shutdown.includes(facts.system));
@@ -98,6 +100,8 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   }
   const slow = boot === undefined ? [] : without('kvm');
   if (slow.length > 0) notes.push(`there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`);
+  const foreign = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
+  if (foreign.length > 0) notes.push(`the guest is emulated on ${named(foreign)}, so it builds and runs slowly there`);
   const unitless = without('microvm');
   if (spec.readiness.type === 'notify' && unitless.length > 0) {
     notes.push(`readiness by notify needs microvm.nix's host module, which is missing on ${named(unitless)}`);

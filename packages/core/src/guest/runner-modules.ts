@@ -98,3 +98,18 @@ export const LIVE_MODULE = `# Lets n3x move this guest while it runs. n3xd write
   );
 }
 `;
+
+/**
+ * Takes the packages of the host. microvm.nix's manual compiles the guest with `crossSystem` instead, but no cache has
+ * such packages. The CPU is not `max`, whose pointer authentication is costly to emulate.
+ */
+export const EMULATION_MODULE = `# Runs this guest for aarch64 on a host of another system.
+host:
+{ lib, ... }:
+{
+  microvm.cpu = lib.mkOverride 1200 "neoverse-n1";
+  microvm.vmHostPackages = host;
+  # microvm.nix overrides its QEMU, and each host would compile the result.
+  microvm.qemu.package = lib.mkOverride 1200 (host.qemu // { override = _: host.qemu; });
+}
+`;

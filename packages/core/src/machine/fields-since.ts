@@ -114,6 +114,7 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
       return [
         { command, path: [...source, 'boot'], since: 6, before: 'refuse' },
         { command, path: [...source, 'devices'], since: 6, before: 'refuse' },
+        { command, path: [...source.slice(0, 1), 'placement', 'emulate'], since: 6, before: 'refuse' },
         { command, path: [...source, 'shares'], since: 6, before: 'refuse' },
         ...ofOwnDisk(command, [...source, 'volumes', '*']),
       ];

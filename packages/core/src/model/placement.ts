@@ -68,6 +68,8 @@ export const placementSchema = z
     requireLabels: labelsSchema.default({}),
     /** Nix system that its host must have. */
     system: nixSystemSchema.optional(),
+    /** Hosts of another system may emulate `system`. */
+    emulate: z.literal(true).optional(),
     /** Features that its host must have, such as `kvm`. */
     features: rules(featureSchema).optional(),
     /**

@@ -8,7 +8,7 @@ import { type Misfit, misfits, misfitsOf, type Needs, needsOf } from '../machine
 import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
 import { usedDevices } from '../model/device-uses.ts';
-import { type Host, hasKvm, hostZone } from '../model/host.ts';
+import { type Host, hostZone } from '../model/host.ts';
 import { hasPair, type Strategy } from '../model/placement.ts';
 import { isFenced, type Vm, vmResources, vmVolumes } from '../model/vm.ts';
 import { isConnected } from '../model/vm-address.ts';
@@ -17,7 +17,7 @@ import { NEXT_BEST } from '../model/weighing.ts';
 import { HostHeap, HostRanks } from './host-heap.ts';
 import type { HostList } from './host-list.ts';
 import type { PassLoads } from './loads.ts';
-import { hostPoints, partNames, prefersReady, readyPoints, zonePoints } from './score.ts';
+import { hostPoints, kvmRank, partNames, prefersReady, readyPoints, zonePoints } from './score.ts';
 import { type Excluded, Exclusions } from './weighing.ts';
 
 /** Finds the best host for one VM after the other. All VMs must have the same {@link kindOf}. */
@@ -252,8 +252,8 @@ class ByPoints implements Candidates {
 /** Lets hosts take turns in the order of their ids. Hosts without KVM have a turn only when no other host fits. */
 class ByTurn implements Candidates {
   readonly #loads: PassLoads;
-  readonly #withKvm: Host[] = [];
-  readonly #others: Host[] = [];
+  /** By {@link kvmRank}. */
+  readonly #ranks: readonly [Host[], Host[], Host[]] = [[], [], []];
   readonly #excluded = new Exclusions();
   readonly parts: string[];
 
@@ -264,7 +264,7 @@ class ByTurn implements Candidates {
     for (const host of hosts) {
       const against = misfitsOf(needs, host, loads, loads.of(host.id));
       if (against.some((misfit) => isForAll(vm, misfit))) this.#excluded.add(against);
-      else (hasKvm(host) ? this.#withKvm : this.#others).push(host);
+      else this.#ranks[kvmRank(vm, host)].push(host);
     }
   }
 
@@ -274,7 +274,7 @@ class ByTurn implements Candidates {
 
   /** The hosts whose turn comes next. */
   next(vm: Vm, chosen: Host): Host[] {
-    const hosts = hasKvm(chosen) ? this.#withKvm : this.#others;
+    const hosts = this.#ranks[kvmRank(vm, chosen)];
     const found: Host[] = [];
     const start = hosts.indexOf(chosen);
     const most = Math.min(NEXT_LOOKS, hosts.length - 1);
@@ -286,7 +286,7 @@ class ByTurn implements Candidates {
   }
 
   best(vm: Vm): Host | undefined {
-    return this.#turn(vm, this.#withKvm) ?? this.#turn(vm, this.#others);
+    return this.#turn(vm, this.#ranks[0]) ?? this.#turn(vm, this.#ranks[1]) ?? this.#turn(vm, this.#ranks[2]);
   }
 
   #turn(vm: Vm, hosts: Host[]): Host | undefined {
@@ -380,8 +380,8 @@ export function bestOf(
   lastTurn: number,
 ): Host | undefined {
   if (strategy === 'round-robin') {
-    const able = hosts.filter(hasKvm);
-    const inTurn = able.length > 0 ? able : hosts;
+    const best = hosts.reduce((least, host) => Math.min(least, kvmRank(vm, host)), Number.POSITIVE_INFINITY);
+    const inTurn = hosts.filter((host) => kvmRank(vm, host) === best);
     const ready = inTurn.filter((host) => readyPoints(vm, host) > 0);
     const first = ready.length > 0 ? ready : inTurn;
     return first.find(({ id }) => id > lastTurn) ?? first[0];

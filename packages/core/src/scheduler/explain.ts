@@ -76,7 +76,7 @@ export function explainPlacement(state: ClusterState, vm: Vm): PlacementExplanat
   const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const hosts = [...state.hosts()];
-  const withKvm = differInKvm(hosts);
+  const withKvm = differInKvm(vm, hosts);
   const opinions = hosts.map((host) => opinion(vm, host, strategy, loads, withKvm));
   const byHand = strategy === 'manual' && vm.spec.placement.host === undefined;
   const fitting = hosts.filter((_, at) => opinions[at]?.fits);

@@ -4,6 +4,7 @@ import type { Needs } from '../machine/placement/fit.ts';
 import { isReadyOn } from '../machine/standby/readiness.ts';
 import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
+import { emulatedOn } from '../model/emulation.ts';
 import { type Host, hasKvm, hostCapacity, hostLabels, hostZone, type Resources } from '../model/host.ts';
 import { type CompanyWish, hasPair, type Strategy } from '../model/placement.ts';
 import { type Vm, vmResources } from '../model/vm.ts';
@@ -65,8 +66,19 @@ function costPoints(weight: number, host: Host): number {
   return points(weight, 1 / (1 + (host.settings.cost ?? 0)));
 }
 
-function kvmPoints(host: Host): number {
-  return hasKvm(host) ? 0 : points(-KVM_WEIGHT, 1);
+/**
+ * 0 if the VM gets KVM on this host, and more for worse hosts. A host that emulates the VM is better than a native one
+ * without KVM, where microvm.nix's runner does not start.
+ */
+export function kvmRank({ spec: { placement } }: Vm, host: Host): 0 | 1 | 2 {
+  if (emulatedOn(placement, host.facts?.system) !== undefined) return 1;
+  if (hasKvm(host)) return 0;
+  return placement.emulate === true ? 2 : 1;
+}
+
+function kvmPoints(vm: Vm, host: Host): number {
+  const rank = kvmRank(vm, host);
+  return rank === 0 ? 0 : points(-KVM_WEIGHT, rank);
 }
 
 /** Whether the VM has lost its host, and has standby hosts. */
@@ -90,7 +102,7 @@ function showsReady(vm: Vm): boolean {
 export function hostPoints(strategy: Strategy, needs: Needs, host: Host, load: Occupancy): number {
   const { vm } = needs;
   const { prefer, spread, pack, costWeight } = vm.spec.placement;
-  let sum = strategyPoints(strategy, needs, host, load) + kvmPoints(host);
+  let sum = strategyPoints(strategy, needs, host, load) + kvmPoints(vm, host);
   if (prefer !== undefined) {
     for (const { label, weight } of prefer) if (hasPair(hostLabels(host), label)) sum += points(weight, 1);
   }
@@ -117,8 +129,9 @@ export function zonePoints(vm: Vm, zone: string, loads: Loads): number {
 }
 
 /** Whether KVM makes a difference between these hosts. Only then it is a part of their scores. */
-export function differInKvm(hosts: readonly Host[]): boolean {
-  return hosts.some(hasKvm) && !hosts.every(hasKvm);
+export function differInKvm(vm: Vm, hosts: readonly Host[]): boolean {
+  const [first] = hosts;
+  return first !== undefined && hosts.some((host) => kvmRank(vm, host) !== kvmRank(vm, first));
 }
 
 /**
@@ -157,7 +170,7 @@ export function addPartPoints(
   if (pack !== undefined) for (const wish of pack) found.push(packPoints(wish, there(wish)));
   if (costWeight !== undefined) found.push(costPoints(costWeight, host));
   if (showsReady(vm)) found.push(readyPoints(vm, host));
-  if (withKvm) found.push(kvmPoints(host));
+  if (withKvm) found.push(kvmPoints(vm, host));
 }
 
 /** The points of a host, part by part. */

@@ -49,8 +49,8 @@ export interface Question {
 }
 
 /** Whether the record has the points for KVM: if they differ, and there is room for them. */
-function showsKvm(names: readonly string[], hosts: readonly Host[]): boolean {
-  return names.length < PARTS_MAX && differInKvm(hosts);
+function showsKvm(vm: Vm, names: readonly string[], hosts: readonly Host[]): boolean {
+  return names.length < PARTS_MAX && differInKvm(vm, hosts);
 }
 
 /** The record when every host was examined. `chosen` comes first, because `round-robin` does not follow the scores. */
@@ -60,7 +60,7 @@ export function weighAll({ vm, strategy, hosts, loads, from, by }: Question, cho
   const excluded = new Exclusions();
   const needs = needsOf(vm);
   const isSmall = hosts.length <= ALL_KEPT_UP_TO;
-  const withKvm = showsKvm(partNames(strategy, vm), hosts);
+  const withKvm = showsKvm(vm, partNames(strategy, vm), hosts);
   for (const host of hosts) {
     const broken = misfitsOf(needs, host, loads, loads.of(host.id));
     if (broken.length === 0) {
@@ -103,7 +103,7 @@ export function weighBest(
   names: string[],
 ): Weighing {
   const ranked: number[] = [];
-  const withKvm = showsKvm(names, best);
+  const withKvm = showsKvm(vm, names, best);
   const parts = withKvm ? partNames(strategy, vm, withKvm) : names;
   for (const host of best) {
     ranked.push(host.id);

@@ -4,6 +4,7 @@
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { claimedDevices, mappingOn, usedDevices } from '@n3x/core/model/device-uses';
+import { offersSystem } from '@n3x/core/model/emulation';
 import { type Host, hostCapacity, hostLabels, hostZone } from '@n3x/core/model/host';
 import { hasPair } from '@n3x/core/model/placement';
 import { isDisposable, type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm';
@@ -54,7 +55,7 @@ function takes(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => bo
   }
   if (free.vcpu < 0 || free.memoryMib < 0) return false;
   if (!Object.entries(placement.requireLabels).every(([key, value]) => hostLabels(host)[key] === value)) return false;
-  if (placement.system !== undefined && placement.system !== host.facts.system) return false;
+  if (!offersSystem(placement, host.facts)) return false;
   const { features } = host.facts;
   if (placement.features?.every((feature) => features.includes(feature)) === false) return false;
   const isApart = (one: Vm, other: Vm) => (one.spec.placement.apart ?? []).every((pair) => !hasLabel(other, one, pair));

@@ -1,6 +1,7 @@
 /** The driver's actions on one VM: build, start, insert, plug, send, resume, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
+import { emulatedOn } from '@n3x/core/model/emulation';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Evaluated } from '@n3x/core/model/revision';
 import { bootOf } from '@n3x/core/model/vm';
@@ -167,7 +168,8 @@ export class VmActions {
 
   /** Hash of everything that the VM's runner is built from. */
   inputHash(vm: DriverVm): string {
-    const { nixpkgs, microvm, system } = this.#context;
+    const { nixpkgs, microvm, system: own } = this.#context;
+    const system = emulatedOn(vm.spec.placement, own) ?? own;
     const { source, vcpu, memoryMib } = vm.spec;
     const input =
       source.kind === 'flake' ? [source] : [source, vcpu, memoryMib, vm.allocation, nixpkgs, microvm, system];

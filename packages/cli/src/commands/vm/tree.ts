@@ -176,7 +176,9 @@ An option replaces the whole setting: --label app=web leaves that label only. To
       .argument(...VM_OR_SET)
       .option('--rebuild', 'build again, for a flake that has changed'),
     'update',
-  ).option('--no-disposable', 'remove --disposable');
+  )
+    .option('--no-disposable', 'remove --disposable')
+    .option('--no-emulate', 'remove --emulate');
   add({
     name: 'edit',
     description: 'change a VM or set in your editor ($VISUAL or $EDITOR)',

@@ -125,13 +125,18 @@ export function restoredSpec(manifest: Manifest, { name, host, pool }: RestoreCh
 export function testSpec(spec: VmSpec): VmSpec | undefined {
   const { source, vcpu, memoryMib, secrets, readiness, readyTimeoutSeconds } = spec;
   if (source.kind === 'flake') return undefined;
-  const { system, features } = spec.placement;
+  const { system, emulate, features } = spec.placement;
   const { devices: _devices, shares: _shares, ...alone } = source;
   return {
     source: { ...alone, interfaces: [], forwards: [] },
     ...{ vcpu, memoryMib, labels: {}, failover: 'stay', readyTimeoutSeconds, stopTimeoutSeconds: 1 },
     ...(secrets === undefined ? {} : { secrets }),
-    placement: { requireLabels: {}, ...(system && { system }), ...(features && { features }) },
+    placement: {
+      requireLabels: {},
+      ...(system && { system }),
+      ...(emulate && { emulate }),
+      ...(features && { features }),
+    },
     readiness: ['tcp', 'http', 'command'].includes(readiness.type) ? DEFAULT_READINESS : readiness,
   };
 }
@@ -231,7 +236,9 @@ function mirrorDrops(spec: VmSpec, host: Host): Drop[] {
 /** The VM keeps its spec, and has only its data on a host that cannot run it. */
 function dropStart(name: string, against: readonly Misfit[], { name: host }: Host): Drop {
   const ways = against.map((one) =>
-    one.rule === 'system' ? `let it be built for ${one.has} with --system any` : remedy(one, host),
+    one.rule === 'system'
+      ? `let it be built for ${one.has} with --system any${one.emulation === 'lacking' ? ' --no-emulate' : ''}`
+      : remedy(one, host),
   );
   return {
     ...{ rule: 'start', what: 'a host to run on', why: `${host} ${against.map(explainMisfit).join(' and ')}` },

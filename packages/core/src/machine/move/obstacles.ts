@@ -14,6 +14,7 @@ export function specObstacle(spec: VmSpec): string | undefined {
   const { source } = spec;
   if (source.kind !== 'inline') return undefined;
   if (source.hypervisor !== 'qemu') return `it runs on ${source.hypervisor}: use qemu`;
+  if (spec.placement.emulate === true) return 'it is a guest for aarch64, and only guests for x86_64 move live';
   if (usedDevices(spec).length > 0) return 'it has a device or folder of its host: remove that, or use a file server';
   if (source.interfaces.some(({ type }) => type === 'user')) {
     return 'it has user networking, which ends with its process: put it on a network with --net network=NAME';

@@ -36,6 +36,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'labels':
       return `lacks the label${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'system':
+      if (misfit.emulation === 'lacking') return `is ${misfit.has}, and its Nix cannot build for ${misfit.needed}`;
       return `is ${misfit.has}, not ${misfit.needed}`;
     case 'features':
       return `lacks the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
@@ -122,7 +123,9 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'labels':
       return `give ${host} the label${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'system':
-      return `add a host of ${misfit.needed}`;
+      if (misfit.emulation === 'lacking')
+        return `add "${misfit.needed}" to boot.binfmt.emulatedSystems on ${host}, and restart its n3xd`;
+      return `add a host of ${misfit.needed}${misfit.emulation === 'unasked' ? ', or give the VM --emulate' : ''}`;
     case 'features':
       return `give ${host} the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'qemu':

@@ -5,6 +5,7 @@
 
 import { bridgeProblem } from '../../model/bridge.ts';
 import { mappingOn, usedDevices } from '../../model/device-uses.ts';
+import { missingEmulation, offersSystem } from '../../model/emulation.ts';
 import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host.ts';
 import { canTakeOver } from '../../model/mirror.ts';
 import type { Labels } from '../../model/names.ts';
@@ -42,7 +43,12 @@ export type Misfit =
   /** Its dead-man's switch cannot be armed, so nothing may run there under a lease. */
   | { readonly rule: 'fence'; readonly why: string }
   | { readonly rule: 'labels'; readonly missing: readonly string[] }
-  | { readonly rule: 'system'; readonly needed: string; readonly has: string }
+  | {
+      readonly rule: 'system';
+      readonly needed: string;
+      readonly has: string;
+      readonly emulation?: 'lacking' | 'unasked';
+    }
   | { readonly rule: 'features'; readonly missing: readonly string[] }
   /** The device is not mapped there. */
   | { readonly rule: 'device'; readonly device: string }
@@ -196,8 +202,9 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   const qemu = boot && qemuProblem(facts.qemu, boot, vm.identity);
   if (qemu !== undefined) found = and(found, { rule: 'qemu', ...qemu });
   const { system, features } = vm.spec.placement;
-  if (system !== undefined && facts.system !== system) {
-    found = and(found, { rule: 'system', needed: system, has: facts.system });
+  if (system !== undefined && !offersSystem(vm.spec.placement, facts)) {
+    const emulation = missingEmulation(vm.spec, facts);
+    found = and(found, { rule: 'system', needed: system, has: facts.system, ...(emulation && { emulation }) });
   }
   if (features === undefined) return found;
   const lacking = features.filter((feature) => !facts.features.includes(feature));

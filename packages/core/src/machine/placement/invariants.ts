@@ -1,4 +1,6 @@
 /** Checks the rules of placement again, VM by VM and without indexes. For tests and the simulator. */
+
+import { offersSystem } from '../../model/emulation.ts';
 import { type Host, hostLabels, hostZone } from '../../model/host.ts';
 import { hasPair, type LabelPair } from '../../model/placement.ts';
 import type { Vm } from '../../model/vm.ts';
@@ -29,7 +31,7 @@ export function checkNeighbours(state: ClusterState, vm: Vm, host: Host, found: 
   const project = projectOf(vm.name);
   const wrong = (what: string): void => void found.push(`${vm.name} on ${host.name}: ${what}`);
   if (placement.host !== undefined && placement.host !== host.name) wrong(`it may run on ${placement.host} only`);
-  if (placement.system !== undefined && host.facts?.system !== placement.system) wrong(`it needs ${placement.system}`);
+  if (!offersSystem(placement, host.facts)) wrong(`it needs ${placement.system}`);
   const labels = hostLabels(host);
   for (const [key, value] of Object.entries(placement.requireLabels)) {
     if (labels[key] !== value) wrong(`it needs the label ${key}=${value}`);

@@ -12,6 +12,7 @@ import { formerGrace } from './grace.ts';
  */
 export function needsBuild(before: VmSpec, after: VmSpec): boolean {
   if (!same(builtPart(before), builtPart(after)) || !sameSecrets(before, after)) return true;
+  if (before.placement.emulate !== after.placement.emulate) return true;
   return after.source.kind === 'inline' && (before.vcpu !== after.vcpu || before.memoryMib !== after.memoryMib);
 }
 

@@ -3,6 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { bootProblem } from '../../model/boot-rules.ts';
 import type { Cluster } from '../../model/cluster.ts';
+import { emulationProblem } from '../../model/emulation.ts';
 import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
 import { isFenced, isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
@@ -75,14 +76,15 @@ export function unknownVm(name: string): Verdict {
 }
 
 /** Why the machine or the disks of a spec cannot work. */
-export function bootRefusal(name: string, { source }: VmSpec): Verdict | undefined {
-  const message = source.kind === 'inline' ? bootProblem(source) : undefined;
+export function bootRefusal(name: string, spec: VmSpec): Verdict | undefined {
+  const message = emulationProblem(spec) ?? (spec.source.kind === 'inline' ? bootProblem(spec.source) : undefined);
   if (message === undefined) return undefined;
   return no(ERROR_CODES.invalid, `VM ${name}: ${message}`, { issues: [{ path: 'source', message }] });
 }
 
 /** Why the current state does not allow this spec; undefined when it does. */
 export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
+  if (emulationProblem(spec) !== undefined) return bootRefusal(name, spec);
   const unreachable = bridgedRefusal(state, name, spec) ?? clusterPortRefusal(state, name, spec);
   if (unreachable !== undefined) return unreachable;
   const { host } = spec.placement;
