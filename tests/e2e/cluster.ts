@@ -80,6 +80,8 @@ export class Host {
   role = 'server';
   /** The n3xd that it starts. */
   program = N3XD;
+  /** The Node that runs it. */
+  node = process.execPath;
   #child: ChildProcess | null = null;
 
   constructor(name: string, directory: string, port: number) {
@@ -162,7 +164,7 @@ format = "json"
   spawn(): void {
     // Write directly to the file, so that the whole output is there after the end.
     const log = openSync(join(this.directory, 'n3xd.log'), 'a');
-    const [command = '', ...args] = [...this.prefix, process.execPath, this.program, '--config', this.config];
+    const [command = '', ...args] = [...this.prefix, this.node, this.program, '--config', this.config];
     this.#child = spawn(command, args, {
       stdio: ['ignore', 'ignore', log],
       env: { ...process.env },
