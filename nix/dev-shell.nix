@@ -15,6 +15,8 @@
   rclone,
   restic,
   socat,
+  ipmitool,
+  openipmi,
   btrfs-progs,
   e2fsprogs,
   xfsprogs,
@@ -43,6 +45,8 @@ mkShell {
     rclone
     restic
     socat
+    ipmitool
+    openipmi
     btrfs-progs
     e2fsprogs
     xfsprogs
