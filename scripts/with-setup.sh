@@ -104,11 +104,13 @@ fi
 if [ "${N3X_SETUP:-}" = hosts ]; then
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
-# The servers of tests/e2e/restic. With micromamba, a newer rclone comes below.
+# The servers of tests/e2e/restic and tests/e2e/power. With micromamba, a newer rclone comes below.
 case " $* " in *' --suite system '* | *' --suite nightly '*) servers=yes ;; *) servers= ;; esac
 sshd=$servers
 [ "${N3X_SETUP:-}" != bench ] || sshd=yes
 if [ -n "$servers" ] && have apt-get; then
+  have ipmitool || need 'ipmitool' ipmitool
+  have ipmi_sim || need 'ipmi_sim' openipmi
   have rclone || have micromamba || need 'rclone' rclone
 fi
 if [ -n "$sshd" ] && have apt-get; then

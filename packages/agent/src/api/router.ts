@@ -41,6 +41,7 @@ import { NETWORK_HANDLERS } from './handlers/networks.ts';
 import { PLACEMENT_HANDLERS } from './handlers/placement.ts';
 import { POLICY_HANDLERS } from './handlers/policies.ts';
 import { POWER_HANDLERS } from './handlers/power.ts';
+import { POWER_METHOD_HANDLERS } from './handlers/power-methods.ts';
 import { getHostProgress } from './handlers/progress.ts';
 import { PROJECT_HANDLERS } from './handlers/projects.ts';
 import { REVISION_HANDLERS } from './handlers/revisions.ts';
@@ -108,6 +109,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...NETWORK_HANDLERS,
   ...PLACEMENT_HANDLERS,
   ...POWER_HANDLERS,
+  ...POWER_METHOD_HANDLERS,
   ...PROJECT_HANDLERS,
   ...REVISION_HANDLERS,
   ...ROLLOUT_HANDLERS,

@@ -1,4 +1,5 @@
 /** Hosts as text for people. */
+
 import type { HostView } from '@n3x/core/api/schemas';
 import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
 import { formatAge, formatTime } from './age.ts';
@@ -7,6 +8,7 @@ import { drainCell, drainFields } from './drain-text.ts';
 import { absenceText, absenceWord } from './host-absence.ts';
 import { formatMemory } from './memory.ts';
 import { abilitiesText } from './pool-text.ts';
+import { powerMethodText } from './power-text.ts';
 import { hostDataFields } from './replica-text.ts';
 import { type Column, printable, renderFields, renderTable } from './table.ts';
 import type { Paint } from './terminal.ts';
@@ -188,6 +190,7 @@ export function hostDetails(host: HostView, paint: Paint, nowMs: number): string
     ['Fence', fenceText(host, paint)],
     ['n3x', facts === undefined ? undefined : printable(facts.n3xVersion)],
     ['Addresses', printable(host.addresses.join(', '))],
+    ['Power method', host.powerMethod && printable(powerMethodText(host.powerMethod))],
     ['Remote API', facts?.api === undefined ? undefined : printable(facts.api.urls.join(', '))],
     ['Pins', facts?.api?.pins.join(',') || undefined],
     ['Peer id', printable(host.peerId)],

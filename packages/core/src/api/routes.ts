@@ -22,6 +22,7 @@ import { NETWORK_ROUTES } from './network-routes.ts';
 import { NOTIFY_ROUTES } from './notify-routes.ts';
 import { PLACEMENT_ROUTES } from './placement-routes.ts';
 import { POWER_ROUTES } from './power-routes.ts';
+import { POWER_SWITCH_ROUTES } from './power-switch-routes.ts';
 import { PROGRESS_ROUTES } from './progress-routes.ts';
 import { PROJECT_ROUTES } from './project-routes.ts';
 import { REVISION_ROUTES } from './revision-routes.ts';
@@ -48,6 +49,7 @@ export const ROUTES = {
   ...USER_ROUTES,
   ...HOST_ROUTES,
   ...POWER_ROUTES,
+  ...POWER_SWITCH_ROUTES,
   ...FORECAST_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,

@@ -94,7 +94,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
   deleteSecret: {
     method: 'DELETE',
     path: '/v1/secrets/:name',
-    summary: 'Delete a secret that no VM uses',
+    summary: 'Delete a secret that no VM or BMC uses',
     access: { action: 'write', resource: 'secret', verb: 'delete' },
     params,
     answer: { type: 'json', schema: changeResponseSchema },

@@ -32,7 +32,7 @@ export function sampleSecret(state: ClusterState, name: string, hostIds = [1]): 
 /** Random commands. Most of them fit the state. */
 export const arbitrarySecretCommand: fc.Arbitrary<(state: ClusterState) => Command> = fc
   .record({
-    kind: fc.constantFrom('set', 'delete', 'deliver', 'wrap', 'recovery', 'keys', 'use'),
+    kind: fc.constantFrom('set', 'delete', 'deliver', 'wrap', 'recovery', 'keys', 'use', 'bmc'),
     name: fc.constantFrom('pw', 'pw', 'pw', 'shop.pw'),
     hostId: fc.integer({ min: 1, max: 4 }),
     nth: fc.nat(3),
@@ -57,6 +57,10 @@ export const arbitrarySecretCommand: fc.Arbitrary<(state: ClusterState) => Comma
       case 'keys': {
         const sealKeys = [...new Set([sampleRecipient(hostId, nth), ...(state.host(hostId)?.sealKeys ?? [])])];
         return { type: 'hostSealKeys', hostId, sealKeys };
+      }
+      case 'bmc': {
+        const method = { type: 'ipmi', address: `bmc${nth}.test`, port: 623, user: 'n3x', secret: name } as const;
+        return { type: 'hostPowerMethod', name: `n${hostId}`, method: nth === 0 ? null : method };
       }
       case 'use':
         return {

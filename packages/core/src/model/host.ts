@@ -8,6 +8,7 @@ import { hostTroubleSchema } from './host-trouble.ts';
 import { processorSchema } from './live.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from './pool.ts';
+import { powerMethodSchema } from './power-method.ts';
 import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { sealKeysSchema } from './secret.ts';
@@ -146,6 +147,8 @@ export const hostSchema = z.strictObject({
   shutdownIndex: z.int().min(1).optional(),
   /** Set once all its guests have ended in that shutdown. No fenced VM starts there while it is set. */
   guestsOff: z.literal(true).optional(),
+  /** How other hosts switch its power. Absent until a user sets it. */
+  powerMethod: powerMethodSchema.optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
   /** Absent when there are none. */

@@ -3,11 +3,9 @@ import { requireLoneHost } from '@n3x/core/api/alone-refusal';
 import { hostPowerSchema, powerAnswerSchema } from '@n3x/core/api/power-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { hostOf, whyNeeded } from '@n3x/core/machine/rollout/guard';
-import type { ClusterState } from '@n3x/core/machine/state/state';
+import { rebootObstacle } from '@n3x/core/machine/host/reboot-obstacle';
 import type { Host } from '@n3x/core/model/host';
 import { LOCK_SLOTS_MAX } from '@n3x/core/model/lock';
-import { isTaken } from '@n3x/core/model/rollout-host';
 import type { PowerAction } from '../../drivers/host/host-shutdown.ts';
 import type { Call } from '../calls/call.ts';
 import { knownHost } from '../calls/unknown-object.ts';
@@ -17,27 +15,20 @@ const REBOOT_LOCK = 'n3x-reboot';
 /** Time in ms that a host gets to announce its shutdown after an order. */
 const ANNOUNCED_MS = 5_000;
 
-/** Why the host should not reboot now, in one line. */
-function obstacleOf(state: ClusterState, host: Host): string | undefined {
-  for (const rollout of state.table('rollout').all()) {
-    const part = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
-    if (part !== undefined && isTaken(part)) return `${host.name} has its turn in rollout ${rollout.name}`;
-  }
-  // The leader still hears these hosts.
-  const going = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
-  const ids = going.map(({ id }) => id);
-  return whyNeeded(state, host, ids);
-}
-
 /**
- * Counts a voter as away for `ANNOUNCED_MS`, so that the quorum check of a second order sees it. After that, it counts as away
+ * Counts a voter as away for `ttlMs`, so that the quorum check of a second order sees it. After that, it counts as away
  * only if it has announced its shutdown or is unreachable. Returns the reason if the log refuses the claim.
  */
-async function claimTurn(call: Call<'rebootHost'>, { id, name, membership }: Host): Promise<string | undefined> {
+export async function claimTurn(
+  call: Pick<Call, 'backend' | 'command'>,
+  { id, name, membership }: Host,
+  reason: string,
+  ttlMs: number,
+): Promise<string | undefined> {
   const { backend } = call;
   if (membership !== 'voter' || (id === backend.local().hostId && backend.power.problem !== undefined))
     return undefined;
-  const claim = { name: REBOOT_LOCK, holder: name, hostId: id, reason: 'host reboot', ttlMs: ANNOUNCED_MS };
+  const claim = { name: REBOOT_LOCK, holder: name, hostId: id, reason, ttlMs };
   try {
     await call.command({ type: 'lockAcquire', ...claim, slots: LOCK_SLOTS_MAX, wait: false });
     return undefined;
@@ -52,7 +43,7 @@ async function getHostPower(call: Call<'getHostPower'>): Promise<RouteResult<'ge
   const { backend, params } = call;
   const state = call.stateNow();
   const host = knownHost(state, params.name);
-  const obstacle = obstacleOf(state, host) ?? null;
+  const obstacle = rebootObstacle(state, host) ?? null;
   if (host.id !== backend.local().hostId) return { ...(await answerOf(call, host.name, hostPowerSchema)), obstacle };
   return { host: host.name, bootId: await backend.power.bootId(), problem: backend.power.problem ?? null, obstacle };
 }
@@ -75,7 +66,7 @@ async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'reboot
   if (!call.body.force && call.caller.arrival.isForwarded !== true) {
     const state = await call.stateFor('linearizable');
     const host = knownHost(state, name);
-    const obstacle = obstacleOf(state, host) ?? (await claimTurn(call, host));
+    const obstacle = rebootObstacle(state, host) ?? (await claimTurn(call, host, 'host reboot', ANNOUNCED_MS));
     if (obstacle !== undefined) {
       throw new N3xError('N3X_REFUSED', `${obstacle}; try again later, or add --force`, { details: { name } });
     }

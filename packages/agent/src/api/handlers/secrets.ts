@@ -21,7 +21,7 @@ const [WRAPS_MS, LOOK_MS] = [5_000, 50];
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
 
 /** The keys of this host. Values never pass through an agent. */
-async function serverKeyring(call: AnyCall): Promise<Keyring> {
+export async function serverKeyring(call: AnyCall): Promise<Keyring> {
   const { hostId, name } = call.backend.local();
   const all = servers(call.stateNow());
   if (all.some(({ id }) => id === hostId)) return await call.backend.keyring();

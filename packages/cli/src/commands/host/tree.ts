@@ -7,6 +7,7 @@ import { addAnnotate } from '../annotate-verb.ts';
 import { atOption } from '../moment.ts';
 import { acceptFlag } from '../spellings.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../verb.ts';
+import { addPowerSwitch } from './power-tree.ts';
 
 const HOST = ['<host>', 'name of the host'] as const;
 
@@ -54,6 +55,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
   host.commandsGroup('Maintenance:');
   addMaintenance(add);
   addPower(add);
+  addPowerSwitch(host, terminal);
   addDevices(add);
   addOrphans(add, terminal);
 }

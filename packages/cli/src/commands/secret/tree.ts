@@ -97,7 +97,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     .option('--none', 'no host');
   add({
     name: 'delete',
-    description: 'delete a secret that no VM uses',
+    description: 'delete a secret that no VM or BMC uses',
     destructive: true,
     work: { until: 'no host has its file' },
     examples: ['n3xctl secret delete db-password'],

@@ -5,6 +5,7 @@ import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../
 import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host.ts';
 import { hostTroubleSchema } from '../../model/host-trouble.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
+import { powerMethodSchema } from '../../model/power-method.ts';
 import { restartCauseSchema } from '../../model/restarting.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
@@ -120,6 +121,8 @@ export const HOST_COMMANDS = [
     /** Also revokes everything that it may have seen. It may have left already. */
     compromised: z.literal(true).optional(),
   }),
+  /** Replaces the power method of a host. Null deletes it. */
+  z.strictObject({ type: z.literal('hostPowerMethod'), name: nameSchema, method: powerMethodSchema.nullable() }),
   /** Asks a host to replace its keys. */
   z.strictObject({ type: z.literal('hostRekeyAsk'), name: nameSchema }),
   /** A host has replaced its peer key. The leader takes this only from a connection with the new key. */

@@ -7,6 +7,7 @@ import { applyHostJoin, applyHostReachable, applyHostReport, applyHostSet } from
 import { checkHosts } from './invariants.ts';
 import { applyHostJoinExpired } from './join-expired.ts';
 import { applyHostLeave, applyHostRemove, applyHostRemoved } from './leave.ts';
+import { applyHostPowerMethod } from './power-method.ts';
 import { applyHostRekey, applyHostRekeyAsk } from './rekey.ts';
 import { applyHostRestarting, applyHostRestartOver } from './restart.ts';
 import { applyTokenCreate, applyTokenRevoke } from './token.ts';
@@ -30,6 +31,7 @@ export const HOST = kind({
     hostForecastNote: { since: 5, needs: 'server', apply: applyHostForecastNote },
     hostLeave: { since: 1, needs: 'govern', apply: applyHostLeave },
     hostRemove: { since: 1, needs: 'govern', apply: applyHostRemove },
+    hostPowerMethod: { since: 6, needs: 'govern', apply: applyHostPowerMethod },
     hostRekeyAsk: { since: 4, needs: 'govern', apply: applyHostRekeyAsk },
     hostRekey: { since: 4, needs: 'host', apply: applyHostRekey },
     hostRemoved: { since: 1, needs: 'server', apply: applyHostRemoved },

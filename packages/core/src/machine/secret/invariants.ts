@@ -8,7 +8,12 @@ import { secretsOfSet, secretUses } from './uses.ts';
 /** Used secrets exist, in projects that exist. Only members have wraps, and each of them is on record. */
 export function checkSecrets(state: ClusterState, found: string[]): void {
   const secrets = state.table('secret');
-  for (const name of [...secretUses(state).keys(), ...[...state.table('vmset').all()].flatMap(secretsOfSet)]) {
+  const ofBmcs = [...state.hosts()].flatMap(({ powerMethod: one }) => (one?.type === 'ipmi' ? one.secret : []));
+  for (const name of [
+    ...secretUses(state).keys(),
+    ...ofBmcs,
+    ...[...state.table('vmset').all()].flatMap(secretsOfSet),
+  ]) {
     if (secrets.get(name) === undefined) found.push(`secret ${name} is in use, but does not exist`);
   }
   for (const { name, wraps, toldHostIds } of secrets.all()) {

@@ -4,6 +4,7 @@ import type { Secret } from '../../model/secret.ts';
 import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret-limits.ts';
 import type { Vm } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import { bmcSecretRefusal } from '../host/power-method.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { same } from '../state/difference.ts';
@@ -100,6 +101,8 @@ export function applySecretDelete(tx: Transaction, { name, draft }: SecretComman
     const message = `${set === undefined ? 'VM' : 'set'} ${user} uses secret ${name}: first delete it, or change its secrets with \`n3xctl vm update ${user} --secret\``;
     return no(ERROR_CODES.refused, message, { name });
   }
+  const refusal = bmcSecretRefusal(state, name);
+  if (refusal !== undefined) return refusal;
   tx.delete(secret);
   tx.event({ kind: 'secret', name }, 'Deleted', 'deleted');
   return done();

@@ -1,0 +1,34 @@
+/** The power methods of hosts. The code that uses them loads at its first request. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { projectOf } from '@n3x/core/model/vm-name';
+import type { Call } from '../calls/call.ts';
+
+/** `PUT /v1/hosts/:name/power-method` */
+async function setPowerMethod(call: Call<'setPowerMethod'>): Promise<RouteResult<'setPowerMethod'>> {
+  const { method } = call.body;
+  if (method.type === 'ipmi') {
+    const because = 'A BMC can test guesses of its password';
+    call.caller.require({ action: 'secret.reveal', name: method.secret, project: projectOf(method.secret), because });
+  }
+  const { changed, index } = await call.command({ type: 'hostPowerMethod', name: call.params.name, method });
+  return { changed, index };
+}
+
+/** `DELETE /v1/hosts/:name/power-method` */
+async function deletePowerMethod(call: Call<'deletePowerMethod'>): Promise<RouteResult<'deletePowerMethod'>> {
+  const { changed, index } = await call.command({ type: 'hostPowerMethod', name: call.params.name, method: null });
+  return { changed, index };
+}
+
+const load = () => import('./power-switch.ts');
+
+/** Handlers for power methods and their use, by operation id. */
+export const POWER_METHOD_HANDLERS = {
+  setPowerMethod,
+  deletePowerMethod,
+  getPowerSwitch: async (call: Call<'getPowerSwitch'>) => (await load()).readPower(call),
+  switchHostOn: async (call: Call<'switchHostOn'>) => (await load()).switchPower(call, { order: 'on', ...call.body }),
+  switchHostOff: async (call: Call<'switchHostOff'>) =>
+    (await load()).switchPower(call, { order: 'off', ...call.body }),
+  cycleHost: async (call: Call<'cycleHost'>) => (await load()).switchPower(call, { order: 'cycle', ...call.body }),
+};

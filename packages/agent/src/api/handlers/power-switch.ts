@@ -1,0 +1,162 @@
+/** Reads and switches the power of a host. The answering host sends the packets, so this needs no quorum. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
+import { cutObstacle, isHeard, orderForBmc, type PowerOrder } from '@n3x/core/machine/host/power-switch';
+import type { Host } from '@n3x/core/model/host';
+import type { Bmc, PowerMethod } from '@n3x/core/model/power-method';
+import { IPMI_RUN_MS, Ipmi } from '../../drivers/power/ipmi.ts';
+import { wake } from '../../drivers/power/wake-on-lan.ts';
+import type { Call } from '../calls/call.ts';
+import { knownHost, knownObject } from '../calls/unknown-object.ts';
+import { claimTurn } from './power.ts';
+import { serverKeyring } from './secrets.ts';
+
+/** Time limit in ms for catching up with the leader. After it, this host's own state counts. */
+const CATCH_UP_MS = 3_000;
+/** Time in ms for which a voter counts as away: two runs of ipmitool, and then the leader must notice the loss. */
+const AWAY_MS = 2 * IPMI_RUN_MS + 10_000;
+const REMEMBERED_MAX = 256;
+
+type PowerCall = Call<'getPowerSwitch' | 'switchHostOn' | 'switchHostOff' | 'cycleHost'>;
+type Answer = RouteResult<'cycleHost'>;
+
+/** What a user asks for. */
+export interface PowerRequest {
+  readonly order: PowerOrder;
+  readonly force?: boolean;
+  readonly pxe?: 'uefi' | 'bios' | undefined;
+}
+
+interface Target {
+  readonly host: Host;
+  readonly method: PowerMethod;
+  readonly about: Omit<Answer, 'changed'>;
+  readonly hasQuorum: boolean;
+  /** The end of the request, by `performance.now()`. */
+  readonly deadline: number;
+}
+
+/** The latest orders, so that a retry does not cycle a machine twice. */
+const remembered = new Map<string, Promise<Answer>>();
+/** A BMC has few sessions. So readers share a run, and a host takes one order at a time. Both go by the host's uid. */
+const reading = new Map<string, Promise<'on' | 'off'>>();
+const switching = new Set<string>();
+
+function refusal(message: string): N3xError {
+  return new N3xError('N3X_REFUSED', message);
+}
+
+async function catchUp({ backend, caller, timeoutMs, signal }: PowerCall): Promise<boolean> {
+  try {
+    await backend.readBarrier({ timeoutMs: Math.min(CATCH_UP_MS, timeoutMs / 4), signal });
+  } catch (error) {
+    if (error instanceof N3xError && !signal.aborted) return false;
+    throw error;
+  }
+  caller.recheck();
+  return true;
+}
+
+async function targetOf(call: PowerCall): Promise<Target> {
+  const deadline = performance.now() + call.timeoutMs;
+  const hasQuorum = await catchUp(call);
+  const host = knownHost(hasQuorum ? call.stateNow() : await call.stateFor('stale'), call.params.name);
+  const { name, powerMethod: method } = host;
+  if (method === undefined)
+    throw refusal(`host ${name} has no power method: see \`n3xctl host power-method set --help\``);
+  const about = { host: name, method: method.type, from: call.backend.local().name };
+  return { host, method, about, hasQuorum, deadline };
+}
+
+async function connect(call: PowerCall, { about: { host, from }, deadline }: Target, bmc: Bmc): Promise<Ipmi> {
+  const keyring = await serverKeyring(call);
+  return new Ipmi(
+    { bmc, host, from, deadline },
+    await keyring.open(knownObject(call.stateNow(), 'secret', bmc.secret)),
+  );
+}
+
+/** `GET /v1/hosts/:name/power-switch` */
+export async function readPower(call: PowerCall): Promise<RouteResult<'getPowerSwitch'>> {
+  const target = await targetOf(call);
+  const { host, method, about } = target;
+  const { uid, reachable } = host;
+  if (method.type === 'wol') return { ...about, reachable, power: isHeard(host) ? 'on' : 'unknown' };
+  const ipmi = await connect(call, target, method);
+  const power = reading.get(uid) ?? ipmi.power().finally(() => reading.delete(uid));
+  reading.set(uid, power);
+  return { ...about, reachable, power: await power };
+}
+
+/** Throws unless the host can lose its power without force. */
+async function guardCut(call: PowerCall, { about, hasQuorum }: Target): Promise<void> {
+  // The other hosts may have a quorum, and run VMs there.
+  if (!hasQuorum) {
+    throw refusal(
+      `host ${about.from} has no quorum, so it cannot know whether ${about.host} is needed: ask another host, or add --force`,
+    );
+  }
+  const state = call.stateNow();
+  const host = knownHost(state, about.host);
+  const obstacle = cutObstacle(state, host);
+  if (obstacle !== undefined) throw refusal(`${obstacle}, or add --force`);
+  const taken = isHeard(host) ? await claimTurn(call, host, 'host power', AWAY_MS) : undefined;
+  if (taken !== undefined) throw refusal(`${taken}; try again later, or add --force`);
+}
+
+/** Returns whether the BMC got an order. */
+async function orderBmc(call: PowerCall, target: Target, bmc: Bmc, request: PowerRequest): Promise<boolean> {
+  const { name, id } = target.host;
+  // Its answer and its audit line could be lost with it.
+  if (request.order !== 'on' && id === call.backend.local().hostId)
+    throw refusal(`host ${name} cannot cut its own power: run this on another server, or use \`n3xctl host reboot\``);
+  const ipmi = await connect(call, target, bmc);
+  const order = orderForBmc(request.order, await ipmi.power());
+  if (order === undefined) {
+    if (request.pxe === undefined) return false;
+    throw refusal(`host ${name} is on already: use \`n3xctl host power ${name} cycle --pxe ${request.pxe}\``);
+  }
+  if (order !== 'on' && request.force !== true) await guardCut(call, target);
+  await call.caller.record();
+  if (request.pxe !== undefined) await ipmi.bootFromNetwork(request.pxe);
+  await ipmi.switch(order);
+  return true;
+}
+
+async function perform(call: PowerCall, request: PowerRequest): Promise<Answer> {
+  const target = await targetOf(call);
+  const { host, method, about } = target;
+  if (method.type === 'wol') {
+    if (request.order !== 'on' || request.pxe !== undefined) {
+      const what = request.order === 'on' ? '--pxe' : `"${request.order}"`;
+      throw refusal(`host ${host.name} has Wake-on-LAN, which can only switch it on: ${what} needs a BMC`);
+    }
+    await call.caller.record();
+    // Also for a host that counts as reachable: it may have gone a moment ago.
+    await wake(method, about.from);
+    return { ...about, changed: true };
+  }
+  if (switching.has(host.uid))
+    throw new N3xError('N3X_CONFLICT', `the BMC of host ${host.name} is busy with another order: try again`);
+  switching.add(host.uid);
+  return { ...about, changed: await orderBmc(call, target, method, request).finally(() => switching.delete(host.uid)) };
+}
+
+/** `POST /v1/hosts/:name/power-switch/ORDER` */
+export async function switchPower(call: PowerCall, request: PowerRequest): Promise<Answer> {
+  const { name } = call.params;
+  if (request.pxe !== undefined)
+    call.caller.require({ action: 'host.powercycle', name, because: 'A boot from the network starts another system' });
+  const key = JSON.stringify([call.options().requestId, name, request]);
+  const answer = remembered.get(key) ?? perform(call, request);
+  remembered.set(key, answer);
+  const [oldest = key] = remembered.keys();
+  if (remembered.size > REMEMBERED_MAX) remembered.delete(oldest);
+  try {
+    return await answer;
+  } catch (error) {
+    // Only a silent BMC may have taken the order.
+    if (!(error instanceof N3xError) || error.code !== 'N3X_UNREACHABLE') remembered.delete(key);
+    throw error;
+  }
+}

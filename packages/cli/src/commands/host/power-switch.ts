@@ -1,0 +1,113 @@
+/** Switches the power of a host by Wake-on-LAN or IPMI. */
+import type { RouteResult } from '@n3x/core/api/routes';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { Deadline } from '../../client/deadline.ts';
+import { type Context, WAIT_TIMEOUT_MS } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
+import { follow, isPassing } from '../../wait/poll.ts';
+
+/** Default time limit in ms of a request. An order takes up to three runs of ipmitool. */
+const BMC_MS = 40_000;
+/** Time in ms after which a host counts as silent. */
+const SILENT_MS = 3_000;
+/** All reads must work without a quorum. */
+const query = { consistency: 'stale' } as const;
+
+type Answer = RouteResult<'cycleHost'>;
+
+/** Flags of `host power`. */
+export interface PowerOptions {
+  readonly pxe?: 'uefi' | 'bios';
+  readonly force?: true;
+  readonly yes?: true;
+  readonly wait?: boolean;
+}
+
+/** The request is pinned, because a slow BMC must not get the same order from a second host. */
+function requestFor(context: Context, name: string) {
+  return { params: { name }, deadline: context.deadline(BMC_MS), pinned: true };
+}
+
+/** `host power NAME on|off|cycle|status`. */
+export async function power(context: Context, args: readonly string[], options: PowerOptions): Promise<void> {
+  const [name = '', order = ''] = args;
+  const cuts = order === 'off' || order === 'cycle';
+  checkFlags(order, options);
+  if (order !== 'status') context.refuseStale();
+  // This also finds a host that answers, before a request is pinned to it.
+  const { powerMethod } = await context.call('getHost', { params: { name }, query });
+  if (order === 'status') return await status(context, name);
+  if (cuts && powerMethod?.type === 'ipmi') {
+    const warning = `This cuts the power of host ${name} without a shutdown. The host and its VMs lose all unsaved data.`;
+    await agree(context, warning, name, options.yes === true);
+  }
+  const waits = options.wait === true;
+  const formerBoot = waits && order === 'cycle' ? await bootOf(context, name) : undefined;
+  const answer = await send(context, name, order, options);
+  if (waits) await (order === 'off' ? waitUntilOff(context, name) : waitUntilBack(context, answer, formerBoot));
+  await context.show(answer, { names: [name], text: () => `host ${name}: ${resultText(answer, order, waits)}\n` });
+}
+
+function checkFlags(order: string, { pxe, force, wait }: PowerOptions): void {
+  if (pxe && order !== 'on' && order !== 'cycle') throw new UsageError('--pxe goes with "on" and "cycle"');
+  if (force && order !== 'off' && order !== 'cycle') throw new UsageError('--force goes with "off" and "cycle"');
+  if (wait && order === 'status') throw new UsageError('--wait goes with "on", "off" and "cycle"');
+}
+
+function send(context: Context, name: string, order: string, { pxe, force }: PowerOptions): Promise<Answer> {
+  const request = requestFor(context, name);
+  if (order === 'on') return context.call('switchHostOn', { ...request, body: { pxe } });
+  if (order === 'off') return context.call('switchHostOff', { ...request, body: { force } });
+  return context.call('cycleHost', { ...request, body: { force, pxe } });
+}
+
+function resultText({ method, from, changed }: Answer, order: string, hasWaited: boolean): string {
+  if (hasWaited && order !== 'off') return 'is up';
+  if (method === 'wol') return `${from} has sent the Wake-on-LAN packet`;
+  if (!changed) return `is ${order} already`;
+  return order === 'cycle' ? 'power cycled' : `switched ${order}`;
+}
+
+async function status(context: Context, name: string): Promise<void> {
+  const answer = await context.call('getPowerSwitch', requestFor(context, name));
+  const texts = {
+    on: answer.reachable ? 'on' : 'on, but its n3xd is unreachable',
+    off: 'off',
+    unknown: 'unknown: its n3xd is unreachable, and Wake-on-LAN cannot read the power',
+  };
+  await context.show(answer, { names: [name], text: () => `host ${name}: ${texts[answer.power]}\n` });
+}
+
+/** The id of the host's current boot; undefined if it does not answer. */
+async function bootOf(context: Context, name: string): Promise<string | undefined> {
+  try {
+    const request = { params: { name }, deadline: new Deadline(SILENT_MS), signal: context.terminal.interrupted };
+    return (await context.call('getHostPower', request)).bootId;
+  } catch (error) {
+    if (isPassing(error) && !context.terminal.interrupted.aborted) return undefined;
+    throw error;
+  }
+}
+
+async function waitUntilOff(context: Context, name: string): Promise<void> {
+  const standing = () => ({ what: `host ${name} to go off`, show: `n3xctl host power ${name} status` });
+  await follow(context, context.deadline(WAIT_TIMEOUT_MS), standing, async () => {
+    const request = { ...requestFor(context, name), signal: context.terminal.interrupted };
+    return (await context.call('getPowerSwitch', request)).power === 'off' || undefined;
+  });
+}
+
+async function waitUntilBack(context: Context, { host: name, method }: Answer, formerBoot?: string): Promise<void> {
+  const deadline = context.deadline(WAIT_TIMEOUT_MS);
+  const standing = () => ({ what: `host ${name} to come back`, show: `n3xctl host power ${name} status` });
+  await follow(context, deadline, standing, async () => {
+    const request = { deadline, params: { name }, query, signal: context.terminal.interrupted };
+    const { reachable, shutdownIndex } = await context.call('getHost', request);
+    if (!reachable || shutdownIndex !== undefined) return undefined;
+    // An agent can wake a host, but may not ask it.
+    if (method === 'wol') return true;
+    // After a power cut, a host counts as reachable for a few more seconds.
+    const boot = await bootOf(context, name);
+    return (boot !== undefined && boot !== formerBoot) || undefined;
+  });
+}

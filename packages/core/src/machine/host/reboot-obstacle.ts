@@ -1,0 +1,17 @@
+/** Whether the quorum and rollouts can spare a host that a user takes down. */
+import type { Host } from '../../model/host.ts';
+import { isTaken } from '../../model/rollout-host.ts';
+import { hostOf, whyNeeded } from '../rollout/guard.ts';
+import type { ClusterState } from '../state/state.ts';
+
+/** Why the host should not reboot now, in one line. */
+export function rebootObstacle(state: ClusterState, host: Host): string | undefined {
+  for (const rollout of state.table('rollout').all()) {
+    const part = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
+    if (part !== undefined && isTaken(part)) return `${host.name} has its turn in rollout ${rollout.name}`;
+  }
+  // The leader still hears these hosts.
+  const going = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
+  const ids = going.map(({ id }) => id);
+  return whyNeeded(state, host, ids);
+}
