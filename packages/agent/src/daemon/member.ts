@@ -301,8 +301,9 @@ export class Member {
         if (member !== null) member.#wasSuperseded(id, journal);
       },
     });
-    await transport.start();
     const netboot = await createBootServer(components, membership.hostId, () => made);
+    // From here to the start of the loop, nothing may wait for I/O: messages would arrive too early.
+    await transport.start();
     const made: Member = new Member(
       { ...components, recorder, netboot },
       membership,

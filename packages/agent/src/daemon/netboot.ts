@@ -21,7 +21,7 @@ export async function createBootServer(
 ): Promise<BootServer | undefined> {
   if (config.netboot === null) return undefined;
   const state = () => member().shell.state;
-  return new (await import('../netboot/boot-server.ts')).BootServer({
+  return await (await import('../netboot/boot-server.ts')).BootServer.create({
     ...{ hostId, name: config.name, config: config.netboot, dataDir: config.dataDir, node, journal, nix, state },
     command: (command) =>
       member().shell.command(command, {

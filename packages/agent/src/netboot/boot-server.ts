@@ -25,15 +25,21 @@ export class BootServer implements NetbootPort {
   #http: Server | undefined;
   #proxy: ProxyDhcp | undefined;
 
-  constructor(host: BootServerHost) {
+  private constructor(host: BootServerHost) {
     this.#host = host;
     this.#desk = new Desk(host);
     this.builds = new NetbootBuilds(host);
   }
 
+  /** Ends the builds that an earlier n3xd has left. */
+  static async create(host: BootServerHost): Promise<BootServer> {
+    const server = new BootServer(host);
+    await endStrayBuilds(dirname(server.builds.directory));
+    return server;
+  }
+
   /** Begins to listen to installers. One from a USB stick may come at any time. */
   async start(): Promise<void> {
-    await endStrayBuilds(dirname(this.builds.directory));
     this.#closeDesk = await serveInstallers(this.#host.node, this.#desk);
   }
 
