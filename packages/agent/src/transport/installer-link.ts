@@ -98,9 +98,12 @@ export class BootServerLink {
     return new StreamDuplex(await this.#open(STORE_PROTOCOL));
   }
 
-  /** A server takes only a few strangers at a time. */
+  /** A server takes only a few strangers at a time. A copy goes on: it may delay reports, and has its own time limit. */
   hangUp(): void {
-    for (const connection of this.#node.connections(this.name)) connection.abort(new Error('no longer needed'));
+    for (const connection of this.#node.connections(this.name)) {
+      const copies = connection.streams.some(({ protocol }) => protocol === STORE_PROTOCOL);
+      if (!copies) connection.abort(new Error('no longer needed'));
+    }
   }
 
   async #open(protocol: string): Promise<Stream> {
