@@ -6,7 +6,7 @@ import { NAME } from './common-fields.ts';
 import { type Form, lineOf, type Option, step } from './form.ts';
 
 /** `host accept`, for layouts with the one disk `main`. No disk is chosen at first. */
-export function acceptMachine({ code, peerId, disks }: Discovered): Form {
+export function acceptMachine({ code, disks }: Discovered): Form {
   const options = disks.flatMap((disk): Option[] => (disk.serial ? [[disk.serial, diskText(disk)]] : []));
   return {
     title: `Accept ${code}`,
@@ -26,7 +26,14 @@ export function acceptMachine({ code, peerId, disks }: Discovered): Form {
         () => ({
           ...PATIENT,
           params: { name },
-          body: { machine: peerId, class: className, flake, wipe: serial ? { main: serial } : {} },
+          body: {
+            machine: code,
+            role: 'agent' as const,
+            files: {},
+            class: className,
+            flake,
+            wipe: serial ? { main: serial } : {},
+          },
         }),
         () => ({
           effects: [`${code} is installed as ${name}.`],

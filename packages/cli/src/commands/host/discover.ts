@@ -63,6 +63,8 @@ export async function discover(context: Context, [url]: readonly (string | undef
   if (forMs < 1_000 || forMs > DISCOVERY_MS_MAX) throw new UsageError('--for takes 1s to 7d');
   const flake = flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase);
   if (target !== undefined) {
+    // Nobody should agree to this while the cluster is out of reach.
+    await context.call('getDiscovery');
     const warning = `This shuts down all that runs on ${target.host}, and starts the installer in its memory. Its disks stay as they are.`;
     await agree(context, warning, target.host, flags.yes === true);
   }
