@@ -10,7 +10,7 @@ content: {
     boot = {
       size = "1G";
       type = "EF00";
-      content = {
+      content = import ./fresh.nix {
         type = "filesystem";
         format = "vfat";
         mountpoint = "/boot";
@@ -19,7 +19,7 @@ content: {
     };
     root = {
       size = "100%";
-      inherit content;
+      content = import ./fresh.nix content;
     };
   };
 }

@@ -7,7 +7,7 @@
     content.type = "gpt";
     content.partitions.data = {
       size = "100%";
-      content = {
+      content = import ./fresh.nix {
         type = "filesystem";
         format = "xfs";
         mountpoint = "/var";

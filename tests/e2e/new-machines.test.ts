@@ -94,7 +94,8 @@ await t.test('wrong input gets one line and its exit code', async (t) => {
 });
 
 await t.test('the page accepts a machine', async (t) => {
-  await using browser = await launch();
+  const browser = await launch();
+  t.teardown(() => browser.close());
   const me = await person(t, browser, n1.socket, cluster.directory, { width: 1280 });
   await show(me.page, '/hosts');
   await me.sees('tr', /n4: failed/);
@@ -136,7 +137,9 @@ await t.test('only the accepted key gets anything, and only until it is installe
 
   const { grant } = await real.report(wants);
   t.same(grant?.files, { '/etc/key': btoa('very secret') });
-  const thief = await (await cluster.add('n4')).ctl(['cluster', 'join', grant?.token ?? '', '-o', 'json']);
+  const other = await cluster.add('n4');
+  await other.start();
+  const thief = await other.ctl(['cluster', 'join', grant?.token ?? '', '-o', 'json']);
   t.match(thief.stdout + thief.stderr, 'N3X_TOKEN_INVALID');
   await real.report({ ...wants, step: 'installed' });
   t.equal((await real.report(wants)).grant, undefined);

@@ -4,8 +4,10 @@ import type { Install } from '@n3x/core/model/install';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
 
-/** Names of the rules. */
-export const [NAMED_DISKS, ACCEPTED_KEYS] = ['named-disks', 'accepted-keys'] as const;
+/** Name of the rule about disks. */
+export const NAMED_DISKS = 'named-disks';
+/** Name of the rule about keys. */
+export const ACCEPTED_KEYS = 'accepted-keys';
 
 /** The rules about installs. They know the log, and what really happens to disks. */
 export class InstallRules {

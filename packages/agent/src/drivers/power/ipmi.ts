@@ -5,7 +5,7 @@ import type { PowerOrder } from '@n3x/core/machine/host/power-switch';
 import type { Bmc } from '@n3x/core/model/power-method';
 import { exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
 
-/** Time limit in ms for one run. With our retries, ipmitool itself gives up on a silent BMC after 6 s. */
+/** Time limit in ms for one run. For a status, ipmitool itself gives up on a silent BMC after 6 s. */
 export const IPMI_RUN_MS = 10_000;
 /** The limit of IPMI 2.0. */
 const PASSWORD_BYTES = 20;
@@ -56,8 +56,10 @@ export class Ipmi {
     const { bmc, deadline } = this.#access;
     const login = ['-H', bmc.address, '-p', String(bmc.port), '-U', bmc.user, '-L', 'OPERATOR', '-E'];
     const cipher = bmc.cipher === undefined ? [] : ['-C', String(bmc.cipher)];
+    // ipmitool repeats a request after these seconds, and a slow BMC would carry out an order twice.
+    const patience = words.includes('status') ? '1' : '5';
     // Without -v, a wrong password and a silent BMC give the same text.
-    const flags = ['-I', 'lanplus', '-v', '-N', '1', '-R', '2', ...login, ...cipher];
+    const flags = ['-I', 'lanplus', '-v', '-N', patience, '-R', '2', ...login, ...cipher];
     const result = await exec(['ipmitool', ...flags, 'chassis', ...words], {
       env: { ...toolEnvironment(), IPMITOOL_PASSWORD: this.#password },
       timeoutMs: Math.max(1, Math.min(IPMI_RUN_MS, deadline - performance.now())),
@@ -77,7 +79,12 @@ export class Ipmi {
     const last =
       stderr.split('\n').findLast((line) => line.trim() !== '' && !/Close Session|Unable to establish/.test(line)) ??
       '';
-    if (timedOut || /Authentication Capabilities request|no response|Unable to [gs]et Chassis Power/i.test(last)) {
+    if (
+      timedOut ||
+      /Authentication Capabilities request|no response|Request Match NOT FOUND|Unable to [gs]et Chassis Power/i.test(
+        last,
+      )
+    ) {
       const advice = ifSilent ?? 'check the address, and that IPMI over LAN is enabled';
       return new N3xError('N3X_UNREACHABLE', `${it} does not answer ${from} in time: ${advice}`, { details: { host } });
     }

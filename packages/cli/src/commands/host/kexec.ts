@@ -28,7 +28,8 @@ for file in kernel initrd; do
     fail "it cannot download $url/$file"
 done
 printf '%s  kernel\\n%s  initrd\\n' "$kernel" "$initrd" | sha256sum -c >/dev/null || fail 'the download has a wrong checksum'
-kexec --load kernel --initrd=initrd --command-line="$params" || fail 'its kernel refuses kexec: turn Secure Boot off'
+load() { kexec "$1" --load kernel --initrd=initrd --command-line="$params" 2>>said; }
+load --kexec-syscall || load --kexec-file-syscall || fail "$(head -n 1 said): turn Secure Boot off, or boot it from the network"
 systemd-run --quiet --on-active=2 --timer-property=AccuracySec=1 systemctl kexec
 `;
 

@@ -7,6 +7,10 @@ import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import type { BareDisk, BareMachine } from '../../model/hardware.ts';
 import { disksText, diskText } from '../../model/hardware-text.ts';
 import type { Install } from '../../model/install.ts';
+import { roughSizeMib } from '../../model/quantity.ts';
+
+/** No host fits on less. The install would fail only after the wipe. */
+const SMALLEST_MIB = 4_096;
 
 type Asked = Pick<Install, 'layout' | 'wipe'>;
 
@@ -31,6 +35,7 @@ function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
     if (disk === undefined) return wrong(`no disk has the serial number ${serial}`);
     if (twin !== undefined)
       return invalid(`two disks have the serial number ${serial}: unplug one. The machine has ${disksText(machine)}`);
+    if (disk.sizeMib < SMALLEST_MIB) return wrong(`the disk ${serial} has less than ${roughSizeMib(SMALLEST_MIB)}`);
     if ([...disks.values()].includes(disk)) return wrong(`the disk ${serial} is named twice`);
     disks.set(name, disk);
   }

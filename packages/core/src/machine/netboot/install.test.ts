@@ -38,6 +38,7 @@ t.test('wrong input is refused, and leaves no install', async (t) => {
       /zfs:n3x/,
     ],
     [withDisks({ serial: 'A', isMounted: true }), 'REFUSED', /is mounted/],
+    [withDisks({ serial: 'A', sizeMib: 512 }), 'INVALID', /has less than 4G/],
     [{ name: 'n1' }, 'CONFLICT', /has a host n1 already/],
     [withLayout({ system: 'aarch64-linux' }), 'INVALID', /is for aarch64-linux/],
     [withLayout({ firmware: ['bios'] }), 'INVALID', /needs the firmware bios/],
@@ -66,6 +67,15 @@ t.test('a disk of a member is refused, with the VMs that have volumes there', as
   lab.assign('db');
   t.match(said(lab.accept(withDisks({ serial: 'A', uuid: 'u' }))), 'belongs to host n1, which has the volumes of db');
   t.equal(lab.boot(), 'disk');
+});
+
+t.test('only a machine with the same MACs takes over the name of an install', async (t) => {
+  const lab = new NetbootCluster();
+  const machine = sampleMachine([{ serial: 'A' }]);
+  lab.accept();
+  const other = { ...machine, macs: [...machine.macs, '02:00:00:00:00:02'] };
+  t.match(said(lab.accept({ peerId: 'other', machine: other })), 'another machine is accepted as n3');
+  t.has(lab.accept({ peerId: 'restarted', machine }), { changed: true });
 });
 
 t.test('a token admits one key under one name, even after a repeated request', async (t) => {

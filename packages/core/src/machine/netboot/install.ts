@@ -105,7 +105,8 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   const earlier = all.filter((one) => one.name === name || one.peerId === peerId);
   for (const one of earlier.filter(({ step }) => step !== 'failed')) {
     if (same(one, { ...one, ...fields })) return unchanged();
-    if (one.peerId !== peerId && one.macs.some((mac) => machine.macs.includes(mac))) continue;
+    // Servers of one make may share the MAC of the link to their BMC.
+    if (one.peerId !== peerId && one.macs.length > 0 && same(one.macs.toSorted(), machine.macs.toSorted())) continue;
     const who = one.peerId === peerId ? 'this machine' : 'another machine';
     const message = `${who} is accepted as ${one.name} already: wait, or end that with \`n3xctl host reject ${one.name}\``;
     return no(ERROR_CODES.conflict, message, { name });
