@@ -73,6 +73,15 @@ export function missingForMachines(nixos: boolean): string[] {
   return [...missing, ...missingKernel()];
 }
 
+/** Why no machine can be installed from the network here; empty when one can. */
+export function missingForNetboot(): string[] {
+  return [
+    ...missingForMachines(true),
+    ...missingPrograms({ sgdisk: 'gdisk', udevadm: 'udev', 'mkfs.xfs': 'xfsprogs', kexec: 'kexec-tools' }),
+    ...missingFiles({ '/usr/lib/ipxe/snponly.efi': 'ipxe', '/usr/lib/grub/i386-pc/normal.mod': 'grub-pc-bin' }),
+  ];
+}
+
 /** Why GRUB cannot be tested here, one reason each; empty when it can. */
 export function missingForGrub(): string[] {
   if (process.arch !== 'x64') return ['it is made for x86_64'];

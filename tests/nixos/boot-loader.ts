@@ -11,8 +11,9 @@ import { bootSystemdBoot, installSystemdBoot, removeSystemdBoot } from './system
 export function install(system: string): void {
   const settings = JSON.parse(readFileSync(join(system, 'lab.json'), 'utf8')) as BuildSettings;
   if (settings.faults?.includes('loader-full') === true) throw new Error('[Errno 28] No space left on device: /boot');
+  if (settings.netboots === true) return;
   if (settings.isMachine === true) {
-    installLoader(settings.loader ?? 'systemd-boot');
+    installLoader(settings.loader ?? 'systemd-boot', settings.grubDevice);
     if (settings.loader === 'grub') installGrub(system, settings);
     else installSystemdBoot(system, settings);
     // The files are on a FAT, which has no journal.

@@ -42,6 +42,7 @@ put('init-interface-version', settings.initInterface ?? 'systemd 2');
 const kernelParams = ['loglevel=4', ...(base.machine?.kernelParams ?? []), ...(settings.kernelParams ?? [])];
 put('kernel-params', kernelParams.join(' '));
 if (release >= '26.05') put('switch-inhibitors', JSON.stringify(settings.inhibitors ?? {}));
+if (settings.netboots === true) put('n3x-netboot', '');
 put('lab.json', JSON.stringify({ ...settings, isMachine: base.machine !== undefined }));
 put(
   'boot.json',

@@ -34,12 +34,13 @@ function copyToNewDisk(): void {
  * Installs the program of the boot loader if that is asked for. NixOS installs GRUB also when it was not there, and refuses to write
  * entries for a systemd-boot that was never installed.
  */
-export function installLoader(loader: LoaderName): void {
+export function installLoader(loader: LoaderName, grubDevice?: string): void {
   const isWanted = process.env['NIXOS_INSTALL_BOOTLOADER'] === '1';
   if (loader === 'grub') {
     if (!isWanted && existsSync(GRUB_STATE)) return;
-    const places = ['--boot-directory=/boot', '--efi-directory=/boot', '--bootloader-id=NixOS-boot'];
-    must('grub-install', '--recheck', '--target=x86_64-efi', ...places);
+    const forUefi = ['--target=x86_64-efi', '--efi-directory=/boot', '--bootloader-id=NixOS-boot'];
+    const target = grubDevice === undefined ? forUefi : ['--target=i386-pc', grubDevice];
+    must('grub-install', '--recheck', '--boot-directory=/boot', ...target);
     writeFileSync(GRUB_STATE, 'grub\n');
     return;
   }

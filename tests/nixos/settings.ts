@@ -71,6 +71,10 @@ export const settingsSchema = z.strictObject({
   check: z.string().optional(),
   /** The boot loader, `systemd-boot` unless set. */
   loader: z.enum(LOADERS).optional(),
+  /** `boot.loader.grub.device`, for a machine with a BIOS. */
+  grubDevice: z.string().optional(),
+  /** Whether it boots from the network. It then has no boot loader. */
+  netboots: z.boolean().optional(),
   /** `configurationLimit` of the boot loader. */
   configurationLimit: z.int().min(1).optional(),
   /** `boot.loader.efi.canTouchEfiVariables`, true unless set. */

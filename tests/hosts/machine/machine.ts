@@ -64,8 +64,11 @@ function quote(word: string): string {
 export class Machine implements MadeOf {
   readonly #name: string;
   readonly #place: Place;
+  readonly #boot: readonly string[] | undefined;
 
-  constructor(name: string, place: Place) {
+  /** `boot` has QEMU's arguments for a machine that the lab has not installed. */
+  constructor(name: string, place: Place, boot?: readonly string[]) {
+    this.#boot = boot;
     this.#name = name;
     this.#place = place;
   }
@@ -75,6 +78,7 @@ export class Machine implements MadeOf {
     const number = this.#name.slice(1);
     const fixed = [this.#name, directory, join(group, this.#name), CHECKOUT, process.execPath, number];
     fixed.push(...switchCards(this.#place, this.#name));
+    if (this.#boot !== undefined) return ['env', 'SHARED_CACHE=always', 'sh', START, ...fixed, ...this.#boot];
     // Only a disk with a boot loader has variables of a firmware.
     const firmware = firmwareOf(join(directory, this.#name));
     if (!existsSync(firmware)) return ['sh', START, ...fixed, ...bootKernel(directory)];

@@ -3,7 +3,7 @@
 # `start.sh NAME DIRECTORY GROUP CHECKOUT NODE NUMBER QEMU-ARGUMENT...`.
 #
 # DIRECTORY has its disk NAME.img, and its spare disks NAME.spare-1.img and on.
-# It sees this machine's /usr and /boot, the CHECKOUT and NODE, all read-only.
+# It sees this machine's /usr and /boot, the CHECKOUT and NODE, all read-only. With SHARED_CACHE=always it is faster, and misses changes.
 set -eu
 name=$1 directory=$2 group=$3 checkout=$4 node=$5 number=$6
 shift 6
@@ -46,7 +46,7 @@ while ip link show "vb-$name" | grep -q LOWER_UP; do sleep 0.05; done
 rm -f "$name.files" "$name.disk"
 virtiofsd=/usr/lib/qemu/virtiofsd
 [ -e $virtiofsd ] || virtiofsd=/usr/libexec/virtiofsd
-$virtiofsd --socket-path="$PWD/$name.files" -o "source=$directory/$shared,cache=auto" >"$name.virtiofsd" 2>&1 &
+$virtiofsd --socket-path="$PWD/$name.files" -o "source=$directory/$shared,cache=${SHARED_CACHE:-auto}" >"$name.virtiofsd" 2>&1 &
 "$node" --no-warnings "$here/disk.ts" "$name.disk" "$name.img" &
 until [ -S "$name.files" ] && [ -S "$name.disk" ]; do sleep 0.05; done
 for image in "$name".spare-?.img; do
@@ -56,7 +56,7 @@ for image in "$name".spare-?.img; do
   "$node" --no-warnings "$here/disk.ts" "$spare" "$image" &
   until [ -S "$spare" ]; do sleep 0.05; done
   set -- "$@" -blockdev "nbd,node-name=$spare,server.type=unix,server.path=$spare" \
-    -device "virtio-blk-pci,drive=$spare,write-cache=on"
+    -device "virtio-blk-pci,drive=$spare,serial=$spare,write-cache=on"
 done
 
 # One connection stays open for all commands, since each new one costs an emulated machine a second.
@@ -74,11 +74,11 @@ access=$!
     -nodefaults -no-user-config -display none -serial stdio \
     -object "memory-backend-memfd,id=memory,size=$memory,share=on" \
     -netdev "tap,id=host0,ifname=vb-$name,script=no,downscript=no" \
-    -device "virtio-net-pci,netdev=host0,romfile=,mac=02:00:00:00:00:0$number" \
+    -device "virtio-net-pci,id=card,netdev=host0,romfile=,mac=02:00:00:00:00:0$number" \
     -netdev "user,id=access,restrict=on,hostfwd=tcp:127.0.0.1:$port-:22" \
     -device "virtio-net-pci,netdev=access,romfile=,mac=02:00:00:00:01:0$number" \
     -blockdev "nbd,node-name=disk,server.type=unix,server.path=$name.disk" \
-    -device virtio-blk-pci,drive=disk,write-cache=on,bootindex=1 \
+    -device virtio-blk-pci,id=main,drive=disk,write-cache=on,bootindex=1 \
     -chardev "socket,id=shared,path=$name.files" \
     -device vhost-user-fs-pci,chardev=shared,tag=shared \
     -device virtio-rng-pci \
