@@ -15,6 +15,8 @@ const DOUBLE = 'tests/nixos/provision';
 const ON_HOST = `${PACKAGE}/lib/n3x/${DOUBLE}`;
 /** Where hosts have the flake. */
 export const FLAKE = 'path:/srv/infra';
+/** For all hosts. An emulated n3xd spends most of its time on the usual heartbeats. */
+export const SLOW_RAFT = '[raft]\ntick_ms = 500\n';
 
 /** As nix/provision/installer.nix has it. */
 const INSTALLER = `[Unit]
@@ -52,7 +54,10 @@ export async function prepareFlake({ place: { directory }, hosts }: Lab): Promis
     'register-nix-paths.service': REGISTER,
     'microvm@.service.d/guest.conf': '[Service]\nEnvironment=N3X_GUEST_MODULES=/lib/modules/%v\n',
   };
-  const nameless = Object.entries(n3xdConfiguration('', '')).map(([path, text]) => [path, text.replace(/^name.*/, '')]);
+  const nameless = Object.entries(n3xdConfiguration('', SLOW_RAFT)).map(([path, text]) => [
+    path,
+    text.replace(/^name.*/, ''),
+  ]);
   const files = {
     ...{ ...unitFiles(units), ...(await machineFiles(directory)), ...Object.fromEntries(nameless) },
     [NETWORK_FILE]:

@@ -14,7 +14,7 @@ import { missingForNetboot } from '../../requirements.ts';
 import { must, run } from '../../run-command.ts';
 import { bootFirmware, NEW_VARIABLES } from '../boot.ts';
 import { Machine, prepareMachines } from '../machine.ts';
-import { FLAKE, flakeFiles, prepareFlake } from './flake.ts';
+import { FLAKE, flakeFiles, prepareFlake, SLOW_RAFT } from './flake.ts';
 
 /** Longest time in ms for a boot, an install or a rollout on a busy machine. */
 export const LONG_MS = 1_200_000;
@@ -50,7 +50,7 @@ export class Scene {
     const directory = await mkdtemp(join(tmpdir(), 'n3x-hosts-'));
     // This replaces the bundles, so no n3xd may run yet.
     await prepareMachines(directory);
-    const lab = await Lab.start({ directory, hosts: 2, configuration: '[netboot]\ninterface = "host0"' });
+    const lab = await Lab.start({ directory, hosts: 2, configuration: `${SLOW_RAFT}[netboot]\ninterface = "host0"` });
     t.teardown(() => lab.destroy());
     await lab.form();
     const scene = new Scene(lab, await prepareFlake(lab));
@@ -66,7 +66,11 @@ export class Scene {
       const variables = join(lab.place.directory, 'n3.variables');
       await copyFile(NEW_VARIABLES, variables);
       scene.hardware.push(...bootFirmware(variables), '-fw_cfg', 'opt/org.tianocore/IPv6PXESupport,string=n');
-    } else scene.hardware.push('-set', 'device.card.romfile=pxe-virtio.rom', '-M', 'graphics=off');
+    } else {
+      // The ROM has iPXE, and fits only the modern card. Without graphics, the BIOS writes to the console.
+      scene.hardware.push('-set', 'device.card.romfile=pxe-virtio.rom', '-set', 'device.card.disable-legacy=on');
+      scene.hardware.push('-M', 'graphics=off');
+    }
     await scene.offer(edge, lab.hosts);
     await scene.ctl(`host discover --flake ${FLAKE} --for 6h`);
     return scene;

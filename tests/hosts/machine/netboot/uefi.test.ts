@@ -30,6 +30,9 @@ await scene.offer({});
 const drift = await n1.ctl(['host', 'drift', 'n3', '--flake', FLAKE], { timeoutMs: LONG_MS });
 t.match(drift, { code: 0, stdout: /^n3 +no drift$/m }, 'it has no drift');
 
-await scene.ctl('vm create web --host n3 --memory 160M --net user --ready-timeout 15m --wait --timeout 20m');
+// This guest is emulated twice, so it counts as ready at the first line of its kernel.
+await n1.write({ 'srv/guest.nix': '{ microvm.kernelParams = [ "ignore_loglevel" "earlyprintk=ttyS0" ]; }' });
+const guest = '--memory 160M --no-ssh --module /srv/guest.nix --ready console:Linux.version --ready-timeout 15m';
+await scene.ctl(`vm create web --host n3 ${guest} --wait --timeout 20m`);
 t.match(await scene.ctl('vm list'), /^web(?=.* running )(?=.* n3 )/m, 'it runs a VM');
 t.equal(await scene.checksums(DATA), data, 'the other disk is unchanged');
