@@ -33,7 +33,8 @@ let
     map lib.head (
       lib.filter lib.isList (
         builtins.split "(/dev/([shv]d[a-z]|xvd|nvme|mmcblk|disk/by-(id|path|uuid|label|partuuid)/)[[:alnum:]_.:-]*)" (
-          lib.replaceStrings [ "/dev/disk/by-id/md-name" ] [ "" ] (devices._create + devices._mount)
+          # disko itself names its arrays, and a path in a comment.
+          lib.replaceStrings [ "/dev/disk/by-id/md-name" "/dev/disk/by-path/.." ] [ "" "" ] (devices._create + devices._mount)
         )
       )
     )

@@ -27,7 +27,8 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
     'name-server.ts',
     'guest-port.ts',
   ],
-  Linux: ['checks/kernel.ts', 'device-lender.ts'],
+  Linux: ['checks/kernel.ts', 'device-lender.ts', 'board.ts'],
+  QEMU: ['live/transfers.ts'],
   'TypeScript sources': ['page-script.ts'],
   'npm packages': [
     'storage-error.ts',

@@ -122,6 +122,7 @@ await t.test('only the accepted key gets anything, and only until it is installe
     PATIENCE_MS,
     async () => (await real.report()).order ?? false,
   );
+  t.match((await ctl('work list')).stdout, /install\/n4 +installing/);
   const wants = { createdIndex, step: 'writing', message: '' } as const;
 
   const index = async () => (await n2.json<{ index: number }>(['host', 'list'])).index;

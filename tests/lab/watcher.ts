@@ -52,8 +52,9 @@ function isLiveMove(of: readonly Seen[]): boolean {
   const key = `${later.pid} ${later.startTicks}`;
   try {
     if (readFileSync(`/proc/${later.pid}/cmdline`, 'utf8').includes('\0-S\0-incoming\0')) receivers.add(key);
-  } catch {
-    // It has just ended, so an earlier look decides.
+  } catch (error) {
+    // If it has just ended, an earlier look decides.
+    if (!['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
   }
   return receivers.has(key);
 }

@@ -1,6 +1,7 @@
 /** What counts as work that is under way, for `n3xctl work` and for the strip of the web page. It loads no other code. */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { ImageView } from '@n3x/core/api/image-routes';
+import type { Discovery } from '@n3x/core/api/netboot-routes';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { HostView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -18,6 +19,7 @@ export interface Workers {
   snapshot: SnapshotView;
   backup: JobView;
   image: ImageView;
+  install: Discovery['installs'][number];
 }
 
 /** One piece of work. An object has at most one. */
@@ -90,6 +92,10 @@ function ofHost(host: HostView): Found {
   };
 }
 
+function ofInstall({ name, step, waitsFor, createdAtMs: sinceMs }: Workers['install']): Found {
+  return step === 'failed' ? undefined : { name, work: 'installing', detail: waitsFor || step, sinceMs };
+}
+
 function ofSet({ name, state, waitsFor: detail }: SetView): Found {
   if (state !== 'working' && state !== 'deleting') return undefined;
   return { name, work: state === 'working' ? 'updating' : state, detail };
@@ -153,6 +159,7 @@ export function workOf(lists: { readonly [Kind in keyof Workers]?: readonly Work
   return [
     each('rollout', ofRollout),
     each('host', ofHost),
+    each('install', ofInstall),
     each('backup', ofJob),
     each('image', ofImage),
     each('vmset', ofSet),

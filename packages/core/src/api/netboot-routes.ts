@@ -22,6 +22,8 @@ export const discoveredSchema = bareMachineSchema.extend({
 export type Discovered = z.infer<typeof discoveredSchema>;
 
 const discoverySchema = z.object({
+  index: z.int(),
+  stale: z.boolean(),
   machines: z.array(discoveredSchema),
   installs: z.array(installSchema.extend({ waitsFor: z.string() })),
   installers: z.array(bootImageSchema.extend({ isOpen: z.boolean() })),

@@ -13,6 +13,8 @@ export const WARNING_CODES = {
   FirewallBlocks: 'warning',
   PoolFailed: 'error',
   PoolFull: 'warning',
+  InstallFailed: 'warning',
+  NetbootFailing: 'warning',
   RolloutPaused: 'warning',
   ChannelFailing: 'warning',
   VmPending: 'warning',
@@ -49,7 +51,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'channel', 'backuptarget', 'backupschedule', 'image']),
+  kind: z.enum(['cluster', 'host', 'vm', 'rollout', 'install', 'channel', 'backuptarget', 'backupschedule', 'image']),
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

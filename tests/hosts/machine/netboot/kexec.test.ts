@@ -18,7 +18,7 @@ await scene.discovered();
 await machine.must(['systemctl', 'stop', 'n3x-installer']);
 await machine.must(['systemd-run', '--service-type=forking', 'dropbear', '-s', '-r', '/etc/host-key']);
 await n1.write({ 'root/.ssh/id_ed25519': await readFile(join(lab.place.directory, 'key'), 'utf8') });
-await n1.must(['chmod', '-R', 'go=', '/root/.ssh']);
+await n1.must(['sh', '-c', 'chmod -R go= ~/.ssh']);
 await n1.write({ 'root/.ssh/config': 'BatchMode yes\n' });
 const unknown = await n1.ctl(DISCOVER.split(' '), { timeoutMs: LONG_MS });
 t.match(unknown.stderr, 'did not start the installer: Host key verification failed', 'an unknown host key is refused');

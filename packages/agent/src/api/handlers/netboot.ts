@@ -109,6 +109,7 @@ async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'ge
   const { machines, silent } = await allMachines(call, state);
   const installs = [...state.table('install').all()].filter(({ name }) => call.caller.sees('install', name));
   return {
+    ...{ index: state.index, stale: call.query.consistency === 'stale' },
     machines,
     installs: installs.map((one) => ({
       ...one,

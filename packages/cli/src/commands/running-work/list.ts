@@ -1,6 +1,7 @@
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import type { Context, StaleMark } from '../../context.ts';
 import { formatAge } from '../../output/age.ts';
+import { moveText } from '../../output/move-text.ts';
 import { type Column, printable, renderTable } from '../../output/table.ts';
 import { type Work, type Workers, workOf } from '../../output/work.ts';
 import { followList } from '../follow-list.ts';
@@ -63,9 +64,18 @@ export async function list(
       items('backup', () => client.call('listBackupJobs', request)),
       items('image', () => client.call('listImages', request)),
     ]);
-    const vm = vms.map((one) => ({ ...one.status, ...one }));
+    const install = !host.some(({ facts }) => facts?.features.includes('netboot'))
+      ? []
+      : await items('install', () =>
+          client.call('getDiscovery', request).then((all) => ({ ...all, items: all.installs })),
+        );
+    const vm = vms.map((one) => ({
+      ...one.status,
+      ...one,
+      move: one.moving && 'step' in one.moving ? { sinceMs: one.moving.sinceMs, text: moveText(one) ?? '' } : undefined,
+    }));
     return {
-      items: workOf({ rollout, host, vmset, vm, volume, snapshot, backup, image }),
+      items: workOf({ rollout, host, vmset, vm, volume, snapshot, backup, image, install }),
       index: Math.min(...marks.map(({ index }) => index)),
       stale: marks.some(({ stale }) => stale),
     };

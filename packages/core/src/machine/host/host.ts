@@ -153,7 +153,7 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
   tx.put({ ...token, usedBy: { hostId: id, peerId: command.peerId } });
   const host = tx.put({
     ...member,
-    ...finishInstall(tx, token),
+    ...finishInstall(tx, token, id),
     kind: 'host',
     id,
     name: command.name,

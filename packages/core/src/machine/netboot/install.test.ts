@@ -1,6 +1,7 @@
 import t from 'tap';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
+import { clusterWarnings } from '../warning/warnings.ts';
 import { SAMPLE_LAYOUT, sampleMachine } from './sample.ts';
 import { NetbootCluster } from './test-cluster.ts';
 
@@ -102,6 +103,7 @@ t.test('unknown machines get the installer for a while, and only an installed on
   lab.accept();
   for (const step of ['ready', 'writing', 'failed'] as const) lab.report(step);
   t.match([lab.boot(), said(lab.report('writing', '1'.repeat(16)))], ['0', 'its step is failed']);
+  t.ok([...clusterWarnings(lab.state)].some(({ code }) => code === 'InstallFailed'));
   lab.report('installed');
   t.equal(lab.boot(), 'disk');
 });

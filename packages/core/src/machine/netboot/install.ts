@@ -183,11 +183,20 @@ export function applyInstallReport(tx: Transaction, command: NetbootCommand<'ins
 }
 
 /** Ends the install of a host that joins with this token. Returns what the host keeps of it. */
-export function finishInstall(tx: Transaction, { forName = '' }: Token): Pick<Host, 'ownLabels' | 'netboot'> {
+export function finishInstall(
+  tx: Transaction,
+  { forName = '' }: Token,
+  hostId: number,
+): Pick<Host, 'ownLabels' | 'netboot'> {
   const install = tx.state.table('install').get(forName);
   if (install === undefined) return {};
   revokeTokens(tx, install);
   tx.delete(install);
+  for (const name of new Set(Object.values(install.files))) {
+    const secret = tx.state.table('secret').get(name);
+    // So it counts as exposed when that host is removed.
+    if (secret !== undefined) tx.put({ ...secret, toldHostIds: [...secret.toldHostIds, hostId] });
+  }
   const { layout, built, macs } = install;
   return {
     ...(install.class && { ownLabels: { [CLASS_LABEL]: install.class } }),

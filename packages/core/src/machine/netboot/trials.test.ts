@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { said } from '../snapshot/test-cluster.ts';
+import { clusterWarnings } from '../warning/warnings.ts';
 import { NetbootCluster } from './test-cluster.ts';
 
 t.test('a new system is sent at most once before it is kept, and never without a guard or a quorum', async (t) => {
@@ -39,6 +40,7 @@ t.test('a turn waits for its image, and the last two images stay', async (t) => 
     lab.serve();
     lab.apply({ type: 'hostReachable', hostId: 2, reachable: false });
     t.match(said(begin()), 'n3 could not go back: no boot server is reachable');
+    t.ok([...clusterWarnings(lab.state)].some(({ code }) => code === 'NetbootFailing'));
     lab.apply({ type: 'hostReachable', hostId: 2, reachable: true });
     report({ type: 'ended', token: begin().index, kept: true, message: '' });
     finish();

@@ -24,6 +24,13 @@ export function wantTrialImage(tx: Transaction, { locked, spec }: Rollout, hostI
   wantImage(tx, to, flake, configurationsOf(host.name, hostLabels(host)[CLASS_LABEL]));
 }
 
+/** Why a netboot host would not come back from a reboot now; undefined when it would. */
+export function whyUnbootable(state: ClusterState, { netboot }: Host): string | undefined {
+  if (netboot === undefined) return undefined;
+  const holders = servingOf(state, state.table('bootimage').get(bootImageName(netboot.toplevel)));
+  return holders.some(({ host }) => host.reachable) ? undefined : whyNotServed(state, netboot.toplevel);
+}
+
 /** Why a host must wait for its turn because of netboot, in one line; undefined when it need not. */
 export function netbootHold(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
   if (host.netboot === undefined && !isBootServer(host)) return undefined;
@@ -32,9 +39,8 @@ export function netbootHold(state: ClusterState, rollout: Rollout, host: Host): 
   if (other !== undefined) return `${other.name} is being updated, and a netboot host needs its boot servers`;
   if (host.netboot === undefined) return undefined;
   const { toplevel } = host.netboot;
-  const holders = servingOf(state, state.table('bootimage').get(bootImageName(toplevel)));
-  if (!holders.some((one) => one.host.reachable))
-    return `${host.name} could not go back: ${whyNotServed(state, toplevel)}`;
+  const why = whyUnbootable(state, host);
+  if (why !== undefined) return `${host.name} could not go back: ${why}`;
   const { to = toplevel } = hostOf(state, rollout, host.id) ?? {};
   return to === toplevel ? undefined : whyNotServed(state, to);
 }

@@ -14,6 +14,7 @@ import type { VmVolume } from '../../model/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning.ts';
 import { hasLabels } from '../backup/due.ts';
 import { troubleOf } from '../image/uses.ts';
+import { whyUnbootable } from '../netboot/trials.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -114,7 +115,15 @@ export function channelProblem({ last }: Channel): string | undefined {
 
 /** The warnings about everything except VMs. */
 export function* clusterWarnings(state: ClusterState): Generator<Warning> {
-  for (const host of state.hosts()) yield* hostWarnings(host);
+  for (const host of state.hosts()) {
+    yield* hostWarnings(host);
+    const why = whyUnbootable(state, host);
+    if (why !== undefined)
+      yield warning(host, 'netboot', 'NetbootFailing', `it would not come back from a reboot: ${why}`);
+  }
+  for (const install of state.table('install').all()) {
+    if (install.step === 'failed') yield warning(install, 'state', 'InstallFailed', install.message);
+  }
   for (const rollout of state.table('rollout').all()) {
     if (rollout.state === 'paused') yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
   }
