@@ -23,11 +23,10 @@ let
     in
     self;
 
-  known = builtins.mapAttrs (
-    name: folder:
-    # jetpack-nixos needs only its overlay, and its flake would fetch others.
-    if name == "cuda-legacy" then { overlays.default = import (folder + "/overlays"); } else call name folder
-  ) folders;
+  known = builtins.mapAttrs call folders // {
+    # An input of jetpack-nixos, with old versions of CUDA. JetPack 6 finds its version in nixpkgs.
+    cuda-legacy.overlays.default = _: _: { };
+  };
 in
 known
 // {
