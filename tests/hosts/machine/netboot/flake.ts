@@ -31,17 +31,17 @@ RestartSec=10
 [Install]
 WantedBy=multi-user.target
 `;
-/** As the netboot module of NixOS has it. */
+/** As nix/provision/netboot-host.nix has it. */
 const REGISTER = `[Unit]
 DefaultDependencies=no
 ConditionPathExists=/nix/store/nix-path-registration
 After=local-fs.target
-Before=sysinit.target
+Before=sysinit.target n3x-rollout-boot.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=/bin/sh -c 'nix-store --register-validity </nix/store/nix-path-registration'
-ExecStart=/usr/bin/nix-env -p /nix/var/nix/profiles/system --set /run/current-system
+ExecStart=/bin/sh -c 'cd /nix/var/nix/profiles; [ system-profiles/n3xtrial -ef /run/current-system ] || nix-env -p ./system --set /run/current-system'
 [Install]
 WantedBy=sysinit.target
 `;
