@@ -76,17 +76,17 @@ export class BootServer implements NetbootPort {
 
   async #serve({ isOn, roots }: NetbootAction & { type: 'serve' }): Promise<NetbootOutcome> {
     const { config } = this.#host;
-    if (roots !== undefined) await this.builds.keep(roots);
+    const missing = roots && (await this.builds.keep(roots));
     const address = isOn
       ? networkInterfaces()[config.interface]?.find(({ family }) => family === 'IPv4')?.address
       : undefined;
     if (address !== this.#address) await this.#moveTo(address);
-    if (!isOn) return { type: 'serve', url: undefined };
+    if (!isOn) return { type: 'serve', url: undefined, missing };
     if (address === undefined) throw new Error(`${config.interface} has no IPv4 address: check netboot.interface`);
     const url = `http://${address}:${config.port}`;
     this.#http ??= await startBootHttp(this.#host, address);
     if (this.#proxy?.isRunning() !== true) this.#proxy = await startProxyDhcp(proxyOptions(config, address, url));
-    return { type: 'serve', url };
+    return { type: 'serve', url, missing };
   }
 
   async #moveTo(address: string | undefined): Promise<void> {

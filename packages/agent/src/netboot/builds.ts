@@ -66,10 +66,12 @@ export class NetbootBuilds {
     return { type, built, layout };
   }
 
-  /** Leaves all other builds to the garbage collector. */
-  async keep(roots: readonly string[]): Promise<void> {
-    for (const name of await namesIn(this.directory)) {
+  /** Leaves all other builds to the garbage collector. Returns the roots that do not exist. */
+  async keep(roots: readonly string[]): Promise<string[]> {
+    const found = await namesIn(this.directory);
+    for (const name of found) {
       if (!roots.includes(name)) await rm(join(this.directory, name), { force: true });
     }
+    return roots.filter((root) => !found.includes(root));
   }
 }

@@ -21,7 +21,8 @@ export type NetbootAction =
 export type NetbootOutcome =
   | { readonly type: 'image'; readonly built: BuiltImage }
   | { readonly type: 'install'; readonly built: BuiltInstall; readonly layout: DiskLayout }
-  | { readonly type: 'serve'; readonly url: string | undefined }
+  /** `missing`: the roots of the action that do not exist. */
+  | { readonly type: 'serve'; readonly url: string | undefined; readonly missing?: readonly string[] | undefined }
   | { readonly type: 'failure'; readonly message: string; readonly retriable: boolean };
 
 /** News of the driver. */

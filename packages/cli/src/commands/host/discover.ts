@@ -37,7 +37,7 @@ function untilServed(context: Context, name: string, deadline: Deadline): Promis
     const all = servers
       .filter(({ reachable }) => reachable)
       .map((one) => ({ ...one, holder: image.holders.find(({ hostId }) => hostId === one.id) }));
-    if (all.length === 0 || all.some(({ holder }) => holder === undefined)) return undefined;
+    if (all.length === 0 || all.some(({ holder }) => (holder?.url ?? holder?.problem) === undefined)) return undefined;
     const problems = all.flatMap((one) =>
       one.holder?.problem ? `${one.name} cannot serve ${name}: ${one.holder.problem}` : [],
     );

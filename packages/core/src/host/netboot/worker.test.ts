@@ -50,3 +50,23 @@ t.test('without a quorum it serves netboot hosts, and gives up no image', async 
   run(0, false);
   t.strictSame([...actions.values()], [{ type: 'serve', isOn: true, roots: undefined }]);
 });
+
+t.test('an image that the host has lost is withdrawn, and built again', async (t) => {
+  const lab = new NetbootCluster();
+  lab.installNetboot();
+  const { run, actions, end } = server(lab);
+  const root = `image.system-${'1'.repeat(32)}`;
+  run(0);
+  end({ type: 'serve', url: 'http://10.0.0.2:7424', missing: [root] });
+  run(1);
+  t.has(actions.get(2), { type: 'image', root });
+  t.same([...lab.state.table('bootimage').all()][0]?.holders, [{ hostId: 2 }]);
+});
+
+t.test('it does not answer on the network before it has an installer', async (t) => {
+  const lab = new NetbootCluster();
+  lab.apply({ type: 'discoveryStart', name: 'installer', flake: 'path:/a', locked: 'path:/a', forMs: 60_000 });
+  const { run, actions } = server(lab);
+  run(0);
+  t.has([...actions.values()], [{ type: 'serve', isOn: false }, { type: 'image' }]);
+});

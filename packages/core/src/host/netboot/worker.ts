@@ -5,7 +5,7 @@ import type { InstallReport } from '../../machine/netboot/commands.ts';
 import { isBootServer, isDiscovering } from '../../machine/netboot/images.ts';
 import { same } from '../../machine/state/difference.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import type { BootImage, ImageHolder } from '../../model/boot-image.ts';
+import type { BootImage, BuiltImage, ImageHolder } from '../../model/boot-image.ts';
 import { configurationsOf, INSTALLER_SILENCE_MS, type Install, isInstalling } from '../../model/install.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { NetbootAction, NetbootBuild, NetbootOutcome } from '../../ports/netboot.ts';
@@ -64,8 +64,9 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     const isServer = self !== undefined && isBootServer(self);
     const needed = images.filter((one) => isServer && (one.toplevel !== undefined || isDiscovering(one, wallMs)));
     const roots = [...installs, ...images].map((one) => buildOf(one).root);
+    const isOn = needed.some((image) => image.toplevel !== undefined || this.#built(image) !== undefined);
     // An old state may lack an image that the log says this host holds.
-    this.#serve({ type: 'serve', isOn: needed.length > 0, roots: current ? roots : undefined }, nowMs);
+    this.#serve({ type: 'serve', isOn, roots: current ? roots : undefined }, nowMs);
     if (!current) return;
     this.#builds.forget((root) => !roots.includes(root));
     this.#heard = new Map(installs.map(({ peerId }) => [peerId, this.#heard.get(peerId) ?? nowMs]));
@@ -78,7 +79,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
       if (holder === undefined || same(holder, this.#reported(image))) continue;
       this.host.offer(`bootImageReport/${name}`, { type: 'bootImageReport', name, askedIndex, holder });
     }
-    const unbuilt = needed.filter((image) => this.#reported(image)?.built === undefined);
+    const unbuilt = needed.filter((image) => this.#built(image) === undefined);
     this.#build([...installs.filter(({ step }) => step === 'building'), ...unbuilt], nowMs);
   }
 
@@ -119,13 +120,23 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     return holders.find(({ hostId }) => hostId === this.host.id);
   }
 
+  /** After a restore on a new disk, the log names builds that this host lacks. */
+  #built(image: BootImage): BuiltImage | undefined {
+    const [{ root }, served] = [buildOf(image), this.#served?.outcome];
+    const outcome = this.#builds.of(root, purposeOf(image))?.outcome;
+    if (outcome?.type === 'image') return outcome.built;
+    return served?.type === 'serve' && served.missing?.includes(root) ? undefined : this.#reported(image)?.built;
+  }
+
   /** Undefined while there is nothing to say. */
   #holder(image: BootImage): ImageHolder | undefined {
     const { id: hostId } = this.host;
     const outcome = this.#builds.of(buildOf(image).root, purposeOf(image))?.outcome;
-    const built = this.#reported(image)?.built ?? (outcome?.type === 'image' ? outcome.built : undefined);
+    const built = this.#built(image);
     if (built === undefined)
-      return outcome?.type === 'failure' ? { hostId, problem: clip(outcome.message, 1024) } : undefined;
+      return outcome?.type === 'failure'
+        ? { hostId, problem: clip(outcome.message, 1024) }
+        : this.#reported(image) && { hostId };
     if ((image.toplevel ?? built.toplevel) !== built.toplevel)
       return { hostId, problem: 'its flake gives another system there: use a flake that is the same on all hosts' };
     const served = this.#served?.outcome;

@@ -60,8 +60,9 @@ export function installersOf(state: ClusterState): BootImage[] {
 }
 
 /** Whether unknown machines get this image at that wall clock, once it is built. */
-export function isDiscovering({ discovery }: BootImage, wallMs: number): boolean {
-  if (discovery?.untilMs === undefined) return discovery !== undefined;
+export function isDiscovering({ discovery, createdAtMs }: BootImage, wallMs: number): boolean {
+  // A build that succeeds only after days must not surprise anybody.
+  if (discovery?.untilMs === undefined) return discovery !== undefined && wallMs < createdAtMs + 86_400_000;
   // A clock that was set far back must not open it again.
   return wallMs < discovery.untilMs && wallMs > discovery.untilMs - discovery.forMs - 3_600_000;
 }
