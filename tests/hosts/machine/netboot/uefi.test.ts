@@ -1,5 +1,6 @@
 /** An empty machine with UEFI becomes a member, through the firmware's own PXE. */
 import t from 'tap';
+import { until } from '../../../e2e/until.ts';
 import { FLAKE } from './flake.ts';
 import { accept, DATA, LONG_MS, MAIN, Scene, WIPE } from './scene.ts';
 
@@ -27,7 +28,11 @@ t.equal(await machine.must(['stat', '-c', '%a %U', KEY]), '600 root\n', 'only ro
 t.match(await scene.ctl('host show n3'), 'class=edge', 'it has its class');
 
 await scene.offer({});
-const drift = await n1.ctl(['host', 'drift', 'n3', '--flake', FLAKE], { timeoutMs: LONG_MS });
+// A busy emulated host is unreachable now and then, which is exit code 2.
+const drift = await until('n3 can be checked', LONG_MS, async () => {
+  const answer = await n1.ctl(['host', 'drift', 'n3', '--flake', FLAKE], { timeoutMs: LONG_MS });
+  return answer.code !== 2 && answer;
+});
 t.match(drift, { code: 0, stdout: /^n3 +no drift$/m }, 'it has no drift');
 
 // This guest is emulated twice, so it counts as ready at the first line of its kernel.
