@@ -1,5 +1,6 @@
 /** An empty machine with UEFI becomes a member, through the firmware's own PXE. */
 import t from 'tap';
+import { until } from '../../../e2e/until.ts';
 import { FLAKE } from './flake.ts';
 import { accept, DATA, LONG_MS, MAIN, Scene, WIPE } from './scene.ts';
 
@@ -27,12 +28,21 @@ t.equal(await machine.must(['stat', '-c', '%a %U', KEY]), '600 root\n', 'only ro
 t.match(await scene.ctl('host show n3'), 'class=edge', 'it has its class');
 
 await scene.offer({});
-const drift = await n1.ctl(['host', 'drift', 'n3', '--flake', FLAKE], { timeoutMs: LONG_MS });
+// A busy emulated host is unreachable now and then, which is exit code 2.
+const drift = await until('n3 can be checked', LONG_MS, async () => {
+  const answer = await n1.ctl(['host', 'drift', 'n3', '--flake', FLAKE], { timeoutMs: LONG_MS });
+  return answer.code !== 2 && answer;
+});
 t.match(drift, { code: 0, stdout: /^n3 +no drift$/m }, 'it has no drift');
 
 // This guest is emulated twice, so it counts as ready at the first line of its kernel.
 await n1.write({ 'srv/guest.nix': '{ microvm.kernelParams = [ "ignore_loglevel" "earlyprintk=ttyS0" ]; }' });
 const guest = '--memory 160M --no-ssh --module /srv/guest.nix --ready console:Linux.version --ready-timeout 15m';
-await scene.ctl(`vm create web --host n3 ${guest} --wait --timeout 20m`);
-t.match(await scene.ctl('vm list'), /^web(?=.* running )(?=.* n3 )/m, 'it runs a VM');
+await scene.ctl(`vm create web --host n3 ${guest}`);
+// Not with --wait, which ends at the first failure: systemd may answer too late here, and n3x tries again.
+const vm = await until('web runs', LONG_MS, async () => {
+  const now = await n1.ask<{ phase: string; hostName: string }>('/v1/vms/web');
+  return now.phase === 'running' && now;
+});
+t.equal(vm.hostName, 'n3', 'it runs a VM');
 t.equal(await scene.checksums(DATA), data, 'the other disk is unchanged');
