@@ -5,7 +5,8 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { createIdentity } from '@n3x/agent/transport/identity';
+import { createIdentity, identityKey } from '@n3x/agent/store/identity';
+import { putFormerAside, writeInstalled } from '@n3x/agent/store/installed';
 import { BootServerLink, codeOfKey } from '@n3x/agent/transport/installer-link';
 import { PeerNode } from '@n3x/agent/transport/node';
 import type { Discovery } from '@n3x/core/api/netboot-routes';
@@ -52,14 +53,19 @@ const server = await until(
 const [address = '', serverKey = ''] = server.split('/p2p/');
 
 async function machine(key = serverKey) {
-  const node = await PeerNode.start({ identity: await createIdentity(), listen: [], log: () => undefined });
+  const identity = await createIdentity();
+  const node = await PeerNode.start({
+    identity: { ...identity, privateKey: identityKey(identity, '') },
+    listen: [],
+    log: () => undefined,
+  });
   nodes.push(node);
   const link = new BootServerLink(node, key, [address]);
   const once = (wants?: InstallerReport['wants']) =>
     link.report({ machine: sampleMachine([{ serial: 'A' }, { serial: 'B' }]), wants });
   // A server ends the connection of a stranger after a while.
   const report = (wants?: InstallerReport['wants']) => until('n2 answers', PATIENCE_MS, () => once(wants));
-  return { link, once, report, code: codeOfKey(node.peerId), peerId: node.peerId };
+  return { node, identity, link, once, report, code: codeOfKey(node.peerId), peerId: node.peerId };
 }
 
 const [real, twin] = [await machine(), await machine()];
@@ -113,10 +119,7 @@ await t.test('the page accepts a machine', async (t) => {
 await t.test('only the accepted key gets anything, and only until it is installed', async (t) => {
   await writeFile(join(cluster.directory, 'key'), 'very secret');
   await n2.ok(['secret', 'set', 'key', '--file', join(cluster.directory, 'key')]);
-  t.match(await ctl(`${accept} --class edge --wipe main=A --file /etc/key=key`), {
-    code: 0,
-    stdout: /to wipe A \(512G\)/,
-  });
+  const accepted = ctl(`${accept} --class edge --wipe main=A --file /etc/key=key --wait`);
   const { createdIndex, built } = await until(
     'there is an order',
     PATIENCE_MS,
@@ -144,5 +147,13 @@ await t.test('only the accepted key gets anything, and only until it is installe
   t.match(thief.stdout + thief.stderr, 'N3X_TOKEN_INVALID');
   await real.report({ ...wants, step: 'installed' });
   t.equal((await real.report(wants)).grant, undefined);
+
+  clearInterval(beats);
+  await Promise.all([other.kill('SIGKILL'), real.node.stop()]);
+  await putFormerAside(other.dataDirectory, 'thief');
+  await writeInstalled(other.dataDirectory, real.identity, 'n4', grant?.token ?? '');
+  await other.start();
+  t.match(await accepted, { code: 0, stdout: 'host n4: joined', stderr: /to wipe A \(512G\)/ });
+  t.has(await other.json(['host', 'show', 'n4']), { ownLabels: { class: 'edge' }, settings: { role: 'agent' } });
   t.notMatch(await n2.log(), /very secret|n3x[12]\./);
 });

@@ -10,6 +10,7 @@ import { createJournal, type Journal } from './daemon/journal.ts';
 import { askForPatience, notifyService, serveWatchdog } from './daemon/service-notify.ts';
 import { addOfflineVerbs } from './recovery/command-line.ts';
 import { readIdentity } from './store/identity.ts';
+import { installedName } from './store/installed.ts';
 
 /** Default path of the configuration file. */
 const DEFAULT_CONFIG = '/etc/n3x/n3xd.toml';
@@ -50,7 +51,8 @@ async function check(path: string): Promise<number> {
 async function run(path: string): Promise<void> {
   const configured = await loadConfig(path);
   const identity = await readIdentity(join(configured.config.dataDir, 'identity.json'));
-  const loaded = underName(configured, identity?.cluster?.name);
+  const given = configured.values.name ?? (await installedName(configured.config.dataDir));
+  const loaded = underName(configured, identity?.cluster?.name ?? given);
   const { log, name } = loaded.config;
   const journal: Journal = createJournal({ level: log.level, format: log.format, host: name }, () => process.exit(1));
   const fail = (event: string) => (error: unknown) =>

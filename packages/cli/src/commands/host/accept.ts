@@ -1,6 +1,7 @@
 /** `host accept` and `host reject`. */
 
 import { acceptRequestSchema } from '@n3x/core/api/netboot-routes';
+import { N3xError } from '@n3x/core/base/errors';
 import { diskText } from '@n3x/core/model/hardware-text';
 import type { HostRole } from '@n3x/core/model/host';
 import { nameSchema } from '@n3x/core/model/names';
@@ -50,7 +51,17 @@ async function untilMember(context: Context, name: string, peerId: string, deadl
     const host = (await context.call('listHosts', options)).items.find((one) => one.peerId === peerId);
     if (host === undefined)
       throw new CommandFailure('N3X_CONFLICT', `somebody has rejected or replaced the install of ${name}`);
-    return host.membership === 'joining' ? undefined : host;
+    if (host.membership === 'joining') return undefined;
+    // It can say this about any name, once it has the cluster's state.
+    const asked = context.call('getHostProgress', {
+      ...options,
+      params: { name },
+      query: { kind: 'network', object: name },
+    });
+    const progress = await asked.catch((error: unknown) => {
+      if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_INITIALISED') throw error;
+    });
+    return progress?.state === 'done' ? host : undefined;
   });
 }
 

@@ -1,6 +1,7 @@
 /** Whether the quorum and rollouts can spare a host that a user takes down. */
 import type { Host } from '../../model/host.ts';
 import { isTaken } from '../../model/rollout-host.ts';
+import { whyUnbootable } from '../netboot/trials.ts';
 import { hostOf, whyNeeded } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -10,6 +11,8 @@ export function rebootObstacle(state: ClusterState, host: Host): string | undefi
     const part = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
     if (part !== undefined && isTaken(part)) return `${host.name} has its turn in rollout ${rollout.name}`;
   }
+  const unbootable = whyUnbootable(state, host);
+  if (unbootable !== undefined) return `${host.name} boots from the network, and ${unbootable}`;
   // The leader still hears these hosts.
   const going = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
   const ids = going.map(({ id }) => id);

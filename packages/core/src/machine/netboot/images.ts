@@ -1,4 +1,4 @@
-/** Boot images: who builds them, who holds them, and when they go. */
+/** The rules of boot images, and of the servers that hold them. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BootImage, type BuiltImage, bootImageName, INSTALLERS_MAX, NETBOOT } from '../../model/boot-image.ts';

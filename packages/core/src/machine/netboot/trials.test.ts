@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
+import { rebootObstacle } from '../host/reboot-obstacle.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { clusterWarnings } from '../warning/warnings.ts';
 import { NetbootCluster } from './test-cluster.ts';
@@ -41,6 +42,7 @@ t.test('a turn waits for its image, and the last two images stay', async (t) => 
     lab.apply({ type: 'hostReachable', hostId: 2, reachable: false });
     t.match(said(begin()), 'n3 could not go back: no boot server is reachable');
     t.ok([...clusterWarnings(lab.state)].some(({ code }) => code === 'NetbootFailing'));
+    t.match([...lab.state.hosts()].map((host) => rebootObstacle(lab.state, host))[2], 'n3 boots from the network');
     lab.apply({ type: 'hostReachable', hostId: 2, reachable: true });
     report({ type: 'ended', token: begin().index, kept: true, message: '' });
     finish();

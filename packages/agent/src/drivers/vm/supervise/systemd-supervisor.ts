@@ -354,7 +354,7 @@ export class SystemdSupervisor implements Supervisor {
       if (code === 0) return undefined;
       // Otherwise the next check would assume that systemd has loaded the file.
       await restoreUnit(this.#runtimeUnits, unitOf(name));
-      return spawnError ?? stderr.trim();
+      return spawnError ?? (stderr.trim() || 'systemctl daemon-reload did not finish');
     } catch (error) {
       return error instanceof Error ? error.message : String(error);
     }
