@@ -106,7 +106,14 @@ async function drill(t: Test): Promise<void> {
   await createVms(n1);
   await Promise.all(Object.keys(FOLDERS).map((vm) => startWriting(n1, vm)));
   const before = await dataOfAll(n1);
-  for (const vm of ['hello', ...Object.keys(FOLDERS)]) await ok(n1, `backup create ${vm}`);
+  try {
+    for (const vm of ['hello', ...Object.keys(FOLDERS)]) await ok(n1, `backup create ${vm}`);
+  } catch (error) {
+    // These show whether a guest is frozen, and which process holds its control socket.
+    for (const host of lost.hosts) t.comment((await host.log()).slice(-8_000));
+    t.comment((await run('sh', ['-c', 'ps -C qemu-system-x86_64 -o pid,stat,wchan,args | cut -c-100; ss -xp'])).stdout);
+    throw error;
+  }
   const after = await dataOfAll(n1);
   await lost.destroy();
 
