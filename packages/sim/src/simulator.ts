@@ -22,6 +22,7 @@ import { checkQueues } from './checkers/queue-bounds.ts';
 import { RestartRules } from './checkers/restarts.ts';
 import { RolloutRules } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
+import { SetNames } from './checkers/set-names.ts';
 import { hasSingleFaults, SingleFaults } from './checkers/single-faults.ts';
 import { VmOnce } from './checkers/vm-once.ts';
 import { VolumeData } from './checkers/volume-data.ts';
@@ -194,6 +195,7 @@ class Run {
         ...(this.#data?.observers ?? []),
         ...this.#parts.flatMap(({ observer }) => observer ?? []),
         new GuestNetworks(),
+        new SetNames(),
         new GuestReach(() => this.#world.timeline.nowMs, trustsLeases),
         this.#leftAlone,
         this.#others,
@@ -312,7 +314,7 @@ class Run {
     const attachers = makeAttachers(world, this.#random.fork('attachers'), this.#trace);
     if (workload.attachers === true) attachers.start();
     const keepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
-    if (workload.sets === true) keepers.start();
+    if (workload.sets === true) keepers.start(workload.published === true);
     if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), this.#options.durationMs);
     const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#leftAlone);
     if (workload.adoption === true) adopters.start();

@@ -1,8 +1,13 @@
 /** A set of VMs in the form for clients. */
 import type { SetView } from '@n3x/core/api/set-routes';
+import { claimText, portClaims } from '@n3x/core/machine/network/cluster-ports';
 import { isSettled, type Place, setProgress, whatSetWaitsFor } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
+import { parseAddress } from '@n3x/core/model/ip';
+import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
+import type { VmSpec } from '@n3x/core/model/vm';
+import { wantedAddresses } from '@n3x/core/model/vm-address';
 import { templateRevision, type VmSet } from '@n3x/core/model/vm-set';
 
 function memberView(state: ClusterState, { vm, ordinal, available }: Place): SetView['members'] {
@@ -27,6 +32,7 @@ export function setView(state: ClusterState, set: VmSet): SetView {
     ...{ ...shown, template: current.template, ready, updated, unavailable },
     state: set.deleting ? 'deleting' : failed ? 'failed' : stateOf(),
     waitsFor: whatSetWaitsFor(set, progress),
+    reachedAt: reachedAt(state, set.name, current.template),
     members: [...places, ...excess].flatMap((place) => memberView(state, place)),
   };
 
@@ -35,4 +41,18 @@ export function setView(state: ClusterState, set: VmSet): SetView {
     if (set.power === 'stopped') return 'stopped';
     return current?.outcome === 'ready' ? 'settled' : 'working';
   }
+}
+
+function reachedAt(state: ClusterState, name: string, template: VmSpec): string[] {
+  // On a bridge, a router gives the addresses and the names.
+  const named = wantedAddresses(template).filter(({ network }) => {
+    const link = state.table('network').get(network)?.spec.link;
+    return link !== undefined && link.bridge === undefined && state.hostByName(name) === undefined;
+  });
+  const address = state.cluster?.settings.address ?? '';
+  const ports = parseAddress(address)?.family === 'ipv4' ? portClaims(template) : [];
+  return [
+    ...new Set(named.map(({ network }) => `${name}.${network}.${NAME_DOMAIN}`)),
+    ...ports.map((claim) => `${address}:${claimText(claim)}`),
+  ];
 }

@@ -63,6 +63,7 @@ export function setDetails(set: SetView, paint: Paint, nowMs: number): string {
     ['Revision', `${set.current}${set.good === set.current ? '' : `, new VMs get ${set.good}`}`],
     ['Update', `at most ${set.maxUnavailable} unavailable at once, on failure ${set.onFailure}`],
     ['Source', sourceText(set.template.source)],
+    ['Reached at', set.reachedAt?.join(', ')],
     ['Vcpu', String(set.template.vcpu)],
     ['Memory', formatMemory(set.template.memoryMib)],
     ['Generation', String(set.generation)],

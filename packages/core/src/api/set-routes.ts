@@ -25,6 +25,8 @@ export const setViewSchema = vmSetSchema.omit({ span: true }).extend({
   state: z.enum(['settled', 'stopped', 'working', 'failed', 'deleting']),
   /** What the set is waiting for, in one line; empty when it is settled. */
   waitsFor: z.string(),
+  /** Its names, and its ports as `ADDRESS:PORT/PROTOCOL`. They lead to its ready members. */
+  reachedAt: z.array(z.string()).optional(),
   members: z.array(
     z.object({
       name: z.string(),
@@ -88,7 +90,13 @@ export const setPlacementSchema = z.object({
 export type SetPlacementView = z.infer<typeof setPlacementSchema>;
 
 /** Response to a change of a set. */
-export const setChangeResponseSchema = z.object({ set: setViewSchema, changed: z.boolean(), index: z.int() });
+export const setChangeResponseSchema = z.object({
+  set: setViewSchema,
+  changed: z.boolean(),
+  index: z.int(),
+  /** Limits of a new template. */
+  notes: z.array(z.string()).optional(),
+});
 
 const setChange = { type: 'json', schema: setChangeResponseSchema } as const;
 const change = { params: nameParams, answer: setChange, errors: [...CHANGE, 'N3X_NOT_FOUND'] } as const;

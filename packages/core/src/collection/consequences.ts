@@ -90,7 +90,7 @@ function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlie
     const draft = draftVm(
       state,
       counters,
-      { name, uid: name, spec, power: 'running' },
+      { name, uid: name, spec, power: 'running', set: set.name },
       { index: state.index, atMs: 0 },
     );
     const refusal = draft.type === 'refused' && !draft.verdict.ok ? draft.verdict.error.message : undefined;

@@ -104,7 +104,7 @@ export interface PublishedPort {
 
 /** A name that guests and hosts can look up. */
 export interface NetworkName {
-  /** `VM.NETWORK` or `HOST.NETWORK`, without the domain. */
+  /** `VM.NETWORK`, `SET.NETWORK` or `HOST.NETWORK`, without the domain. A set has an entry for each of its backends. */
   readonly name: string;
   readonly addresses: readonly string[];
 }
@@ -119,7 +119,7 @@ export interface HostNetworks {
   /** Addresses of the other hosts, of the same IP version. */
   readonly peers: readonly string[];
   readonly ports: readonly PublishedPort[];
-  /** The names of all VMs of the cluster that have addresses, and of hosts. */
+  /** The names of all VMs of the cluster that have addresses, of their sets, and of hosts. */
   readonly names: readonly NetworkName[];
 }
 

@@ -27,8 +27,8 @@ export class AddressRules {
   readonly #addresses = new Map<string, Seen>();
   /** Addresses of each VM, by name. */
   readonly #vms = new Map<string, { readonly uid: string; readonly addresses: readonly string[] }>();
-  /** The name of the VM with each port of the cluster's address. */
-  readonly #ports = new Map<string, string>();
+  /** The ports of the cluster's address, by VM. The members of a set have the same holder. */
+  readonly #ports = new Map<string, { readonly holder: string; readonly ports: ReadonlySet<string> }>();
   #holdMs = 0;
   #now: () => number = () => 0;
   #grants = 0;
@@ -53,14 +53,18 @@ export class AddressRules {
   }
 
   #claimed(name: string, vm: Vm | undefined): void {
-    for (const [port, holder] of this.#ports) if (holder === name) this.#ports.delete(port);
+    this.#ports.delete(name);
     if (vm?.spec.source.kind !== 'inline') return;
+    const own = { holder: vm.memberOf?.uid ?? name, ports: new Set<string>() };
     for (const { protocol, clusterPort } of vm.spec.source.forwards) {
       if (clusterPort === undefined) continue;
       const port = `${clusterPort}/${protocol}`;
-      const holder = this.#ports.get(port);
-      if (holder !== undefined) throw new Violation(PORT_ONCE, `${name} gets port ${port}, but ${holder} has it`);
-      this.#ports.set(port, name);
+      for (const [other, { holder, ports }] of this.#ports) {
+        if (ports.has(port) && (holder !== own.holder || other === name))
+          throw new Violation(PORT_ONCE, `${name} gets port ${port}, but ${other} has it`);
+      }
+      own.ports.add(port);
+      this.#ports.set(name, own);
     }
   }
 

@@ -10,7 +10,8 @@ const HOST: ObservedHost = {
   loop: undefined,
   clock: { wallMs: 0 },
   disk: { keeps: () => true },
-  networks: { hasMade: () => true, admits: () => true },
+  networks: { hasMade: () => true, admits: () => true, unnamedMs: () => 0 },
+  driver: { isServing: () => false },
 };
 
 function vm(restart: VmSpecInput['restart'], generation = 1): DriverVm {

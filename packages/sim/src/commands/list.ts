@@ -47,6 +47,7 @@ import {
   SHARED_SLOTS,
 } from '../checkers/rollouts.ts';
 import { SECRET_KEPT, SECRET_READERS, SECRET_READY } from '../checkers/secrets.ts';
+import { SET_NAME } from '../checkers/set-names.ts';
 import { SET_AVAILABLE, SET_GATE } from '../checkers/sets.ts';
 import { PLANNED_WORK, RUNS_ELSEWHERE, STAYS_UP, UNDISTURBED } from '../checkers/single-faults.ts';
 import { SNAPSHOT_COPY, SNAPSHOT_HELD, SNAPSHOT_KEPT, SNAPSHOT_MOMENT } from '../checkers/snapshots.ts';
@@ -108,7 +109,8 @@ export const RULES: Readonly<Record<string, string>> = {
   [ADDRESS_ONCE]: 'no two VMs have the same address',
   [ADDRESS_HOLD]: 'a released address is held for the time that its network sets before another VM gets it',
   [CLUSTER_ADDRESS]: 'at most one machine has the address of the cluster',
-  [PORT_ONCE]: "no two VMs have the same port of the cluster's address",
+  [PORT_ONCE]: "no two VMs have the same port of the cluster's address, except in one set",
+  [SET_NAME]: 'the name of a set leaves a member seconds before a planned stop',
   [LEASE_TRUE]: 'the log takes a lease only from the router, never from a guest',
   [GUEST_NETWORKS]: 'a VM starts only on a host that has its networks',
   [GUEST_REACH]: 'within 6 s, a guest gets exactly the connections that the rules of its network allow',

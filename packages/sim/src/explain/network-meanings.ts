@@ -22,6 +22,11 @@ export const NETWORK_MEANINGS = {
       'A guest booted without its network, so it could not reach its neighbours. Look at when the host learned about the network, and at the start.',
     shows: ['entries', 'applies'],
   },
+  'sets name': {
+    promise: 'If another member can take the clients, the name of a set leaves a member seconds before a planned stop.',
+    broken: 'Clients of a set got errors. Look at the entry that changed the member, and at the action of its host.',
+    shows: ['entries', 'applies'],
+  },
   'guest-reach': {
     promise:
       'A guest gets exactly the connections that the rules of its network allow. A host with a quorum follows a change, or repairs lost links and tables, within 6 s.',

@@ -14,7 +14,7 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
       {
         file: 'machine/network/cluster-ports',
         find: 'if (holder.name === name)',
-        replace: 'if (holder.name === name || holder.deleting)',
+        replace: 'if (holder.name === name || state.vm(holder.name)?.deleting)',
       },
     ],
   },

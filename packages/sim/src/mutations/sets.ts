@@ -2,9 +2,30 @@
 import type { Mutation } from './mutation.ts';
 
 const SETS = { workload: 'sets', hosts: 3, durationMs: 40_000 } as const;
+const SERVICES = { ...SETS, workload: 'services', profile: 'calm', budget: 40 } as const;
 
 /** The planted bugs of sets. */
 export const SET_MUTATIONS: readonly Mutation[] = [
+  {
+    ...{ name: 'member-stops-at-once', summary: 'a member stops while hosts still send it clients', ...SERVICES },
+    rewrites: [{ file: 'host/vm/stop-delay', find: 'STOP_DELAY_MS = 5_000', replace: 'STOP_DELAY_MS = 0' }],
+  },
+  {
+    ...{ name: 'set-name-for-all', summary: 'the name of a set leads to all its members', ...SERVICES },
+    rewrites: [
+      { file: 'host/networks/names', find: 'backends(state, membersOf(state, set))', replace: 'membersOf(state, set)' },
+    ],
+  },
+  {
+    ...{ name: 'sets-share-a-port', summary: 'a set gets the port of another set', ...SERVICES },
+    rewrites: [
+      {
+        file: 'machine/network/cluster-ports',
+        find: 'if (holder.name === name)',
+        replace: "if (holder.kind === 'set')",
+      },
+    ],
+  },
   {
     ...{ name: 'set-gate-ignored', summary: 'an update goes on without waiting for the VMs that it has changed' },
     ...{ budget: 20, ...SETS, profile: 'calm' },

@@ -99,6 +99,8 @@ export interface Workload {
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */
   readonly sets?: true;
+  /** Those sets are on a network, and compete for ports of the cluster's address. */
+  readonly published?: true;
   /** Builds have sources, and users move the cluster's on. */
   readonly sources?: true;
   /** Adds users who get rights, use them and lose them. */

@@ -5,6 +5,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { networkSpecSchema } from '@n3x/core/model/network';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
 import { memberName, templateRevision, type VmSet } from '@n3x/core/model/vm-set';
 import type { Trace } from '../trace/trace.ts';
@@ -26,11 +27,18 @@ const BAD_PERCENT = { build: 20, boot: 25 } as const;
 /** Actions on whole sets. Most of them start VMs. */
 const ACTIONS = ['restart', 'start', 'restart', 'stop'] as const;
 
+const NETWORK = 'front';
+const NETWORK_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.2.0.0/24' }, link: { vxlan: 'auto' } });
+/** A set can hold three ports during updates, so one is always free for the other. */
+const PORTS = 4;
+
 /** Template number `version`, with its defect, if any. */
-function template(version: number, wrong: '' | 'build' | 'boot'): VmSpec {
+function template(isPublished: boolean, version: number, wrong: '' | 'build' | 'boot'): VmSpec {
+  const forwards = [{ guestPort: 80, clusterPort: 440 + (version % PORTS) }];
+  const reach = isPublished ? { interfaces: [{ type: 'tap', network: NETWORK }], forwards } : {};
   const modules = wrong === '' ? [] : [{ kind: 'text' as const, name: BAD_MODULE, text: wrong }];
   return vmSpecSchema.parse({
-    source: { kind: 'inline', modules },
+    source: { kind: 'inline', modules, ...reach },
     ...{ vcpu: 1, memoryMib: 64 + (version % 64), readyTimeoutSeconds: READY_SECONDS },
   });
 }
@@ -42,6 +50,7 @@ export class SetKeepers {
   readonly #trace: Trace;
   readonly #state: () => ClusterState | undefined;
   #stopping = false;
+  #isPublished = false;
   #sequence = 1;
 
   /** `state` returns the agreed state of the cluster. */
@@ -52,12 +61,13 @@ export class SetKeepers {
     this.#state = state;
   }
 
-  /** Begins. */
-  start(): void {
+  /** Begins. Published sets have a network and a port of the cluster's address. */
+  start(isPublished: boolean): void {
+    this.#isPublished = isPublished;
     this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
       const command = this.#stopping ? this.#last() : this.#choose();
       if (command !== undefined) this.#ask(command);
-      this.start();
+      this.start(isPublished);
     });
   }
 
@@ -95,6 +105,8 @@ export class SetKeepers {
   }
 
   #choose(): Command | undefined {
+    if (this.#isPublished && this.#state()?.table('network').get(NETWORK) === undefined)
+      return { type: 'networkCreate', name: NETWORK, spec: NETWORK_SPEC };
     const name = NAMES[this.#random.below(NAMES.length)] ?? NAMES[0];
     const set = this.#state()?.table('vmset').get(name);
     const wish = this.#random.below(16);
@@ -105,7 +117,7 @@ export class SetKeepers {
         type: 'vmSetCreate',
         name,
         uid: `set${this.#sequence}`,
-        template: template(0, ''),
+        template: template(this.#isPublished, this.#isPublished ? this.#sequence : 0, ''),
         ...limits,
         onFailure,
       };
@@ -125,7 +137,7 @@ export class SetKeepers {
     return {
       type: 'vmSetUpdate',
       name,
-      template: template(this.#sequence, wrong),
+      template: template(this.#isPublished, this.#sequence, wrong),
       rebuild: this.#random.below(5) === 0,
     };
   }
@@ -137,7 +149,12 @@ export class SetKeepers {
       const isBad = now?.template.source.kind === 'inline' && now.template.source.modules.length > 0;
       if (!set.deleting && set.power === 'stopped') return { type: 'vmSetRun', name: set.name, action: 'start' };
       if (!set.deleting && (isBad || now?.outcome === 'failed')) {
-        return { type: 'vmSetUpdate', name: set.name, template: template(this.#sequence, ''), rebuild: true };
+        return {
+          type: 'vmSetUpdate',
+          name: set.name,
+          template: template(this.#isPublished, this.#sequence, ''),
+          rebuild: true,
+        };
       }
     }
     return undefined;

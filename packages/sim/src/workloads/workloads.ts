@@ -233,6 +233,10 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ name: 'sets', summary: 'sets of VMs that are created, scaled, updated and reverted; some templates are bad' },
     ...{ clients: 1, pauseMs: 500, membership: false, sets: true, next: token },
   },
+  services: {
+    ...{ name: 'services', summary: "as sets, with a name on a network and a port of the cluster's address" },
+    ...{ clients: 1, pauseMs: 500, membership: false, sets: true, published: true, next: token },
+  },
   sources: {
     ...{ name: 'sources', summary: "VMs and a set that are updated while the cluster's sources move on" },
     ...{ clients: 1, pauseMs: 3_000, membership: false, sources: true, next: vmRead },

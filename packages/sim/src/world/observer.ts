@@ -36,11 +36,17 @@ export interface ObservedHost {
     /** Whether the entry, or a snapshot that covers it, would survive a power cut now. */
     keeps(index: LogIndex, term: Term): boolean;
   };
+  readonly driver: {
+    /** Whether the guest of this assignment is ready and healthy. */
+    isServing(name: string, epoch: number | undefined): boolean;
+  };
   readonly networks: {
     /** Whether the machine has had this network since it was started. */
     hasMade(network: { readonly name: string; readonly createdIndex: number }): boolean;
     /** Whether a TCP connection from one address reaches a port of the machine's guest with the other. */
     admits(from: string, to: string, port: number): boolean;
+    /** For how many ms the daemon has wanted that a name does not lead to an address. */
+    unnamedMs(name: string, address: string): number;
   };
 }
 

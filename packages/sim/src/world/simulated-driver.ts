@@ -122,6 +122,12 @@ export class SimulatedDriver {
     return this.#troubles.length > 0 && this.#troubles.every((kind) => kind === 'full-driver');
   }
 
+  /** Whether the guest of this assignment is ready and healthy. */
+  isServing(name: string, epoch: number | undefined): boolean {
+    const vm = this.#vms.get(name);
+    return vm?.ready === true && !vm.unhealthy && vm.epoch === epoch;
+  }
+
   /** When the running VM's guest last became unhealthy, on the host's clock. Undefined when the VM is not running. */
   unwellSinceMs(name: string, readyTimeoutMs: number): number | undefined {
     const vm = this.#vms.get(name);

@@ -34,6 +34,8 @@ export class SimulatedNetworks {
   /** Every network that has worked since the machine was started. */
   readonly #made = new Set<string>();
   #wanted: HostNetworks | undefined;
+  /** When an order with each pair of name and address was last replaced. */
+  readonly #namedUntilMs = new Map<string, number>();
   #observed: ((networks: readonly ObservedNetwork[]) => void) | undefined;
   /** The next look of the daemon. It carries out the last order. */
   #look: object | undefined;
@@ -72,6 +74,12 @@ export class SimulatedNetworks {
     return this.#tables.find(hasGuest)?.allowed?.some(allows) ?? true;
   }
 
+  /** For how many ms the daemon has wanted that a name does not lead to an address. */
+  unnamedMs(name: string, address: string): number {
+    if (this.#wanted?.names.some((one) => one.name === name && one.addresses.includes(address))) return 0;
+    return this.#nowMs() - (this.#namedUntilMs.get(`${name} ${address}`) ?? Number.NEGATIVE_INFINITY);
+  }
+
   /** Somebody removes them, as a switch to another NixOS configuration may. */
   lose(what: 'links' | 'tables'): void {
     if (what === 'links') this.#links = [];
@@ -84,6 +92,8 @@ export class SimulatedNetworks {
     this.#observed = observed;
     return {
       keep: (networks) => {
+        for (const { name, addresses } of this.#wanted?.names ?? [])
+          for (const address of addresses) this.#namedUntilMs.set(`${name} ${address}`, this.#nowMs());
         this.#wanted = networks;
         // Most runs have no networks, and nothing to wait for.
         if (networks.networks.length > 0 || networks.lans !== undefined || this.#links.length > 0) this.#later(MAKE_MS);
@@ -101,6 +111,7 @@ export class SimulatedNetworks {
     this.#links = [];
     this.#tables = [];
     this.#made.clear();
+    this.#namedUntilMs.clear();
     this.#hold(0);
   }
 

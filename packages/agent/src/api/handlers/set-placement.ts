@@ -3,11 +3,10 @@
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { setPortRefusal } from '@n3x/core/machine/network/cluster-ports';
 import { setQuotaExcess } from '@n3x/core/machine/project/quota';
 import { setProgress } from '@n3x/core/machine/set/progress';
+import { templateRefusal } from '@n3x/core/machine/set/set';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { setMacRefusal } from '@n3x/core/machine/vm/macs';
 import { draftVm } from '@n3x/core/machine/vm/vm';
 import type { Cluster } from '@n3x/core/model/cluster';
 import type { Vm } from '@n3x/core/model/vm';
@@ -40,12 +39,13 @@ type Body = Call<'planSet'>['body'];
 
 /** The members of a set that does not exist yet. Throws the same errors as its creation. */
 function draftMembers(state: ClusterState, cluster: Cluster, { name, template, replicas, power }: Body): Vm[] {
-  const shared = setMacRefusal(name, template) ?? setPortRefusal(name, template);
-  if (shared?.ok === false) throw new N3xError(shared.error.code, shared.error.message);
+  const shared = templateRefusal(state, name, template);
+  if (shared?.ok === false)
+    throw new N3xError(shared.error.code, shared.error.message, { details: { ...shared.error.details } });
   const at = { index: state.index, atMs: Date.now() };
   return Array.from({ length: replicas }, (_, ordinal): Vm => {
     const spec = memberSpec(name, template);
-    const member = { name: memberName(name, ordinal), uid: `plan.${ordinal}`, spec, power };
+    const member = { name: memberName(name, ordinal), uid: `plan.${ordinal}`, spec, power, set: name };
     if (state.vm(member.name) !== undefined) {
       const message = `a VM ${member.name} already exists outside the set ${name}: choose another name`;
       throw new N3xError('N3X_CONFLICT', message, { details: { name: member.name } });

@@ -9,7 +9,7 @@ import { setView } from '../../views/set-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { DeviceCheck } from './device-check.ts';
-import { checkVmRequest } from './vm-request.ts';
+import { checkVmRequest, notesOn } from './vm-request.ts';
 
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;
@@ -57,7 +57,8 @@ async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSe
   checkVmRequest({ spec: asked.template }, templateOf(call, asked.name));
   await new DeviceCheck(call).require(asked.name, asked.template, templateOf(call, asked.name));
   const stopped = power === 'stopped' ? { power } : {};
-  return await change(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
+  const answer = await change(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
+  return { ...answer, ...notesOn(call.stateNow(), asked.template) };
 }
 
 /** `DELETE /v1/sets/:name` */
@@ -102,11 +103,12 @@ async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSe
   const { template, rebuild, maxUnavailable, onFailure } = call.body;
   checkVmRequest({ spec: template }, templateOf(call, name));
   await new DeviceCheck(call).require(name, template, templateOf(call, name));
-  return await change(call, name, {
+  const answer = await change(call, name, {
     ...{ type: 'vmSetUpdate', name, template, rebuild, ...condition(call) },
     ...(maxUnavailable === undefined ? {} : { maxUnavailable }),
     ...(onFailure === undefined ? {} : { onFailure }),
   });
+  return { ...answer, ...(answer.changed && notesOn(call.stateNow(), template)) };
 }
 
 /** `POST /v1/sets/:name/rollback` */

@@ -1,5 +1,4 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
-import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { privateKeyNotes } from '@n3x/core/model/private-keys';
 import { namesImages } from '../../arguments/boot.ts';
@@ -26,6 +25,7 @@ export interface VmCreateOptions extends VmCreateFlags, SetFlags {
   readonly wait?: boolean;
   readonly dryRun?: true;
   readonly replicas?: string;
+  readonly like?: string;
 }
 
 /** `vm create NAME`. */
@@ -40,7 +40,10 @@ export async function create(context: Context, args: readonly string[], options:
   };
   const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
   const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
-  const request = await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env));
+  const request =
+    options.like === undefined
+      ? await vmRequest(name, flags, context.pathBase, findVolume, () => callerKeys(env))
+      : await (await import('./like.ts')).requestLike(context, name, options.like, flags);
   context.warn(await userDataNotes(request.spec));
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
@@ -118,7 +121,7 @@ async function asked<T>(
   } catch (error) {
     const differs =
       error instanceof N3xError && error.code === ERROR_CODES.conflict && 'fields' in (error.details ?? {});
-    if (!differs || options.flake !== undefined) throw error;
+    if (!differs || (options.flake ?? options.like) !== undefined) throw error;
     const found = await findEither(context, name, deadline);
     const like = asBefore(spec, options, 'vm' in found ? found.vm.spec : found.set.template);
     const explained = (refusal: unknown) => ('vm' in found ? nameTaken(refusal, found.vm) : refusal);
@@ -149,11 +152,11 @@ async function createSet(
     return await context.show({ request: asked, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
-  const ask = (template: VmCreateRequest['spec']): Promise<{ set: SetView; changed: boolean; index: number }> =>
+  const ask = (template: VmCreateRequest['spec']) =>
     context.call('createSet', { deadline: deadlines.request, body: body(template) });
   const answer = await asked(context, request, options, deadlines.request, ask);
   const { source } = answer.set.template;
   const files = source.kind === 'inline' && !keepsAllFiles(source) ? [`each of its VMs: ${filesText(source)}`] : [];
-  tellNotes(context, [...privateKeyNotes(request.spec), ...files]);
+  tellNotes(context, [...(answer.notes ?? privateKeyNotes(request.spec)), ...files]);
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'create');
 }

@@ -90,7 +90,7 @@ async function change(
           .catch((error: unknown) => {
             throw setRefusal(error, name, present, spec);
           });
-        tell();
+        tell(answer.notes);
         return await showSet(context, answer, waits ? deadlines.whole : undefined, 'update');
       }
       if (Object.keys(limits).length > 0) throw notASet(name);

@@ -1,15 +1,23 @@
 /** Where the ports of the cluster's address lead. */
-import { isOwnPort, type PortClaim, portClaims } from '../../machine/network/cluster-ports.ts';
+import { claimText, isOwnPort, type PortClaim, portClaims, setClaims } from '../../machine/network/cluster-ports.ts';
+import { backends } from '../../machine/set/backends.ts';
+import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { parseAddress } from '../../model/ip.ts';
 import { forwardsItself, type Vm } from '../../model/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
 import { addressOf, publishedAddress } from './connected.ts';
 
-function targetsOf(state: ClusterState, hostId: number, vm: Vm, { at }: PortClaim): ClusterPort['targets'] {
+/** The index of a VM's forward for a port. During an update, the members of a set differ in that. */
+function forwardOf({ spec }: Vm, claim: PortClaim): number | undefined {
+  return portClaims(spec).find((own) => claimText(own) === claimText(claim))?.at;
+}
+
+function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
   const { source } = vm.spec;
+  const at = forwardOf(vm, claim);
   const host = state.host(vm.assignment?.hostId ?? 0);
-  if (host === undefined || source.kind !== 'inline' || vm.status.pid === undefined) return [];
+  if (at === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined) return [];
   // A firewall translates a packet only once, so it cannot take the way through its own forward.
   const [address, port] =
     host.id === hostId && !forwardsItself(source)
@@ -22,14 +30,21 @@ function targetsOf(state: ClusterState, hostId: number, vm: Vm, { at }: PortClai
 export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort[] {
   const address = state.cluster?.settings.address;
   if (!address || parseAddress(address)?.family !== 'ipv4') return [];
-  return [...state.vms()].flatMap((vm) =>
-    portClaims(vm.spec)
+  const portsOf = (claims: readonly PortClaim[], choose: (claim: PortClaim) => readonly Vm[]) =>
+    [...new Map(claims.map((claim) => [claimText(claim), claim])).values()]
       .filter((claim) => !isOwnPort(state, claim))
       .map((claim) => ({
         address,
         protocol: claim.protocol,
         port: claim.port,
-        targets: targetsOf(state, hostId, vm, claim),
-      })),
-  );
+        targets: choose(claim).flatMap((vm) => targetsOf(state, hostId, vm, claim)),
+      }));
+  const single = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
+  const ofSets = [...state.table('vmset').all()].flatMap((set) => {
+    const members = membersOf(state, set);
+    const having = (claim: PortClaim) => members.filter((vm) => forwardOf(vm, claim) !== undefined);
+    const claims = [...setClaims(set), ...members.flatMap(({ spec }) => portClaims(spec))];
+    return portsOf(claims, (claim) => backends(state, having(claim)));
+  });
+  return [...single.flatMap((vm) => portsOf(portClaims(vm.spec), () => [vm])), ...ofSets];
 }

@@ -11,7 +11,6 @@ import {
   type GuestLink,
   type HostNetwork,
   type HostNetworks,
-  type NetworkName,
   NO_NETWORKS,
   type ObservedNetwork,
   type PublishedPort,
@@ -20,6 +19,7 @@ import type { VolumeHold } from '../volumes/gate.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import { addressOf, connected, leaseOf, publishedAddress } from './connected.ts';
 import { lansOf } from './lans.ts';
+import { namesOf } from './names.ts';
 
 /** The limit for what a VM reaches outside a network, if a rule sets one. */
 function outsideOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
@@ -74,25 +74,6 @@ function portsOf(state: ClusterState, hostId: number): PublishedPort[] {
       hostPort: vm.allocation.hostPorts[at] ?? 0,
     }));
   });
-}
-
-/** All names, for every host: a server that knows only its own guests could not name other guests. */
-function namesOf(state: ClusterState, linked: readonly Network[]): NetworkName[] {
-  const ofHosts = linked.flatMap(({ name, hosts = [] }) =>
-    hosts.map((one) => ({
-      name: `${state.host(one.id)?.name}.${name}`,
-      addresses: FAMILIES.flatMap((family) => one[family] ?? []),
-    })),
-  );
-  const ofVms = [...state.vms()].flatMap((vm) =>
-    (vm.allocation.addresses ?? []).map((given) => ({
-      name: `${vm.name}.${given.network}`,
-      addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []),
-    })),
-  );
-  // A VM may be named like a host.
-  const taken = new Set(ofVms.map(({ name }) => name));
-  return [...ofHosts.filter(({ name }) => !taken.has(name)), ...ofVms].filter(({ addresses }) => addresses.length > 0);
 }
 
 /** A VM with its addresses on one network. */

@@ -12,6 +12,7 @@ export class NetworkWorker extends Worker<'networks'> {
   #facts: NetworkFacts | undefined;
   /** What the port was told last, as text. */
   #told: string | undefined;
+  #toldIndex = 0;
   /** Whether the host was told to have any network. */
   #hasNetworks = false;
   /** Each run goes through the names of all VMs, which may be many. */
@@ -26,6 +27,11 @@ export class NetworkWorker extends Worker<'networks'> {
   /** The networks as last found, by name. */
   get observed(): ReadonlyMap<string, ObservedNetwork> {
     return this.#observed;
+  }
+
+  /** Index of the last entry whose networks the port has. */
+  get toldIndex(): number {
+    return this.#toldIndex;
   }
 
   /** What the host has found out about itself. Undefined before its first look. */
@@ -56,6 +62,7 @@ export class NetworkWorker extends Worker<'networks'> {
       this.host.offer(`vmAddressesSeen/${report.uid}`, report);
     const networks = hostNetworks(state, this.host.id);
     const text = JSON.stringify(networks);
+    this.#toldIndex = state.index;
     if (text === this.#told) return;
     this.#told = text;
     this.#hasNetworks = allNetworks(networks).length > 0;

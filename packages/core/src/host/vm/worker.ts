@@ -21,6 +21,7 @@ import { deviceReleases } from './devices.ts';
 import { reconcile } from './reconcile.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
+import { StopDelay } from './stop-delay.ts';
 import { driverVm } from './want.ts';
 import { needsNoQuorum } from './without-quorum.ts';
 
@@ -41,6 +42,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #mirrors: MirrorWorker;
   readonly #networks: NetworkWorker;
   readonly #backoff = new Backoff();
+  readonly #stops = new StopDelay();
   /** Builds that the driver was told to cancel. */
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
@@ -132,7 +134,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       return;
     }
     for (const name of unwanted) this.#cancel(name);
-    for (const action of actions) this.#perform(action);
+    const moment = { state, observed: this.#observed, nowMs, toldIndex: this.#networks.toldIndex };
+    for (const action of this.#stops.due(actions, moment)) this.#perform(action);
     this.#releaseDevices(state, this.#observed);
     for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);

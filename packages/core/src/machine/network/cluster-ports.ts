@@ -1,7 +1,8 @@
-/** Ports of the cluster's address. A VM claims one with its spec, until that changes or the VM is gone. */
+/** Ports of the cluster's address. A VM or a set claims one with its spec, until that changes or it is gone. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Forward, VmSpec } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
+import type { VmSet } from '../../model/vm-set.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
@@ -37,32 +38,51 @@ export function isOwnPort(state: ClusterState, { protocol, port }: PortClaim): b
   );
 }
 
-/** Why VM `name` cannot have this port; undefined when it can. Few specs claim one, so there is no index. */
-export function claimProblem(state: ClusterState, name: string, claim: PortClaim): string | undefined {
-  const holder = [...state.vms()].find(({ spec }) => portClaims(spec).map(claimText).includes(claimText(claim)));
-  if (holder === undefined) return isOwnPort(state, claim) ? 'n3x itself uses it' : undefined;
-  if (holder.name === name) return undefined;
-  return `${projectOf(holder.name) === projectOf(name) ? `VM ${holder.name}` : 'a VM of another project'} has it`;
+/** Who may have a port. The members of a set share its ports. */
+export interface PortHolder {
+  readonly kind: 'VM' | 'set';
+  readonly name: string;
 }
 
-/** Refuses a spec with a port of the cluster's address that the VM cannot have. */
-export function clusterPortRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
+/** The holder of the ports of VM `name`, which may be a member of `set`. */
+export function holderOf(name: string, set?: string): PortHolder {
+  return set === undefined ? { kind: 'VM', name } : { kind: 'set', name: set };
+}
+
+/** The claims of a set, also without members. A failed update returns to the good revision, so its ports stay. */
+export function setClaims(set: VmSet): PortClaim[] {
+  const used = set.revisions.filter(({ number }) => number === set.current || number === set.good);
+  return used.flatMap(({ template }) => portClaims(template));
+}
+
+/** Few specs claim a port, so there is no index. */
+function findHolder(state: ClusterState, claim: PortClaim): PortHolder | undefined {
+  const isIn = (claims: readonly PortClaim[]) => claims.map(claimText).includes(claimText(claim));
+  const set = [...state.table('vmset').all()].find((one) => isIn(setClaims(one)));
+  if (set !== undefined) return { kind: 'set', name: set.name };
+  const vm = [...state.vms()].find(({ spec }) => isIn(portClaims(spec)));
+  return vm && holderOf(vm.name, vm.memberOf?.set);
+}
+
+/** Why the VM or set `name` cannot have this port; undefined when it can. */
+export function claimProblem(state: ClusterState, name: string, claim: PortClaim): string | undefined {
+  const holder = findHolder(state, claim);
+  if (holder === undefined) return isOwnPort(state, claim) ? 'n3x itself uses it' : undefined;
+  if (holder.name === name) return undefined;
+  const isNear = projectOf(holder.name) === projectOf(name);
+  return isNear ? `${holder.kind} ${holder.name} has it` : `a ${holder.kind} of another project has it`;
+}
+
+/** Refuses a spec with a port of the cluster's address that the VM or set cannot have. */
+export function clusterPortRefusal(state: ClusterState, { kind, name }: PortHolder, spec: VmSpec): Verdict | undefined {
   const seen = new Set<string>();
   for (const claim of portClaims(spec)) {
     const port = claimText(claim);
     const why = seen.has(port) ? 'it asks for it twice' : claimProblem(state, name, claim);
     seen.add(port);
     if (why === undefined) continue;
-    const message = `VM ${name} cannot have port ${port} of the cluster's address, because ${why}: choose another with --publish PORT:GUEST,cluster`;
+    const message = `${kind} ${name} cannot have port ${port} of the cluster's address, because ${why}: choose another with --publish PORT:GUEST,cluster`;
     return no(ERROR_CODES.conflict, message, { name, port });
   }
   return undefined;
-}
-
-/** Refuses such a port in the template of a set. */
-export function setPortRefusal(name: string, template: VmSpec): Verdict | undefined {
-  const [claim] = portClaims(template);
-  if (claim === undefined) return undefined;
-  const message = `the VMs of the set ${name} cannot share port ${claimText(claim)} of the cluster's address: leave out ",cluster"`;
-  return no(ERROR_CODES.invalid, message, { name });
 }

@@ -3,14 +3,14 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { neededImages, newUses, specImages } from '../../model/image-uses.ts';
 import { REVISIONS_MAX } from '../../model/revision.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm, VmSpec } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
 import { firstPins } from '../cluster/sources.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { bridgedRefusal } from '../network/bridged.ts';
-import { setPortRefusal } from '../network/cluster-ports.ts';
+import { clusterPortRefusal } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { missingSecret } from '../secret/uses.ts';
@@ -29,6 +29,18 @@ const NAME_MAX = 59;
 /** The subject of an event about a set. */
 export function aboutSet(name: string): { kind: 'vmset'; name: string } {
   return { kind: 'vmset', name };
+}
+
+/** Why the set `name` cannot have this template, apart from its images. */
+export function templateRefusal(state: ClusterState, name: string, template: VmSpec): Verdict | undefined {
+  return (
+    missingSecret(state, name, template) ??
+    deviceRefusal(state, name, template) ??
+    bootRefusal(name, template) ??
+    setMacRefusal(name, template) ??
+    clusterPortRefusal(state, { kind: 'set', name }, template) ??
+    bridgedRefusal(state, name, template)
+  );
 }
 
 /** `vmSetCreate`. */
@@ -64,14 +76,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
       name,
     });
   }
-  const missing =
-    missingSecret(tx.state, name, template) ??
-    deviceRefusal(tx.state, name, template) ??
-    bootRefusal(name, template) ??
-    setMacRefusal(name, template) ??
-    setPortRefusal(name, template) ??
-    bridgedRefusal(tx.state, name, template) ??
-    imageRefusal(tx.state, name, specImages(template));
+  const missing = templateRefusal(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
   if (missing !== undefined) return missing;
   tx.put({
     ...{ kind: 'vmset', name, uid: command.uid, generation: 1, modifiedIndex: tx.index, createdAtMs: tx.atMs },
@@ -159,12 +164,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   );
   if (refusal !== undefined) return refusal;
   const missing =
-    missingSecret(tx.state, set.name, template) ??
-    deviceRefusal(tx.state, set.name, template) ??
-    bootRefusal(set.name, template) ??
-    setMacRefusal(set.name, template) ??
-    setPortRefusal(set.name, template) ??
-    bridgedRefusal(tx.state, set.name, template) ??
+    templateRefusal(tx.state, set.name, template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
   if (missing !== undefined) return missing;
   const number = Math.max(...set.revisions.map((one) => one.number)) + 1;
@@ -203,6 +203,7 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
   const missing =
     missingSecret(tx.state, set.name, back.template) ??
     deviceRefusal(tx.state, set.name, back.template) ??
+    clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, back.template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(back.template)));
   if (missing !== undefined) return missing;
   goBack(tx, set, back.number, set.generation + 1);

@@ -61,7 +61,7 @@ function create(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: number):
   if (tx.state.vm(name) !== undefined) return refused(set, `there is a VM ${name}`);
   const spec = memberSpec(set.name, revision.template);
   const uid = `${set.uid}.${tx.index}`;
-  const draft = draftVm(tx.state, cluster, { name, uid, spec, power: set.power ?? 'running' }, tx);
+  const draft = draftVm(tx.state, cluster, { name, uid, spec, power: set.power ?? 'running', set: set.name }, tx);
   if (draft.type === 'refused') return draft.verdict;
   if (draft.type === 'there') return unchanged();
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });

@@ -4,6 +4,7 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { clonedSpec, guestNotes } from '../../model/clone-spec.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import type { Host } from '../../model/host.ts';
 import { poolAbilities } from '../../model/pool.ts';
@@ -23,7 +24,6 @@ import { putSpread } from '../snapshot/snapshot.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';
-import { clonedSpec, guestNotes } from './clone-spec.ts';
 import type { VmCommand } from './commands.ts';
 import { mayHaveOwnDisks, type NamedDraft, sourceFor } from './new-name.ts';
 import { applyVmCreate, draftVm } from './vm.ts';

@@ -205,7 +205,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, next: NextBuild): UpdateDra
   // Before format 5, the failover of a VM with a host never changes.
   const mayChange = inForce(tx.state, 5);
   const refusal =
-    specRefusal(tx.state, vm.name, next.spec) ??
+    specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
     // n3x itself changes specs too, in a rollback or for a set. It must learn of the refusal, and not try again.
     protectedSpecRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??

@@ -17,7 +17,7 @@ import type { Entry } from '../kind.ts';
 import { type AddressDraft, draftAddresses, takeAddresses } from '../network/address-allocation.ts';
 import { releaseAddresses } from '../network/address-release.ts';
 import { bridgedRefusal } from '../network/bridged.ts';
-import { clusterPortRefusal } from '../network/cluster-ports.ts';
+import { clusterPortRefusal, holderOf } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
@@ -82,10 +82,10 @@ export function bootRefusal(name: string, spec: VmSpec): Verdict | undefined {
   return no(ERROR_CODES.invalid, `VM ${name}: ${message}`, { issues: [{ path: 'source', message }] });
 }
 
-/** Why the current state does not allow this spec; undefined when it does. */
-export function specRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
+/** Why the current state does not allow this spec; undefined when it does. The VM may be a member of `set`. */
+export function specRefusal(state: ClusterState, name: string, spec: VmSpec, set?: string): Verdict | undefined {
   if (emulationProblem(spec) !== undefined) return bootRefusal(name, spec);
-  const unreachable = bridgedRefusal(state, name, spec) ?? clusterPortRefusal(state, name, spec);
+  const unreachable = bridgedRefusal(state, name, spec) ?? clusterPortRefusal(state, holderOf(name, set), spec);
   if (unreachable !== undefined) return unreachable;
   const { host } = spec.placement;
   if (host !== undefined && state.hostByName(host) === undefined) {
@@ -135,14 +135,19 @@ export type VmDraft =
   | { readonly type: 'there'; readonly vm: Vm }
   | { readonly type: 'refused'; readonly verdict: Verdict };
 
-/** Set for a VM whose volumes get their data from a backup, and so need no image. */
-type Restored = { readonly isRestored?: true };
+/** Where a new VM comes from. */
+interface Origin {
+  /** Its volumes get their data from a backup, and so need no image. */
+  readonly isRestored?: true;
+  /** It becomes a member of this set. */
+  readonly set?: string;
+}
 
 /** Computes the effect of `vmCreate` without applying it. `at` sets the index and wall clock of the new VM. */
 export function draftVm(
   state: ClusterState,
   cluster: Cluster,
-  command: Omit<VmCommand<'vmCreate'>, 'type'> & Restored,
+  command: Omit<VmCommand<'vmCreate'>, 'type'> & Origin,
   at: { readonly index: number; readonly atMs: number; readonly newVolumes?: number },
 ): VmDraft {
   const { name, spec, power } = command;
@@ -160,7 +165,7 @@ export function draftVm(
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
-  const refusal = specRefusal(state, name, spec) ?? imageRefusal(state, name, images);
+  const refusal = specRefusal(state, name, spec, command.set) ?? imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes);
   if (!drafted.ok) return { type: 'refused', verdict: drafted.verdict };
@@ -207,7 +212,7 @@ export function draftVm(
 }
 
 /** `vmCreate`. */
-export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & Restored, { cluster }: Entry): Verdict {
+export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & Origin, { cluster }: Entry): Verdict {
   const { name, power } = command;
   const draft = draftVm(tx.state, cluster, command, tx);
   if (draft.type === 'refused') return draft.verdict;

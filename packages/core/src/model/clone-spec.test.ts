@@ -1,6 +1,6 @@
 import t from 'tap';
-import { inlineSourceSchema, vmSpecSchema } from '../../model/vm.ts';
 import { clonedSpec } from './clone-spec.ts';
+import { inlineSourceSchema, vmSpecSchema } from './vm.ts';
 
 t.test('a clone keeps shared folders, but no device and no port of the cluster', async (t) => {
   const shares = [{ name: 'films', mountPoint: '/media' }];

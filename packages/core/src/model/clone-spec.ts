@@ -1,8 +1,8 @@
 /** The spec of a clone: its source's spec, without everything that only one VM can have. */
 
-import { chosenMacs, type InlineSource, type VmSpec } from '../../model/vm.ts';
-import { wantedAddresses } from '../../model/vm-address.ts';
-import { SET_LABEL } from '../../model/vm-set.ts';
+import { chosenMacs, type InlineSource, type VmSpec } from './vm.ts';
+import { wantedAddresses } from './vm-address.ts';
+import { SET_LABEL } from './vm-set.ts';
 
 /** The spec of a VM that n3x describes. */
 export type InlineSpec = VmSpec & { readonly source: InlineSource };

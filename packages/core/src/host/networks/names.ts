@@ -1,0 +1,41 @@
+/** The names that guests and hosts can look up. */
+
+import { backends } from '../../machine/set/backends.ts';
+import { membersOf } from '../../machine/set/set.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { FAMILIES } from '../../model/ip.ts';
+import type { Network } from '../../model/network.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { NetworkName } from '../../ports/networks.ts';
+
+function ownNames(name: string, { allocation }: Vm): NetworkName[] {
+  return (allocation.addresses ?? []).map((given) => ({
+    name: `${name}.${given.network}`,
+    addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []),
+  }));
+}
+
+function without(taken: readonly NetworkName[], names: readonly NetworkName[]): NetworkName[] {
+  const known = new Set(taken.map(({ name }) => name));
+  return names.filter(({ name }) => !known.has(name));
+}
+
+/**
+ * All names, for every host: a server that knows only its own guests could not name other guests. If names are equal, a
+ * VM comes before a host, and a host before a set.
+ */
+export function namesOf(state: ClusterState, linked: readonly Network[]): NetworkName[] {
+  const ofHosts = linked.flatMap(({ name, hosts = [] }) =>
+    hosts.map((one) => ({
+      name: `${state.host(one.id)?.name}.${name}`,
+      addresses: FAMILIES.flatMap((family) => one[family] ?? []),
+    })),
+  );
+  const ofVms = [...state.vms()].flatMap((vm) => ownNames(vm.name, vm));
+  const ofSets = [...state.table('vmset').all()].flatMap((set) =>
+    backends(state, membersOf(state, set)).flatMap((vm) => ownNames(set.name, vm)),
+  );
+  // A reverse lookup gives the first name of an address.
+  const all = [...without(ofVms, ofHosts), ...ofVms, ...without(ofHosts, ofSets)];
+  return all.filter(({ addresses }) => addresses.length > 0);
+}

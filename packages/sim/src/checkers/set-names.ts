@@ -1,0 +1,37 @@
+/** Clients that use the name of a set get no errors from planned work. */
+
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Vm } from '@n3x/core/model/vm';
+import type { DriverAction } from '@n3x/core/ports/driver';
+import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
+import { serves } from './sets.ts';
+
+/** Name of the rule. */
+export const SET_NAME = 'sets name';
+/** Least time in ms between the removal from the name and the stop. */
+const NOTICE_MS = 3_000;
+
+function hasOtherMember(state: ClusterState, { name, memberOf }: Vm): boolean {
+  return [...state.vms()].some((other) => {
+    const host = state.host(other.assignment?.hostId ?? 0);
+    const stays = host?.reachable === true && host.shutdownIndex === undefined && other.moving === undefined;
+    return other.name !== name && other.memberOf?.uid === memberOf?.uid && serves(other) && stays;
+  });
+}
+
+/** Watches the stops of members. */
+export class SetNames implements WorldObserver {
+  acting(host: ObservedHost, action: DriverAction): void {
+    const state = host.loop?.state;
+    if (state === undefined || action.type !== 'stop' || action.timeoutSeconds === 0) return;
+    const vm = state.vm(action.name);
+    if (vm?.memberOf === undefined || !hasOtherMember(state, vm)) return;
+    if (!host.driver.isServing(vm.name, vm.assignment?.epoch)) return;
+    for (const { network, ipv4 } of vm.allocation.addresses ?? []) {
+      const name = `${vm.memberOf.set}.${network}`;
+      const ms = Math.round(host.networks.unnamedMs(name, ipv4?.address ?? ''));
+      if (ms < NOTICE_MS)
+        throw new Violation(SET_NAME, `${host.name} stops ${vm.name} ${ms} ms after ${name} led to it`);
+    }
+  }
+}
