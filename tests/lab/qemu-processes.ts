@@ -61,7 +61,13 @@ export class QemuProcesses {
     }
     const startTicks = startOf(read(() => readFileSync(`/proc/${pid}/stat`, 'utf8')));
     if (entry.seen !== undefined && entry.seen.startTicks === startTicks) return;
-    entry.seen = startTicks === undefined || isKilled(pid) ? undefined : { ...place, pid: Number(pid), startTicks };
+    // The kernel names the new program before it has loaded it. Until then there are no arguments, and no code runs.
+    const words = read(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+    const role = words?.includes('\0-S\0-incoming\0') && ({ isReceiver: true } as const);
+    entry.seen =
+      startTicks === undefined || !words || isKilled(pid)
+        ? undefined
+        : { ...place, pid: Number(pid), startTicks, ...role };
   }
 }
 

@@ -17,6 +17,8 @@ export interface Seen {
    * Start of the process in clock ticks since the machine's boot. Distinguishes it from a later one with the same pid.
    */
   readonly startTicks: string;
+  /** Set if it was started paused, to receive a live move. */
+  readonly isReceiver?: true;
 }
 
 /** Statistics of the watcher itself. */

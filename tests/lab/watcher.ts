@@ -4,7 +4,6 @@
  * reports starts, ends and duplicates to its parent through the IPC channel. It ends with its parent.
  */
 
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { constants, setPriority } from 'node:os';
 import { createInterface } from 'node:readline';
@@ -39,7 +38,6 @@ const counters = new GuestCounters(tell);
 let there = new Map<string, Seen>();
 /** VMs that ran twice at the last check, so that each overlap is reported once. */
 let doubled = new Set<string>();
-const receivers = new Set<string>();
 let samples = 0;
 let lastMs = 0;
 let longestGapMs = 0;
@@ -48,15 +46,7 @@ let gapsOver50 = 0;
 /** Whether the later of two processes was started as a paused receiver. `tests/hosts/live` asks both which one executes. */
 function isLiveMove(of: readonly Seen[]): boolean {
   const [, later, third] = of.toSorted((a, b) => Number(a.startTicks) - Number(b.startTicks));
-  if (later === undefined || third !== undefined) return false;
-  const key = `${later.pid} ${later.startTicks}`;
-  try {
-    if (readFileSync(`/proc/${later.pid}/cmdline`, 'utf8').includes('\0-S\0-incoming\0')) receivers.add(key);
-  } catch (error) {
-    // If it has just ended, an earlier look decides.
-    if (!['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-  }
-  return receivers.has(key);
+  return later?.isReceiver === true && third === undefined;
 }
 
 function look(): void {
