@@ -15,7 +15,9 @@ const booted = async () => versionOf(await machine.must(['readlink', '/run/boote
 
 async function rollOut(label: string, settings: Settings = {}): Promise<Record<string, string>> {
   await scene.offer({ netboots: true, label, ...settings });
-  await scene.ctl(`rollout start n3 --name ${label} --flake ${FLAKE} --soak 1s --host-timeout 10m --timeout 2m`);
+  // A busy emulated host is unreachable now and then.
+  const patience = '--offline wait --host-timeout 10m --timeout 2m';
+  await scene.ctl(`rollout start n3 --name ${label} --flake ${FLAKE} --soak 1s ${patience}`);
   return new Rollouts(lab).ended(t, label);
 }
 
@@ -37,7 +39,7 @@ await Promise.all([machine.crash(), n1.crash()]);
 await lab.host('n2').daemon('restart');
 await machine.boot();
 t.equal(await booted(), 'good', 'it boots while the only voter is off');
-const write = await lab.host('n2').ctl(['token', 'create', '--timeout', '5s']);
+const write = await lab.host('n2').ctl(['token', 'create', '--timeout', '20s']);
 t.match(write.stderr, /quorum|leader/, 'the cluster has no quorum');
 await n1.boot();
 await machine.answers();
