@@ -76,8 +76,12 @@ export async function waitForMarked(name: string, value: string, milliseconds: n
 export async function endMarked(name: string, value: string, graceMilliseconds: number): Promise<MarkedProcess[]> {
   for (const found of findMarked(name, value)) signal(found, 'SIGTERM');
   const stubborn = await waitForMarked(name, value, graceMilliseconds);
-  for (const found of stubborn) signal(found, 'SIGKILL');
-  const left = await waitForMarked(name, value, 5000);
+  let left = stubborn;
+  // A process may start another one just before it is killed.
+  for (let round = 0; round < 20 && left.length > 0; round++) {
+    for (const found of left) signal(found, 'SIGKILL');
+    left = await waitForMarked(name, value, 250);
+  }
   if (left.length > 0) throw new Error(`process ${left[0]?.pid} (${left[0]?.command}) does not end`);
   return stubborn;
 }

@@ -128,7 +128,7 @@ export async function benchLiveMoves(): Promise<Figure[]> {
         { name: `transfer, ${how}`, value: round(of(ours, 'wholeMs') / 1000), unit: 's' },
         { name: `speed relative to direct QEMUs, ${how}`, value: round(ratio, 2), unit: '', aim: '0.8 or more' },
         { name: `pause, ${how}`, value: round(of(ours, 'pauseMs'), 0), unit: 'ms' },
-        { name: `pause beyond that of direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 50' },
+        { name: `extra pause over direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 50' },
       );
     }
     return figures;
