@@ -97,6 +97,12 @@ t.test('a rollout interrupts VMs only with reboots, and the loss of a voter can 
   t.match(ask(rollout), { ok: true, summary: /4 of 4 VMs would run again/ });
   t.match(ask({ ...rollout, lost: 'n3' }, 2), { ok: false, summary: /the rollout (pauses|gets stuck)/ });
   t.throws(() => ask({ type: 'rollout', live: false }), { message: /^no rollout has hosts left/ });
+  const state = ClusterState.fromRecords(original.state.index, original.state.records());
+  const host = state.hostByName('n3');
+  assert(host !== undefined, 'n3 exists');
+  state.put({ ...host, netboot: { macs: ['02:00:00:00:00:03'], toplevel: `/nix/store/${'a'.repeat(32)}-edge` } });
+  const netbooted = answer(new Original(state, 'n1', original.atMs), rollout, 1);
+  t.match([netbooted.ok, netbooted.assumed.join()], [true, /Netboot hosts/], 'a netboot host does not halt it');
 });
 
 t.test('times without a history are unknown, and a single host takes the cluster along', async (t) => {

@@ -128,6 +128,8 @@ function assumptions({ state }: Original, question: Question): string[] {
   if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
   if (question.type === 'updates') assumed.push('A new build differs from the running one');
   if (question.type === 'rollout') {
+    if ([...state.hosts()].some(({ netboot }) => netboot !== undefined))
+      assumed.push('Netboot hosts behave like the others. In fact they always reboot, and wait for their boot servers');
     assumed.push(
       `Each new system builds in seconds and passes its checks. A reboot takes ${REBOOT_SECONDS.join(' to ')} s`,
     );

@@ -35,8 +35,15 @@ const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
 /** A step of unknown duration takes no time, and the answer says so. */
 const UNKNOWN_MS = [1, 2] as const;
 
-/** A twin has no private keys, so its secrets get simulated wraps for the same readers. */
+/**
+ * A twin has no private keys, so its secrets get simulated wraps for the same readers. It has no boot servers either, so
+ * all its hosts boot from disks.
+ */
 function simplified(object: RecordObject): RecordObject {
+  if (object.kind === 'host') {
+    const { netboot: _, ...host } = object;
+    return host;
+  }
   if (object.kind !== 'secret') return object;
   return { ...object, sealed: { ...object.sealed, data: 'none' }, wraps: wrapsOf('none', object.wraps) };
 }
