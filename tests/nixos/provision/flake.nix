@@ -50,7 +50,8 @@
           image = toJSON {
             inherit system toplevel;
             params = toString ([ "init=${toplevel}/init" ] ++ machine.kernelParams ++ settings.kernelParams or [ ]);
-            sha256 = { kernel = "%.64s"; initrd = "%.64s"; };
+            # JSON has them in the order of the alphabet.
+            sha256 = { initrd = "%.64s"; kernel = "%.64s"; };
           };
         in
         {
@@ -64,7 +65,7 @@
               cp closure image/nix-path-registration
               ln -s ${machine.kernel} $out/kernel
               find image | busybox cpio -o -H newc | cat ${machine.initrd} - >$out/initrd
-              printf "$image" "$(sha256sum $out/kernel)" "$(sha256sum $out/initrd)" >$out/image.json
+              printf "$image" "$(sha256sum $out/initrd)" "$(sha256sum $out/kernel)" >$out/image.json
             '';
           };
         };
