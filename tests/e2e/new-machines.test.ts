@@ -80,6 +80,8 @@ await t.test('wrong input gets one line and its exit code', async (t) => {
     [`host discover --flake path:${flake}`, 1, /n2 cannot serve installer: .* import n3x.nixosModules.installer/],
     ['host discover --installer other', 3, /It has broken, edge, installer/],
     ['host discover oldbox', 2, /like ssh:\/\/root@oldbox/],
+    ['host reject n4', 3, /host list --discovered/],
+    ['host reject 7KQM-4TXD', 2, /--name of the accept/],
     ['host accept 0000-0000 --name n4', 3, real.code],
     ['host accept 02:00:00:00:00:01 --name n4', 3, /several keys claim/],
     [`${accept} --class egde`, 3, /no nixosConfigurations.n4 or .egde/],
@@ -113,6 +115,8 @@ await t.test('the page accepts a machine', async (t) => {
   await me.submit('accept', /All data on the disk B is lost/);
   await me.sees('tr', /n4: fetches its layout/);
   t.same(me.errors, []);
+  t.match(await ctl('host show n4'), { code: 3, stderr: /has not joined yet/ });
+  t.match((await ctl('work list')).stdout, /n4 .*fetches its layout/);
   t.match(await ctl('host reject n4'), { code: 0, stdout: /No disk was touched/ });
 });
 

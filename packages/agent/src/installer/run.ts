@@ -76,10 +76,12 @@ class Shell {
         const action = this.#installer.heard(link.name, answer);
         if (action !== undefined) void this.#work(action, link);
         if (answer.order === undefined) link.hangUp();
+        if (told !== '') say(`the boot server ${link.name} answers again`);
         told = '';
       } catch (error) {
         link.hangUp();
-        if (told !== describeError(error)) say(`the boot server ${link.name} does not answer: ${describeError(error)}`);
+        if (told !== describeError(error))
+          say(`the boot server ${link.name} does not answer, trying again: ${describeError(error)}`);
         told = describeError(error);
       }
     }

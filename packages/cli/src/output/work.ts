@@ -8,6 +8,7 @@ import type { SetView } from '@n3x/core/api/set-routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { installText } from './install-text.ts';
 
 /** The objects that can have work, by their kind in a watch. */
 export interface Workers {
@@ -92,8 +93,9 @@ function ofHost(host: HostView): Found {
   };
 }
 
-function ofInstall({ name, step, waitsFor, createdAtMs: sinceMs }: Workers['install']): Found {
-  return step === 'failed' ? undefined : { name, work: 'installing', detail: waitsFor || step, sinceMs };
+function ofInstall(install: Workers['install']): Found {
+  const { name, step, createdAtMs: sinceMs } = install;
+  return step === 'failed' ? undefined : { name, work: 'installing', detail: installText(install), sinceMs };
 }
 
 function ofSet({ name, state, waitsFor: detail }: SetView): Found {

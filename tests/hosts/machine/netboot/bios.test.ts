@@ -5,7 +5,7 @@ import { must, run } from '../../run-command.ts';
 import { accept, DATA, LONG_MS, MAIN, Scene, WIPE } from './scene.ts';
 
 t.setTimeout(6 * LONG_MS);
-t.plan(13);
+t.plan(14);
 
 const scene = await Scene.start(t, 'bios', { loader: 'grub', grubDevice: '/dev/disk/by-n3x/main' });
 const [{ machine }, n1] = [scene, scene.lab.host('n1')];
@@ -69,4 +69,5 @@ await scene.isMember();
 const root = await machine.must(['findmnt', '-no', 'SOURCE', '/']);
 t.equal(root, '/dev/vdb3\n', 'after a power cut at the end, it boots from its disk and joins');
 t.equal(await machine.read('letter'), 'kept\n', 'an accept without --wipe keeps data');
+t.equal(await scene.runVm(), 'n3', 'it runs a VM');
 t.equal(await scene.checksums(DATA), data, 'the other disk is unchanged');

@@ -122,6 +122,21 @@ export class Scene {
     });
   }
 
+  /** Creates a VM for the machine. Returns the name of its host, once it runs. */
+  async runVm(): Promise<string> {
+    const n1 = this.lab.host('n1');
+    // This guest is emulated twice, so it counts as ready at the first line of its kernel.
+    await n1.write({ 'srv/guest.nix': '{ microvm.kernelParams = [ "ignore_loglevel" "earlyprintk=ttyS0" ]; }' });
+    const guest = '--memory 160M --no-ssh --module /srv/guest.nix --ready console:Linux.version --ready-timeout 15m';
+    await this.ctl(`vm create web --host n3 ${guest}`);
+    // Not with --wait, which ends at the first failure: systemd may answer too late here, and n3x tries again.
+    const vm = await until('web runs', LONG_MS, async () => {
+      const now = await n1.ask<{ phase: string; hostName: string }>('/v1/vms/web');
+      return now.phase === 'running' && now;
+    });
+    return vm.hostName;
+  }
+
   /** The file of a disk. */
   image(serial: string): string {
     return join(this.lab.place.directory, `${serial}.img`);

@@ -35,14 +35,5 @@ const drift = await until('n3 can be checked', LONG_MS, async () => {
 });
 t.match(drift, { code: 0, stdout: /^n3 +no drift$/m }, 'it has no drift');
 
-// This guest is emulated twice, so it counts as ready at the first line of its kernel.
-await n1.write({ 'srv/guest.nix': '{ microvm.kernelParams = [ "ignore_loglevel" "earlyprintk=ttyS0" ]; }' });
-const guest = '--memory 160M --no-ssh --module /srv/guest.nix --ready console:Linux.version --ready-timeout 15m';
-await scene.ctl(`vm create web --host n3 ${guest}`);
-// Not with --wait, which ends at the first failure: systemd may answer too late here, and n3x tries again.
-const vm = await until('web runs', LONG_MS, async () => {
-  const now = await n1.ask<{ phase: string; hostName: string }>('/v1/vms/web');
-  return now.phase === 'running' && now;
-});
-t.equal(vm.hostName, 'n3', 'it runs a VM');
+t.equal(await scene.runVm(), 'n3', 'it runs a VM');
 t.equal(await scene.checksums(DATA), data, 'the other disk is unchanged');

@@ -18,6 +18,8 @@ import type { Caller } from '../../access/caller.ts';
  */
 const NAMES_MAX = 1000;
 
+const DISCOVERED = '`n3xctl host list --discovered` shows those that do';
+
 /** Kinds that need another word, or another hint than `n3xctl KIND list`. */
 const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
   vm: { word: 'VM' },
@@ -28,6 +30,8 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
   channel: { hint: () => '`n3xctl notify list` shows those that do' },
+  install: { hint: () => DISCOVERED },
+  bootimage: { hint: () => DISCOVERED },
   rollout: { hint: () => '`n3xctl rollout list` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {
@@ -51,6 +55,10 @@ function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
 
 /** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name that `caller` sees. */
 export function unknownObject(state: ClusterState, kind: SubjectKind, name: string, caller?: Caller): N3xError {
+  if (kind === 'host' && state.table('install').get(name) !== undefined) {
+    const message = `host ${name} has not joined yet: see \`n3xctl host list --discovered\``;
+    return new N3xError('N3X_NOT_FOUND', message, { details: { kind, name } });
+  }
   const seen = [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false);
   // All names of a project begin alike, which is no likeness.
   const suggestion = nearest(name, seen, name.length - name.indexOf('.') - 1);

@@ -93,11 +93,14 @@ export async function accept(context: Context, [code = '']: readonly string[], f
     { name, ...answer },
     { names: [name], text: () => (waits ? `host ${name}: joined\n` : `${plan}\n`) },
   );
+  if (!waits && !dryRun) context.tell('follow it with "n3xctl host list --discovered"');
 }
 
 /** `host reject NAME`. */
 export async function reject(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
+  if (!nameSchema.safeParse(name).success)
+    throw new UsageError(`"${name}" is no name: give the --name of the accept. A machine without one only waits`);
   const answer = await context.call('rejectMachine', { params: { name } });
   const disks = answer.hasWritten
     ? 'Its installer had begun to write, so its named disks may be changed'

@@ -118,7 +118,9 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   for (const one of earlier) drop(tx, one);
   const times = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
   tx.put<Install>({ kind: 'install', ...fields, ...times, macs: machine.macs, step: 'building', message: '' });
-  tx.event({ kind: 'install', name }, 'Accepted', `${peerId} may wipe ${Object.values(wipe).join(', ') || 'no disk'}`);
+  const disks = Object.values(wipe).map((serial) => `the disk ${serial}`);
+  const who = `the machine with the MAC ${machine.macs[0] ?? 'unknown'} and the key ${peerId}`;
+  tx.event({ kind: 'install', name }, 'Accepted', `${who} may wipe ${disks.join(' and ') || 'no disk'}`);
   return done();
 }
 
