@@ -98,7 +98,8 @@ await t.test('a stop that had to kill says so', async (t) => {
   t.match(await told('vm', 'restart', 'web'), { code: 0, stderr: note });
   t.match((await n1.call(['vm', 'show', 'web'])).stdout, /Last stop:? +killed because/);
   await hang();
-  t.match(await told('vm', 'migrate', 'web'), { code: 0, stderr: note });
+  const both = new RegExp(`^note: web restarts for this move, .*\n${note.source.slice(1)}`);
+  t.match(await told('vm', 'migrate', 'web'), { code: 0, stderr: both });
   await hang();
   t.match(await told('vm', 'delete', 'web', '--yes'), { code: 0, stderr: note });
 });
