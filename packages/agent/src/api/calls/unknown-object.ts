@@ -29,6 +29,7 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
+  snapshot: { hint: () => '`n3xctl volume snapshot list` shows those that do' },
   channel: { hint: () => '`n3xctl notify list` shows those that do' },
   install: { hint: () => DISCOVERED },
   bootimage: { hint: () => DISCOVERED },
@@ -55,7 +56,7 @@ function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
 
 /** `N3X_NOT_FOUND` for an object of this kind, with the nearest existing name that `caller` sees. */
 export function unknownObject(state: ClusterState, kind: SubjectKind, name: string, caller?: Caller): N3xError {
-  if (kind === 'host' && state.table('install').get(name) !== undefined) {
+  if (kind === 'host' && state.table('install').get(name) !== undefined && caller?.sees('install', name) !== false) {
     const message = `host ${name} has not joined yet: see \`n3xctl host list --discovered\``;
     return new N3xError('N3X_NOT_FOUND', message, { details: { kind, name } });
   }
