@@ -1,4 +1,6 @@
 /** Limits of an update of a set of VMs. */
+
+import type { OnFailure } from '@n3x/core/model/vm-set';
 import { parseWholeNumber } from './number.ts';
 
 /** Flags of sets. */
@@ -8,12 +10,14 @@ export interface SetFlags {
 }
 
 /** The limits of a set as the API takes them. Throws `UsageError`. */
-export function setLimits(flags: SetFlags): { maxUnavailable?: number; onFailure?: 'pause' | 'rollback' } {
+export function setLimits(flags: SetFlags): { maxUnavailable?: number; onFailure?: OnFailure } {
   const { maxUnavailable, onFailure } = flags;
   return {
     ...(maxUnavailable === undefined
       ? {}
       : { maxUnavailable: parseWholeNumber('--max-unavailable', maxUnavailable, 1, 256) }),
-    ...(onFailure === undefined ? {} : { onFailure: onFailure === 'pause' ? 'pause' : 'rollback' }),
+    ...(onFailure === undefined
+      ? {}
+      : { onFailure: onFailure === 'pause' || onFailure === 'keep' ? onFailure : 'rollback' }),
   };
 }

@@ -275,8 +275,8 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--max-unavailable <n>', 'how many VMs of a set an update may stop at the same time (new sets: 1)'),
     flag(
       '--on-failure <action>',
-      'if an update fails on one VM, roll all back or stop there (new sets: rollback)',
-    ).written({ choices: ['rollback', 'pause'] }),
+      'if an update fails on one VM, roll back all, only that one, or none (new sets: rollback)',
+    ).written({ choices: ['rollback', 'pause', 'keep'] }),
   ],
 };
 

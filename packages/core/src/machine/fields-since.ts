@@ -138,6 +138,11 @@ export const FIELDS_SINCE: readonly FieldSince[] = [
   { command: 'collectionApply', path: ['items', '*', 'volumes'], since: 6, before: 'refuse' },
   { command: 'backupRestore', path: ['dataOnly'], since: 6, before: 'refuse' },
   { command: 'rolloutControl', path: ['step', 'type'], since: 6, before: 'refuse', isNew: isNewStep },
+  { command: 'rolloutReport', path: ['report', 'ill'], since: 6, before: 'omit' },
+  ...(['vmSetCreate', 'vmSetUpdate'] as const).map((command): FieldSince => {
+    const isNew = (set: unknown) => hasParts(set) && set['onFailure'] === 'keep';
+    return { command, path: ['onFailure'], since: 6, before: 'refuse', isNew };
+  }),
   // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.
   { command: 'vmCreate', path: ['spec', ...SSH_KEYS], since: 3, before: 'omit' },
   { command: 'vmSetCreate', path: ['template', ...SSH_KEYS], since: 3, before: 'omit' },

@@ -23,8 +23,11 @@ export const replicasSchema = z.int().min(0).max(REPLICAS_MAX);
 /** How many members an update may take down at the same time. */
 export const maxUnavailableSchema = z.int().min(1).max(REPLICAS_MAX);
 
-/** What happens when an update fails on a member. `pause`: nothing, until a user decides. */
-export const onFailureSchema = z.enum(['pause', 'rollback']);
+/**
+ * What happens when an update fails on a member. `rollback`: all members go back. `pause`: only that one does. `keep`: not
+ * even that one, because its new programs may have converted its data.
+ */
+export const onFailureSchema = z.enum(['pause', 'rollback', 'keep']);
 /** What happens when an update fails on a member. */
 export type OnFailure = z.infer<typeof onFailureSchema>;
 

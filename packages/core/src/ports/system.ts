@@ -30,6 +30,9 @@ export const INTERRUPTIONS = ['aborted', 'restarted', 'changed'] as const;
 /** One of `INTERRUPTIONS`. */
 export type Interruption = (typeof INTERRUPTIONS)[number];
 
+/** What the hooks of a host need to know about its turn. */
+export type HookedTurn = Pick<SystemChange, 'token' | 'createdIndex' | 'way' | 'timeoutSeconds'>;
+
 /** One action. The host has at most one in progress; only `back` may interrupt `activate` and `check`, which then end. */
 export type SystemAction =
   /** Find the revision that a flake reference means now. */
@@ -53,6 +56,10 @@ export type SystemAction =
   | { readonly type: 'commit'; readonly token: number }
   /** Decide `back`, unless `keep` was decided, and return to the previous system. The timer does the same. */
   | { readonly type: 'back'; readonly token: number; readonly reason: string; readonly interrupted?: Interruption }
+  /** Run a hook of the host to its end. `before` first notes the turn on the disk, so that `after` is never forgotten. */
+  | { readonly type: 'hook'; readonly hook: 'before' | 'after'; readonly turn: HookedTurn }
+  /** Remove the note of a turn. */
+  | { readonly type: 'forgetTurn' }
   /** Remove the record of a finished change. */
   | { readonly type: 'forget'; readonly token: number };
 
@@ -101,6 +108,12 @@ export interface ObservedChange {
   readonly interrupted?: Interruption;
 }
 
+/** A turn whose first hook has begun. Only this daemon knows the outcomes, so the next one repeats the hooks. */
+export interface ObservedTurn extends HookedTurn {
+  readonly before?: PartOutcome;
+  readonly after?: PartOutcome;
+}
+
 /** The system of a host as found. */
 export interface ObservedSystem {
   /** The running system. */
@@ -112,6 +125,9 @@ export interface ObservedSystem {
   /** Why the host does not pass the checks of a rollout any more. Absent while it does. */
   readonly ill?: { readonly createdIndex: number; readonly message: string };
   readonly change?: ObservedChange;
+  /** Whether the running system has hooks. */
+  readonly hasHooks?: true;
+  readonly turn?: ObservedTurn;
 }
 
 /** Outcome of an action. A failed action is tried again later, unless that is `final`: it can never succeed. */

@@ -20,6 +20,7 @@ export const ROLLOUT_TRUTH = 'S6 rollout-truth';
 export const ROLLOUT_PAUSE = 'S6 rollout-pause';
 export const SHARED_SLOTS = 'S4 shared-slots';
 export const ROLLOUT_REVISION = 'S6 rollout-revision';
+const ROLLOUT_HOOKS = 'S6 rollout-hooks';
 
 /** Time in ms within which the leader must have noticed that a host is down. */
 const NOTICED_MS = 30_000;
@@ -72,6 +73,7 @@ export class RolloutRules implements WorldObserver {
     }
     this.#changing.set(token, host);
     needLongerLease(this.#view.host(host.id), token);
+    needFirstHook(this.#view.host(host.id), token);
     this.#shared();
     const state = this.#view.state();
     for (const rollout of state?.table('rollout').all() ?? []) {
@@ -202,10 +204,15 @@ export class RolloutRules implements WorldObserver {
   }
 
   /** The machine starts the system that its report names, also after a power cut. */
-  #ended({ hostId, host, step, back, from, to }: RolloutHost, token: number): void {
+  #ended({ hostId, host, step, back, from, to, ill }: RolloutHost, token: number): void {
     const systems = this.#view.host(hostId)?.system.systems;
     if (systems === undefined || this.#over.has(token)) return;
     this.#over.add(token);
+    const hooks = this.#view.host(hostId)?.system.hooks;
+    // A turn that ends before its change may be reported by one daemon, while the next repeats its hooks.
+    if (step === 'updated' && back !== true && hooks?.service !== 'in' && ill !== true) {
+      throw new Violation(ROLLOUT_HOOKS, `${host} counts as well, and no hook has put it back into service`);
+    }
     const kept = (step === 'updated') !== (back === true);
     if (kept) this.#updated++;
     else this.#returned++;
@@ -216,6 +223,14 @@ export class RolloutRules implements WorldObserver {
       `${host} is reported as ${step}, but runs ${systems.running} and starts ${systems.next} next, not ${expected}`,
     );
   }
+}
+
+/** A machine with hooks changes only after the first one has succeeded, unless its rollout is taken back. */
+function needFirstHook(host: SimulatedHost | undefined, token: number): void {
+  if (host?.system.hooks.exist !== true || host.system.hooks.service === 'out') return;
+  const all = [...(host.loop?.state.table('rollouthost').all() ?? [])];
+  if (all.some((one) => one.token === token && one.back === true)) return;
+  throw new Violation(ROLLOUT_HOOKS, `${host.name} changes, and no hook has taken it out of service`);
 }
 
 /** A live switch may interrupt the network, so it begins only under a longer lease if a guest depends on one. */
@@ -255,6 +270,9 @@ export function whyRolloutsNotDone(
     const machine = host(id);
     if (machine?.system.change !== undefined && !waits.has(id))
       return `${machine.name} still has the record of a change`;
+    const service = machine?.system.hooks.service;
+    if ((service === 'leaving' || service === 'out') && !waits.has(id))
+      return `${machine?.name} waits for its second hook`;
   }
   return undefined;
 }

@@ -61,6 +61,7 @@ export class SetRules {
     const last = object.revisions?.at(-1);
     if (last?.outcome === 'failed' && last.template !== undefined) this.#failed.add(`${memberOf.uid}/${last.template}`);
     this.#restored(object);
+    if (told('RolledBack')) this.#rolledBack(before, object);
     if (told('UpdateRequested')) this.#updated(before, object);
   }
 
@@ -69,6 +70,14 @@ export class SetRules {
     if (back !== undefined && back.outcome !== 'ready') {
       throw new Violation(SET_GATE, `${name} returns to generation ${back.generation}, which is ${back.outcome}`);
     }
+  }
+
+  /** With `keep`, n3x never starts old programs on data that newer ones may have written. */
+  #rolledBack(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
+    const booted = before?.status.bootedRunner;
+    if (this.#sets.get(memberOf?.set ?? '')?.onFailure !== 'keep' || booted === undefined) return;
+    if (booted !== revision?.runner)
+      throw new Violation(SET_GATE, `${name} has run a newer build, and goes back unasked`);
   }
 
   #updated(before: Vm | undefined, vm: Vm): void {

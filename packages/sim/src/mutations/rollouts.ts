@@ -3,9 +3,33 @@ import type { Mutation } from './mutation.ts';
 
 /** Settings in which they show: broken configurations, and hosts that lose their power. */
 const COMMON = { budget: 40, workload: 'rollouts', profile: 'default', hosts: 5, durationMs: 60_000 } as const;
+const HOOKS = { ...COMMON, workload: 'hooks' } as const;
 
 /** The planted bugs of rollouts. */
 export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
+  {
+    ...{ name: 'failed-hook-ignored', summary: 'a host changes although its first hook has failed', ...HOOKS },
+    rewrites: [{ file: 'host/system/hooks', find: '!turn.before.ok && back !== true', replace: 'false' }],
+  },
+  {
+    ...{ name: 'turn-ends-before-hook', summary: 'a host reports its end before its second hook has run', ...HOOKS },
+    rewrites: [{ file: 'host/system/hooks', find: 'turn.after?.ok === true', replace: 'turn.after?.ok !== false' }],
+  },
+  {
+    ...{ name: 'second-hook-fails-silently', summary: 'a rollout goes on although a second hook has failed', ...HOOKS },
+    rewrites: [{ file: 'host/system/hooks', find: 'report.kept && { ill: true }', replace: 'report.kept && {}' }],
+  },
+  {
+    ...{ name: 'second-hook-only-if-kept', summary: 'a host that went back runs no second hook', ...HOOKS },
+    rewrites: [
+      {
+        file: 'host/system/hooks',
+        find: 'if (turn === undefined ||',
+        replace: 'if (turn === undefined || !report.kept ||',
+      },
+      { file: 'host/system/hooks', find: 'return turn.after === undefined ?', replace: 'return false ?' },
+    ],
+  },
   {
     ...{ name: 'rollout-one-too-many', summary: 'a rollout takes one host more than its limit', ...COMMON },
     // Some hosts have no vote, so the quorum does not limit the rollout first.

@@ -7,6 +7,11 @@ const SERVICES = { ...SETS, workload: 'services', profile: 'calm', budget: 40 } 
 /** The planted bugs of sets. */
 export const SET_MUTATIONS: readonly Mutation[] = [
   {
+    ...{ name: 'kept-member-goes-back', summary: 'a member returns to old programs against the wish of its set' },
+    ...{ budget: 120, ...SETS, profile: 'calm' },
+    rewrites: [{ find: 'back === undefined || keeps ?', replace: 'back === undefined ?' }],
+  },
+  {
     ...{ name: 'member-stops-at-once', summary: 'a member stops while hosts still send it clients', ...SERVICES },
     rewrites: [{ file: 'host/vm/stop-delay', find: 'STOP_DELAY_MS = 5_000', replace: 'STOP_DELAY_MS = 0' }],
   },

@@ -85,6 +85,8 @@ export interface Workload {
   readonly upkeep?: true;
   /** Hosts of rollouts need slots of the locks that clients claim. */
   readonly sharedLocks?: true;
+  /** Hosts have hooks around their turns in rollouts. */
+  readonly hooks?: true;
   /** Adds users who manage detached volumes. */
   readonly volumeKeepers?: true;
   /** Adds users with their own microVMs, which n3x adopts and hands back. */

@@ -16,11 +16,17 @@ const FLAKES = 12;
 const REBOOT_MS = 15_000;
 
 /** The users who change NixOS systems. With `sharedLocks`, most of their rollouts need a lock. */
-export function rollers(world: World, random: Random, trace: Trace, { sharedLocks, upkeep }: Workload): Asker<Command> {
+export function rollers(
+  world: World,
+  random: Random,
+  trace: Trace,
+  { sharedLocks, upkeep, hooks }: Workload,
+): Asker<Command> {
   if (upkeep) return maintainers(world, random, trace);
   return new Asker(world, random, trace, {
     ...{ name: 'roller', pauseMs: 2_500 },
     choose: (state, _through, pick) => {
+      if (hooks) for (const { system } of world.hosts) system.hooks.exist = true;
       if (sharedLocks && random.below(2) === 0) return reboot(state, pick);
       const command = choose(state, pick, random);
       if (command === undefined) return [];

@@ -112,7 +112,7 @@ export class SetKeepers {
     const wish = this.#random.below(16);
     if (set === undefined) {
       const limits = { replicas: 2 + this.#random.below(REPLICAS_MAX - 1), maxUnavailable: 1 + this.#random.below(2) };
-      const onFailure = this.#random.below(3) === 0 ? 'pause' : 'rollback';
+      const onFailure = (['pause', 'rollback', 'keep'] as const)[this.#random.below(3)] ?? 'rollback';
       return {
         type: 'vmSetCreate',
         name,

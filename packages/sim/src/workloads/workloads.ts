@@ -311,6 +311,11 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...{ clients: 2, pauseMs: 2_000, membership: false, rollouts: true },
     next: (source) => vmWrite(source, 'running'),
   },
+  hooks: {
+    ...{ name: 'hooks', summary: 'like rollouts, with hooks around each turn, some of which fail' },
+    ...{ clients: 2, pauseMs: 2_000, membership: false, rollouts: true, hooks: true },
+    next: (source) => vmWrite(source, 'running'),
+  },
   upkeep: {
     ...{ name: 'upkeep', summary: 'sets of VMs under drains, rebalancing and new kernels, some of which run no guest' },
     ...{ clients: 1, pauseMs: 3_000, membership: false, rollouts: true, upkeep: true, next: vmRead },

@@ -20,6 +20,7 @@ import type {
   SystemPort,
 } from '@n3x/core/ports/system';
 import type { HostClock } from './clock.ts';
+import { SimulatedHooks } from './simulated-hooks.ts';
 
 /** What a new configuration does to its host. */
 const MISDEEDS = ['build-fails', 'fails', 'hangs', 'no-network', 'no-daemon', 'ill', 'no-boot'] as const;
@@ -34,6 +35,9 @@ const BUILD_MS: readonly [number, number] = [100, 4_000];
 const SWITCH_MS: readonly [number, number] = [200, 5_000];
 const WATCH_MS: readonly [number, number] = [2_000, 4_000];
 const CHECK_MS: readonly [number, number] = [50, 1_500];
+const HOOK_MS: readonly [number, number] = [50, 4_000];
+/** One in so many hooks fails. */
+const HOOKS_PER_FAILURE = 6;
 /** How many of ten configurations misbehave on a host, and how many need a reboot. */
 const BAD = 3;
 const REBOOTS = 3;
@@ -101,6 +105,7 @@ export class SimulatedSystem {
   #switch = 0;
   /** If it is set, every new configuration works, and needs this way. */
   sureWay: RolloutWay | undefined;
+  readonly hooks = new SimulatedHooks();
 
   constructor(
     time: { after(delayMs: number, run: () => void): unknown },
@@ -151,6 +156,7 @@ export class SimulatedSystem {
   /** The daemon ends. Checks are its own work, and end with it. */
   detach(): void {
     this.#handlers = undefined;
+    this.hooks.detach();
     this.#checked = undefined;
   }
 
@@ -265,6 +271,17 @@ export class SimulatedSystem {
       case 'back':
         if (this.#record?.change.token === action.token) this.#goBack(this.#record, action, done);
         else done();
+        return;
+      case 'hook':
+        if (action.hook === 'before') this.hooks.begin(action.turn);
+        later(HOOK_MS, () => {
+          if (this.#handlers === handlers) this.hooks.end(action.hook, this.#random.below(HOOKS_PER_FAILURE) > 0);
+          done();
+        });
+        return;
+      case 'forgetTurn':
+        this.hooks.forget();
+        done();
         return;
       case 'forget':
         if (this.#record?.change.token === action.token) this.#record = undefined;
@@ -394,6 +411,7 @@ export class SimulatedSystem {
     }
     this.#handlers?.observed({
       ...this.systems,
+      ...this.hooks.observed,
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(change === undefined ? {} : { change }),

@@ -26,6 +26,7 @@ import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
 import { arm, forget } from './arming.ts';
 import { checkHost, lookAgain } from './checks.ts';
+import { Hooks } from './hooks.ts';
 import { SystemInspection } from './inspection.ts';
 import { canChangeSystem, type SystemPlaces, systemsOf } from './places.ts';
 import { ChangeRecord } from './record.ts';
@@ -62,6 +63,7 @@ export class SystemDriver implements SystemPort {
   readonly #options: SystemDriverOptions;
   readonly #host: { readonly places: SystemPlaces; readonly units: Units; readonly exec: Exec };
   readonly #build: SystemBuild;
+  readonly #hooks: Hooks;
   /** Answers questions about the host. */
   readonly inspection: SystemInspection;
   readonly #end = new AbortController();
@@ -94,6 +96,7 @@ export class SystemDriver implements SystemPort {
     this.#options = options;
     this.#host = { places, units: new Units(childEnvironment({ PATH: places.path }), run), exec: run };
     this.#build = new SystemBuild(options);
+    this.#hooks = new Hooks(this.#host);
     this.inspection = new SystemInspection(options);
   }
 
@@ -166,6 +169,8 @@ export class SystemDriver implements SystemPort {
     if (action.type === 'build' || action.type === 'lock') return await this.#prepare(turn, action);
     if (action.type === 'watch') return await this.#watch(action);
     if (action.type === 'arm') return await arm(this.#host, action.change);
+    if (action.type === 'hook') return await this.#hooks.run(action.hook, action.turn, this.#end.signal);
+    if (action.type === 'forgetTurn') return await this.#hooks.forget();
     const token = 'change' in action ? action.change.token : action.token;
     const record = await this.#record();
     // Without its record, the change is over.
@@ -244,6 +249,7 @@ export class SystemDriver implements SystemPort {
     const change = await this.#change();
     return {
       ...(await systemsOf(this.#options.places)),
+      ...(await this.#hooks.look()),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(this.#ill === undefined ? {} : { ill: this.#ill }),

@@ -14,6 +14,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { Rollout } from '../../model/rollout.ts';
 import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { Interruption, ObservedChange, ObservedSystem, SystemAction, SystemChange } from '../../ports/system.ts';
+import { afterChange, beforeChange, leaveTurn } from './hooks.ts';
 
 /** The next step: an action on the host, or a report to the cluster. */
 export type SystemStep =
@@ -78,27 +79,28 @@ function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, fou
 }
 
 function goOn(
+  state: ClusterState,
   rollout: Rollout,
   one: RolloutHost,
   change: SystemChange,
   system: ObservedSystem,
-  netboots: boolean,
 ): SystemStep {
   const { token } = change;
   const found = system.change;
-  const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => ({
-    ...{ type: 'report', rollout },
-    report: {
-      ...{ type: 'ended', token, kept, message: message.slice(0, 1024) },
-      ...(!kept && isInterrupted ? { interrupted: true } : {}),
-    },
-  });
+  const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => {
+    const report = { type: 'ended', token, kept, message: message.slice(0, 1024) } as const;
+    const next = afterChange({ ...report, ...(!kept && isInterrupted ? { interrupted: true } : {}) }, system);
+    return next.type === 'ended' ? { type: 'report', rollout, report: next } : act(next);
+  };
   if (found === undefined) {
     // Somebody has switched the host since it has built, or its disk was replaced.
     if (system.running !== change.from) return ended(false, `the host runs another system by now: ${system.running}`);
-    return one.step === 'keeping' ? ended(false, 'the record of the change was lost') : act({ type: 'arm', change });
+    if (one.step === 'keeping') return ended(false, 'the record of the change was lost');
+    const first = beforeChange(state, one, change, system);
+    return typeof first === 'string' ? ended(false, first) : act(first ?? { type: 'arm', change });
   }
   if (found.decision === 'open') return whileOpen(rollout, one, change, found);
+  const netboots = state.host(one.hostId)?.netboot !== undefined;
   if (netboots && found.isOver && found.decision === 'keep' && system.running !== change.to)
     return ended(false, 'the host restarted before its boot servers knew that it keeps the new system');
   // A system that was kept has a message only if the host still runs another one.
@@ -125,8 +127,9 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   const mayChange = one?.step === 'switching' || one?.step === 'keeping';
   const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowed(rollout, one);
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
+  if (system.turn !== undefined && system.turn.token !== change?.token) return act(leaveTurn(system.turn));
   if (rollout === undefined || one === undefined) return undefined;
-  if (change !== undefined) return goOn(rollout, one, change, system, state.host(hostId)?.netboot !== undefined);
+  if (change !== undefined) return goOn(state, rollout, one, change, system);
   if (one.step === 'building') {
     const step = revisionStep(state, rollout, hostId);
     return step === 'wait' ? undefined : reportBuilt(rollout, system, step === 'lock');

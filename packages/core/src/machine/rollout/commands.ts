@@ -39,6 +39,8 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     kept: z.boolean(),
     message,
     interrupted: z.literal(true).optional(),
+    /** The host has kept its new system, and its hook has failed. */
+    ill: z.literal(true).optional(),
   }),
   /** The host has the new system, and does not pass its checks any more. */
   z.strictObject({ type: z.literal('ill'), message }),

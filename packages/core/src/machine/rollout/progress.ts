@@ -116,12 +116,14 @@ function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
   release(tx, host);
   const { drained: _, ...rest } = host;
   const isInterrupted = report.interrupted === true || (rollout.state === 'returning' && host.back !== true);
-  setStep(tx, rest, { step, message, ...(isInterrupted && !kept ? { interrupted: true } : {}) });
+  const ill = report.ill === true && step === 'updated' ? ({ ill: true } as const) : {};
+  setStep(tx, rest, { step, message, ...ill, ...(isInterrupted && !kept ? { interrupted: true } : {}) });
   // The rollout was aborted after this host had been allowed to keep its new system.
   if (rollout.state === 'returning' && step === 'updated' && host.back !== true) takeBack(tx, rest);
   const [reason, text] = ENDS[host.back === true ? (kept ? 'back' : 'stuck') : kept ? 'kept' : 'gone'];
   const why = message === '' ? '' : `: ${message}`;
-  tx.event(aboutRollout(rollout), reason, `${host.host} ${text}${why}`, kept || step === 'tried' ? 'info' : 'error');
+  const isWell = (kept || step === 'tried') && report.ill !== true;
+  tx.event(aboutRollout(rollout), reason, `${host.host} ${text}${why}`, isWell ? 'info' : 'error');
   return done();
 }
 

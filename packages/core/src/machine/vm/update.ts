@@ -351,6 +351,12 @@ export function applyGate(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['g
   return giveUp(tx, vm, gate.message);
 }
 
+/** Whether a member must not return to `back`: its set forbids that once a later build may have run. */
+function mustKeep(state: ClusterState, { memberOf, status }: Vm, back: PastRevision): boolean {
+  if (memberOf === undefined || state.table('vmset').get(memberOf.set)?.onFailure !== 'keep') return false;
+  return back.runner === undefined || status.currentRunner !== back.runner;
+}
+
 /** Handles a failed build: returns to the last build that was ready, if there is one and it still fits. */
 function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
   const { revision } = vm;
@@ -359,8 +365,9 @@ function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
   const back = revision.restores === undefined ? lastReady(vm.revisions ?? []) : undefined;
   // A move in preparation is cancelled, because it was for the failed build.
   const here = isLeaving(vm) ? vm : withoutMove(vm);
+  const keeps = back !== undefined && mustKeep(tx.state, vm, back);
   const draft =
-    back === undefined ? undefined : draftUpdate(tx, here, { spec: back.spec, restores: back, failure: why });
+    back === undefined || keeps ? undefined : draftUpdate(tx, here, { spec: back.spec, restores: back, failure: why });
   if (back !== undefined && draft !== undefined && 'vm' in draft) {
     const { template } = back;
     const { memberOf } = vm;
@@ -377,7 +384,8 @@ function giveUp(tx: Transaction, vm: Vm, why: string): GateOutcome {
   tx.put({ ...vm, revision: { ...rest, state: 'failed', message: why } });
   const refusal =
     draft !== undefined && 'refusal' in draft && !draft.refusal.ok ? `: ${draft.refusal.error.message}` : '';
-  const message = `the build of generation ${revision.generation} failed: ${why}. There is nothing to go back to${refusal}`;
+  const then = keeps ? 'It keeps that build, as its set asks' : `There is nothing to go back to${refusal}`;
+  const message = `the build of generation ${revision.generation} failed: ${why}. ${then}`;
   tx.event(aboutVm(vm.name), 'UpdateFailed', message, 'error');
   return 'failed';
 }

@@ -1,0 +1,93 @@
+/** Runs the programs that a host wants before and after its turn in a rollout. */
+
+import { join } from 'node:path';
+import { describeError } from '@n3x/core/base/errors';
+import { rolloutWaySchema } from '@n3x/core/model/rollout-host';
+import type { HookedTurn, ObservedSystem, ObservedTurn, PartOutcome } from '@n3x/core/ports/system';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../base/atomic-file.ts';
+import { mkdir, rm } from '../../base/disk.ts';
+import { childEnvironment } from '../../base/exec.ts';
+import { exists, readJsonFile } from '../../base/files.ts';
+import type { ArmedHost } from './arming.ts';
+import { journalName } from './places.ts';
+
+const UNIT = 'n3x-rollout-hook.service';
+/** Time in ms for systemd to stop a hook. */
+const STOP_MS = 60_000;
+
+const turnSchema = z.object({ token: z.int(), createdIndex: z.int(), way: rolloutWaySchema, timeoutSeconds: z.int() });
+
+type Hook = 'before' | 'after';
+
+/** The hooks of the running system. */
+export class Hooks {
+  readonly #host: ArmedHost;
+  readonly #note: string;
+  #turn: ObservedTurn | undefined;
+
+  constructor(host: ArmedHost) {
+    this.#host = host;
+    this.#note = join(host.places.directory, 'turn.json');
+  }
+
+  /** Whether there are hooks, and how far they are. */
+  async look(): Promise<Pick<ObservedSystem, 'hasHooks' | 'turn'>> {
+    const hasHooks = (await exists(this.#program('before'))) || (await exists(this.#program('after')));
+    const turn = this.#turn ?? (await readJsonFile(this.#note, turnSchema));
+    return { ...(hasHooks && { hasHooks }), ...(turn && { turn }) };
+  }
+
+  /** Runs a hook to its end. Any failure is its outcome. */
+  async run(hook: Hook, given: HookedTurn, signal: AbortSignal): Promise<void> {
+    const turn = turnSchema.parse(given);
+    const why = await this.#whyFailed(hook, turn, signal).catch(describeError);
+    signal.throwIfAborted();
+    const message = why === undefined ? '' : `the hook ${hook} its turn failed: ${why}`;
+    const outcome: PartOutcome = { ok: why === undefined, message };
+    this.#turn = hook === 'before' ? { ...turn, before: outcome } : { ...this.#turn, ...turn, after: outcome };
+  }
+
+  /** Removes the note of the turn. */
+  async forget(): Promise<void> {
+    await rm(this.#note, { force: true });
+    this.#turn = undefined;
+  }
+
+  #program(hook: Hook): string {
+    return join(this.#host.places.current, 'etc/n3x/hooks', hook);
+  }
+
+  async #whyFailed(hook: Hook, turn: HookedTurn, signal: AbortSignal): Promise<string | undefined> {
+    const { places, exec } = this.#host;
+    const options = { env: childEnvironment({ PATH: places.path }), signal, timeoutMs: STOP_MS };
+    if (hook === 'before') {
+      await mkdir(places.directory, { recursive: true, mode: 0o700 });
+      await writeFileAtomically(this.#note, JSON.stringify(turn), 0o600);
+    }
+    // An earlier n3xd may have left one running.
+    await exec(['systemctl', 'stop', UNIT], options);
+    if (!(await exists(this.#program(hook)))) return undefined;
+    const limitMs = turn.timeoutSeconds * 1000;
+    const properties = [
+      // Unlike other types, it fails if somebody stops it.
+      'Type=oneshot',
+      `TimeoutStartSec=${turn.timeoutSeconds}`,
+      'TimeoutStopSec=15',
+      `SyslogIdentifier=${journalName(turn.createdIndex)}`,
+    ].map((property) => `--property=${property}`);
+    const flags = [
+      '--quiet',
+      '--wait',
+      '--collect',
+      `--unit=${UNIT}`,
+      `--setenv=PATH=${places.current}/sw/bin:${places.path}`,
+    ];
+    const command = ['systemd-run', ...flags, ...properties, '/bin/sh', '-e', this.#program(hook), turn.way] as const;
+    const beganMs = performance.now();
+    const { code } = await exec(command, { ...options, timeoutMs: limitMs + STOP_MS });
+    if (code === 0) return undefined;
+    const isLate = performance.now() - beganMs >= limitMs;
+    return `${isLate ? `it did not end within ${turn.timeoutSeconds} s, ` : ''}see \`n3xctl rollout logs\``;
+  }
+}
