@@ -135,7 +135,9 @@ in
 {
   imports = [
     ./block-pools.nix
+    ./hooks.nix
     ./host-network.nix
+    ./k3s.nix
     ./mirrors.nix
     ./netboot.nix
     ./qemu.nix

@@ -71,8 +71,8 @@ for (const { folder, program, options } of [
     const path = join(outdir, file);
     await writeFile(path, escaped(await readFile(path, 'utf8')));
   }
-  // Modules look for their shell scripts in their own folder. In a bundle, that is the folder of the bundle.
-  for (const script of (await readdir(source, { recursive: true })).filter((name) => name.endsWith('.sh'))) {
+  // Modules look for their scripts and Nix files in their own folder. In a bundle, that is the folder of the bundle.
+  for (const script of (await readdir(source, { recursive: true })).filter((name) => /\.(?:sh|nix)$/.test(name))) {
     await copyFile(join(source, script), join(outdir, basename(script)));
   }
 }

@@ -122,6 +122,8 @@ sshd=$servers
 if [ -n "$servers" ] && have apt-get; then
   have ipmitool || need 'ipmitool' ipmitool
   have ipmi_sim || need 'ipmi_sim' openipmi
+  have curl || need 'curl' curl
+  have openssl || need 'OpenSSL' openssl
   have rclone || have micromamba || need 'rclone' rclone
 fi
 if [ -n "$sshd" ] && have apt-get; then
@@ -212,6 +214,11 @@ if [ -n "$sshd" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs
     dpkg-deb -x openssh-server_*.deb debian && rm openssh-server_*.deb) ||
     fail "apt-get could not download openssh-server: run 'apt-get update' as root, and try again"
 fi
+if [ -n "$servers" ] && [ ! -x "$programs/kubernetes/bin/kubectl" ] && have micromamba; then
+  say 'installing etcd and Kubernetes from conda-forge'
+  attempt 'nothing provides' micromamba create -q -y -p "$programs/kubernetes" --override-channels -c conda-forge \
+    etcd kubernetes-server kubernetes-client || fail 'micromamba could not install them; its last words are above'
+fi
 if [ -n "$servers" ] && [ ! -x "$programs/conda/bin/restic" ] && have micromamba; then
   say 'installing the newest restic and rclone from conda-forge'
   attempt 'nothing provides' micromamba create -q -y -p "$programs/conda" --override-channels -c conda-forge restic rclone ||
@@ -221,7 +228,7 @@ fi
 # Bundles of the programs. Without them, the programs run from their sources, but start more slowly and need more memory.
 if [ ! -e packages/agent/dist/n3xd.mjs ] || [ ! -e packages/cli/dist/n3xctl.mjs ] || [ ! -e packages/cli/dist/page.json ] ||
   [ -n "$(find packages/web/src scripts/page.ts -newer packages/cli/dist/page.json | head -n 1)" ] ||
-  [ -n "$(find packages/core/src packages/agent/src packages/cli/src packages/serve/src scripts/build.ts scripts/lean-modules.ts -name '*.ts' -newer packages/agent/dist/n3xd.mjs | head -n 1)" ]; then
+  [ -n "$(find packages/core/src packages/agent/src packages/cli/src packages/serve/src scripts/build.ts scripts/lean-modules.ts -type f -newer packages/agent/dist/n3xd.mjs | head -n 1)" ]; then
   say 'bundling n3xd and n3xctl'
   node scripts/build.ts || fail 'the bundles could not be built; the last words are above'
 fi

@@ -13,6 +13,7 @@ import { runTogether } from './together.ts';
 /** Tests that not every machine can run, and the script that fails with the reason. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'tests/hosts': ['tests/hosts/run.ts', 'missing'],
+  'tests/hosts/k3s': ['tests/hosts/k3s/programs.ts'],
   'tests/e2e/restic/s3.test.ts': ['tests/e2e/restic/programs.ts'],
 };
 

@@ -3,6 +3,7 @@ import { deepEqual, ok } from 'node:assert/strict';
 import { allFiles, read } from '../architecture/sources.ts';
 import { MODULE_SOURCES } from './flake.ts';
 import type { Item, Nix } from './item.ts';
+import { evaluateLonghorn } from './k3s.ts';
 import { nixBlocks } from './markdown.ts';
 import { MACHINE_SOURCES } from './new-machines.ts';
 import { nixString } from './nix.ts';
@@ -74,6 +75,7 @@ const FOLDERS: Readonly<Record<string, Item['run']>> = {
     ok(Array.isArray(objects), 'n3xctl apply needs a list');
     deepEqual(objects[0], { collection: 'demo' });
   },
+  longhorn: evaluateLonghorn,
   'tiny-guest': async (nix) => {
     const flake = 'callFlake (/. + builtins.unsafeDiscardStringContext n3x.outPath + "/examples/tiny-guest")';
     await nix.evaluate(`(${flake}).nixosConfigurations.hello.config.microvm.declaredRunner.drvPath`);

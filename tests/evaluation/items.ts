@@ -4,10 +4,18 @@ import { flakeItems } from './flake.ts';
 import { guestItems } from './guests.ts';
 import { hostItems } from './hosts.ts';
 import type { Item } from './item.ts';
+import { k3sItems } from './k3s.ts';
 import { machineItems } from './new-machines.ts';
 
 /** Each lists its items without Nix. */
-const PROVIDERS: readonly (() => readonly Item[])[] = [flakeItems, hostItems, machineItems, exampleItems, guestItems];
+const PROVIDERS: readonly (() => readonly Item[])[] = [
+  flakeItems,
+  hostItems,
+  k3sItems,
+  machineItems,
+  exampleItems,
+  guestItems,
+];
 
 /** All items. */
 export function allItems(): Item[] {

@@ -82,6 +82,7 @@ let
     ] (_: tree) // {
       assertions = list;
       services.drbd = tree;
+      services.k3s = tree;
       services.lvm = tree;
       services.udev.packages = list;
       # The module reads some of these, and sets others.

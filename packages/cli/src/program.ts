@@ -38,7 +38,7 @@ function refuseUnknownVerb(noun: Command): string {
 }
 
 /** Builds the command tree over a terminal: all of it, or enough for a line that begins with `first`. */
-export function buildProgram(terminal: Terminal, first?: string): Command {
+export function buildProgram(terminal: Terminal, first?: string, versionFlags = '-V, --version'): Command {
   const program = new Command('n3xctl')
     .description('Control an n3x cluster from any of its hosts, or from your laptop.')
     .usage('[options] <command>')
@@ -68,7 +68,7 @@ export function buildProgram(terminal: Terminal, first?: string): Command {
     .option('--trace', 'print the ids of the traces that n3xd records')
     .option('--no-color', 'disable colors')
     .option('-q, --quiet', 'print only names, and no progress')
-    .version(ownVersion(), '-V, --version', 'show the version of n3xctl')
+    .version(ownVersion(), versionFlags, 'show the version of n3xctl')
     .addHelpText('beforeAll', ({ command }) => refuseUnknownVerb(command))
     .addHelpText('after', `\nExit codes:\n${EXIT_CODE_HELP}`);
   addCommands(program, terminal, first);
@@ -137,7 +137,8 @@ function nearMiss(message: string): string {
 
 /** Runs one command line, without the names of the interpreter and the program. Gives the exit code; never rejects. */
 export async function run(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const program = buildProgram(terminal, argv[0]);
+  // The program's flags count anywhere in a line, and would take --version from `k3s create`.
+  const program = buildProgram(terminal, argv[0], argv.includes('k3s') ? '-V' : undefined);
   let failure: unknown;
   try {
     await program.parseAsync([...argv], { from: 'user' });

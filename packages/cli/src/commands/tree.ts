@@ -13,6 +13,7 @@ import { addDiagnosis } from './diagnosis/tree.ts';
 import { addGeneral } from './general.ts';
 import { addHosts } from './host/tree.ts';
 import { addImages } from './image/tree.ts';
+import { addK3s } from './k3s/tree.ts';
 import { addKeys } from './key/tree.ts';
 import { addLocks } from './lock/tree.ts';
 import { addManual } from './manual/tree.ts';
@@ -42,6 +43,7 @@ const NOUNS = [
     addSecrets,
     addProjects,
     addCollections,
+    addK3s,
     addHosts,
     addCluster,
     addRollouts,

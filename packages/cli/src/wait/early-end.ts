@@ -10,10 +10,13 @@ export interface Standing {
   readonly what: string;
   /** The command that shows what happens next. */
   readonly show: string;
+  /** Whether n3xctl itself has steps left. */
+  readonly needsRepeat?: boolean;
   readonly details?: Record<string, unknown>;
 }
 
-function hint({ show }: Standing): string {
+function hint({ show, needsRepeat }: Standing): string {
+  if (needsRepeat) return `run the command again to go on, or see: ${show}`;
   return `the cluster continues with it, see: ${show}`;
 }
 

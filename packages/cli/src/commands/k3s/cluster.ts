@@ -1,0 +1,213 @@
+/** Reads a cluster of k3s, and runs k3s-node.sh in its VMs. */
+
+import type { VmView } from '@n3x/core/api/schemas';
+import type { SetView } from '@n3x/core/api/set-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { z } from 'zod';
+import { nameInProject } from '../../arguments/project-name.ts';
+import { Deadline } from '../../client/deadline.ts';
+import type { Context } from '../../context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
+import { printable } from '../../output/table.ts';
+import { poll } from '../../wait/poll.ts';
+import { startProgress } from '../../wait/progress.ts';
+import { stateText } from '../../wait/vm-verdict.ts';
+import { openLogin, UNATTENDED } from '../guest/login.ts';
+import { finished, SSH_FAILED, start } from '../guest/programs.ts';
+import { shellWord } from '../guest/shell-text.ts';
+import { clusterName, ROLES, type Role, setOf } from './parts.ts';
+
+/** Time in ms for a verb, unless `--timeout` names one. Each VM may have to be built, and they start one by one. */
+const WORK_MS = 1_800_000;
+/** Time in ms for a question to a node. */
+const ASK_MS = 45_000;
+const PAUSE_MS = 2_000;
+const OUTPUT_MAX = 1_048_576;
+const NODE_LINE = '{.metadata.name},{.status.nodeInfo.kubeletVersion},{.spec.unschedulable}';
+
+/** The query of a read on which a change depends. */
+export const FRESH = { query: { consistency: 'linearizable' } } as const;
+
+const stateSchema = z.enum(['ready', 'member', 'empty', 'removed']);
+/** `member`: it has data, and is not ready. `removed`: etcd has dropped it. `silent`: its VM does not answer. */
+export type NodeState = z.infer<typeof stateSchema> | 'silent';
+
+/** A VM of the cluster. `name` is its name in Kubernetes. */
+export interface K3sNode {
+  readonly name: string;
+  readonly role: Role;
+  readonly vm: VmView;
+}
+
+/** Flags that most verbs have. */
+export interface K3sFlags {
+  readonly identity?: string;
+  readonly wait?: boolean;
+}
+
+/** The error for a name without a cluster. */
+export function unknownK3s(name: string): N3xError {
+  return new N3xError(ERROR_CODES.notFound, `k3s ${name} does not exist: see \`n3xctl k3s list\``);
+}
+
+/** One cluster, for the time of one command. */
+export class K3s {
+  readonly context: Context;
+  readonly name: string;
+  readonly #flags: K3sFlags;
+  #deadline: Deadline | undefined;
+
+  constructor(context: Context, [name = '']: readonly string[], flags: K3sFlags) {
+    this.context = context;
+    this.name = clusterName(context.project, name);
+    this.#flags = flags;
+  }
+
+  /** The end of the verb's time. */
+  get deadline(): Deadline {
+    this.#deadline ??= this.context.deadline(WORK_MS);
+    return this.#deadline;
+  }
+
+  /** The set of a role. Rejects if it is gone. */
+  async set(role: Role): Promise<SetView> {
+    const { items } = await this.context.call('listSets', FRESH);
+    const set = setOf(items, this.name, role);
+    if (set !== undefined && !set.deleting) return set;
+    if (ROLES.every((one) => setOf(items, this.name, one) === undefined)) throw unknownK3s(this.name);
+    throw this.refusal(`its set of ${role}s was deleted: finish with \`n3xctl k3s delete ${this.name}\``);
+  }
+
+  /** Its VMs, by role and number. */
+  async nodes(roles: readonly Role[] = ROLES): Promise<K3sNode[]> {
+    const nodes: K3sNode[] = [];
+    const { items } = await this.context.call('listVms', FRESH);
+    for (const role of roles) {
+      for (const member of (await this.set(role)).members) {
+        const vm = items.find(({ name, deleting }) => name === member.name && !deleting);
+        if (vm !== undefined) nodes.push({ name: nameInProject(vm.name), role, vm });
+      }
+    }
+    return nodes;
+  }
+
+  /** Runs a verb of k3s-node.sh, and gives its output. Rejects with its words if it fails. */
+  async run({ vm }: K3sNode, args: readonly string[], limitMs = this.deadline.remainingMs()): Promise<string> {
+    const { terminal } = this.context;
+    const login = await openLogin(this.context, vm, { ...this.#flags, user: 'root' }, new Deadline(PAUSE_MS));
+    const command = login.argumentsFor([...UNATTENDED, '-T', '-n'], ['n3x-k3s', ...args.map(shellWord)]);
+    const timeout = Math.min(Math.ceil(limitMs) + 1, 2 ** 31 - 1);
+    const ssh = start(terminal, 'ssh', command, { stdio: ['ignore', 'pipe', 'pipe'], timeout });
+    let output = '';
+    ssh.child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      output = (output + text).slice(0, OUTPUT_MAX);
+    });
+    const [code] = await finished(terminal, [ssh]).finally(() => login.close());
+    if (code === 0) return output;
+    if (ssh.child.killed) throw new CommandFailure(ERROR_CODES.timeout, `${vm.name} did not answer in time`);
+    if (code !== SSH_FAILED) throw new CommandFailure(ERROR_CODES.driver, `${vm.name}: ${ssh.said()}`);
+    const hint = 'run the command again; if the key is refused, name the right one with -i FILE';
+    throw new CommandFailure(ERROR_CODES.refused, `the login to ${vm.name} failed: ${ssh.said()}`, { hint });
+  }
+
+  /** What a node says about itself. Rejects if it refuses the login. */
+  async state(node: K3sNode): Promise<NodeState> {
+    if (!['starting', 'running', 'unhealthy'].includes(node.vm.phase)) return 'silent';
+    try {
+      return stateSchema.safeParse((await this.run(node, ['state'], ASK_MS)).trim()).data ?? 'silent';
+    } catch (error) {
+      const code = error instanceof N3xError ? error.code : undefined;
+      const hasStopped = !(error instanceof CommandFailure) && code === ERROR_CODES.refused;
+      if (code === ERROR_CODES.unreachable || code === ERROR_CODES.timeout || hasStopped) return 'silent';
+      throw error;
+    }
+  }
+
+  /** The first server that is ready. */
+  async readyServer(): Promise<K3sNode | undefined> {
+    for (const node of await this.nodes(['server'])) if ((await this.state(node)) === 'ready') return node;
+    return undefined;
+  }
+
+  /** The first server that is ready. Rejects if there is none. */
+  async server(): Promise<K3sNode> {
+    const server = await this.readyServer();
+    if (server !== undefined) return server;
+    throw this.refusal(
+      `no server is ready, and etcd needs more than half of them: see \`n3xctl k3s status ${this.name}\``,
+    );
+  }
+
+  /** The nodes that Kubernetes knows, by name. */
+  async records(server: K3sNode): Promise<Map<string, { version: string; isCordoned: boolean }>> {
+    const text = await this.run(
+      server,
+      ['kubectl', 'get', 'nodes', '-o', `jsonpath={range .items[*]}${NODE_LINE} {end}`],
+      ASK_MS,
+    );
+    const rows = text.split(' ').flatMap((line) => (line === '' ? [] : [printable(line).split(',')]));
+    return new Map(
+      rows.map(([name = '', version = '', cordoned]) => [name, { version, isCordoned: cordoned === 'true' }]),
+    );
+  }
+
+  /** Rejects unless all these nodes are ready. */
+  async needReady(nodes: readonly K3sNode[]): Promise<void> {
+    for (const node of nodes) {
+      if ((await this.state(node)) === 'ready') continue;
+      throw this.refusal(`${node.name} is not ready: see \`n3xctl k3s status ${this.name}\`, and then run this again`);
+    }
+  }
+
+  /** An error that names the cluster. */
+  refusal(why: string): N3xError {
+    return new N3xError(ERROR_CODES.refused, `k3s ${this.name}: ${why}`);
+  }
+
+  /** Asks until `waitsFor` names nothing any more. */
+  async until(waitsFor: () => Promise<string | undefined>): Promise<void> {
+    const { context, deadline, name } = this;
+    const progress = startProgress(context.terminal.stderr, context.hidesProgress);
+    let what: string | undefined = `k3s ${name}`;
+    const look = async () => {
+      what = await waitsFor();
+      if (what !== undefined) progress.update(`waiting for ${what}`);
+      return what === undefined || undefined;
+    };
+    const standing = () => ({ what: what ?? name, show: `n3xctl k3s status ${name}`, needsRepeat: true });
+    const onTrouble = (text: string) => progress.update(text);
+    await poll(context, { deadline, look, standing, onTrouble, pauseMs: PAUSE_MS }).finally(() => progress.stop());
+  }
+
+  /** Waits until all VMs of a role are ready and up to date. Rejects if that has failed. */
+  settled(role: Role): Promise<void> {
+    return this.until(async () => {
+      const { name, state, waitsFor, revisions, current } = await this.set(role);
+      if (state === 'stopped') throw this.refusal(`its ${role}s are stopped: run \`n3xctl vm start ${name}\``);
+      if (state === 'failed') {
+        const why = revisions.find(({ number }) => number === current)?.message ?? waitsFor;
+        throw new CommandFailure(ERROR_CODES.driver, why, { hint: 'fix that, and run `n3xctl k3s upgrade` again' });
+      }
+      if (state === 'settled') return undefined;
+      const late = (await this.nodes([role])).find(({ vm }) => vm.phase !== 'running');
+      return late === undefined ? `the ${role}s (${waitsFor})` : onItsWay(late);
+    });
+  }
+
+  /** Ends a verb: waits if the user wants that, and says what was done. */
+  async finish(done: string): Promise<void> {
+    const { name, context } = this;
+    if (this.#flags.wait !== false) for (const role of ROLES) await this.settled(role);
+    const [servers, agents] = [await this.set('server'), await this.set('agent')];
+    const ready = `${servers.ready} of ${servers.replicas} servers and ${agents.ready} of ${agents.replicas} agents are ready`;
+    await context.show({ name, servers, agents }, { names: [name], text: () => `k3s ${name}: ${done}; ${ready}\n` });
+  }
+}
+
+/** Names a node that is not up yet. Throws if it needs help. */
+export function onItsWay({ vm }: K3sNode): string {
+  const text = `${vm.name} (${stateText(vm)})`;
+  if (vm.phase !== 'failed' && vm.power === 'running') return text;
+  const hint = `see \`n3xctl vm show ${vm.name}\`, and then run this again`;
+  throw new CommandFailure(ERROR_CODES.driver, `${text} does not run`, { hint });
+}

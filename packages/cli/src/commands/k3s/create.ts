@@ -1,0 +1,180 @@
+/** `k3s create`: two secrets, and one collection with a network and two sets. */
+
+import { randomBytes } from 'node:crypto';
+import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
+import type { SetView } from '@n3x/core/api/set-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { overlaps, parseSubnet } from '@n3x/core/model/ip';
+import type { VmSpec } from '@n3x/core/model/vm';
+import { networkRequest } from '../../arguments/network-request.ts';
+import { nameInProject } from '../../arguments/project-name.ts';
+import { callerKeys } from '../../arguments/ssh-keys.ts';
+import { UsageError } from '../../arguments/usage-error.ts';
+import { checkedSpec, vmRequest } from '../../arguments/vm-request.ts';
+import type { Context } from '../../context.ts';
+import { printable } from '../../output/table.ts';
+import { stringify } from '../../output/yaml.ts';
+import { FRESH, K3s, type K3sFlags } from './cluster.ts';
+import { foundIfNew } from './found.ts';
+import {
+  API_PORT,
+  namesOf,
+  parseCount,
+  parseMinor,
+  ROLES,
+  type Role,
+  roleLabel,
+  STATE_PORT,
+  setOf,
+  withK3s,
+} from './parts.ts';
+
+/** The subnets that k3s uses inside. */
+const INNER = { pods: '10.42.0.0/16', services: '10.43.0.0/16' };
+
+interface CreateFlags extends K3sFlags {
+  readonly servers: string;
+  readonly agents: string;
+  readonly version: string;
+  readonly ipv4?: string;
+  readonly shareHosts?: true;
+  readonly dryRun?: true;
+}
+
+function collide(one: string, other: string | undefined): boolean {
+  const [a, b] = [parseSubnet(one), parseSubnet(other ?? '')];
+  return a !== undefined && b !== undefined && overlaps(a, b);
+}
+
+/** The subnet that the network has, or else a free one. */
+async function subnetFor(context: Context, network: string): Promise<string> {
+  const { items } = await context.call('listNetworks', FRESH);
+  const all = Array.from({ length: 256 }, (_, at) => `10.44.${at}.0/24`);
+  const subnet =
+    items.find(({ name }) => name === network)?.spec.ipv4?.subnet ??
+    all.find((one) => !items.some(({ spec }) => collide(one, spec.ipv4?.subnet)));
+  if (subnet === undefined) throw new UsageError('other networks use 10.44.0.0/16: name a subnet with --ipv4');
+  return subnet;
+}
+
+function forwardsOf({ source }: VmSpec) {
+  return source.kind === 'inline' ? source.forwards : [];
+}
+
+/** The port of the cluster's address for the API: the one that it has, or else the first free one. */
+async function portFor(context: Context, sets: readonly SetView[], before: SetView | undefined) {
+  if (before !== undefined) return forwardsOf(before.template).find((one) => one.guestPort === API_PORT)?.clusterPort;
+  const { cluster } = await context.call('getCluster', FRESH);
+  if (!cluster.settings.address?.includes('.')) return undefined;
+  const { items } = await context.call('listVms', FRESH);
+  const specs = [...sets.map(({ template }) => template), ...items.map(({ spec }) => spec)];
+  const taken = new Set(specs.flatMap(forwardsOf).map(({ clusterPort }) => clusterPort));
+  let port = API_PORT;
+  while (taken.has(port)) port += 1;
+  return port;
+}
+
+async function templateOf(
+  { context, name }: K3s,
+  role: Role,
+  flags: CreateFlags,
+  sets: readonly SetView[],
+): Promise<VmSpec> {
+  const { set, network, secret } = namesOf(name);
+  const before = setOf(sets, name, role);
+  const port = role === 'server' ? await portFor(context, sets, before) : undefined;
+  const asked = {
+    ...{ ...flags, start: true, net: [network], ready: `http:${STATE_PORT}` },
+    // Containers ignore the first signal of a shutdown, and systemd waits 90 s for them.
+    ...{ readyTimeout: '10m', healthTimeout: '12s', stopTimeout: '2m' },
+    secret: (role === 'server' ? ROLES : [role]).map((one) => nameInProject(secret(one))),
+    ...(port !== undefined && { forward: [`${port}:${API_PORT},cluster`] }),
+  };
+  const findKeys = async () => {
+    const source = before?.template.source;
+    const keys = (source?.kind === 'inline' && source.sshKeys) || (await callerKeys(context.terminal.env));
+    if (keys.length > 0) return keys;
+    throw new UsageError('n3xctl sets k3s up through ssh, and you have no key: run ssh-keygen, or give --ssh-key FILE');
+  };
+  const spec = await checkedSpec((await vmRequest(set(role), asked, context.pathBase, undefined, findKeys)).spec);
+  if (role === 'agent' || flags.shareHosts) return spec;
+  return {
+    ...spec,
+    placement: { ...spec.placement, limits: [{ label: `${roleLabel(role)}=${name}`, per: 'host', max: 1 }] },
+  };
+}
+
+/** Rejects unless the objects are new and fit, or exist as they are. */
+async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promise<void> {
+  const { context, name } = k3s;
+  // The secrets are made only after this check.
+  const objects = declared.map((one) =>
+    one.kind === 'vmset' && !exists ? { ...one, template: { ...one.template, secrets: undefined } } : one,
+  );
+  const plan = await context.call('planCollection', { params: { name: namesOf(name).collection }, body: { objects } });
+  for (const { action, fields, notes, placements, ...object } of plan.objects) {
+    if (exists && (action === 'change' || action === 'refuse')) {
+      const other = fields[0] === undefined ? 'other settings' : `another ${fields[0].path} in ${object.name}`;
+      const message = `k3s ${name} exists already, with ${other}: use \`n3xctl k3s scale\`, \`upgrade\` or \`repair\``;
+      throw new N3xError(ERROR_CODES.conflict, message);
+    }
+    if (action === 'refuse')
+      throw k3s.refusal(printable(`nothing was created, because of ${object.kind} ${object.name}: ${notes[0]}`));
+    const homeless = action === 'create' ? placements.find(({ host }) => host === null) : undefined;
+    if (homeless === undefined) continue;
+    const orShare = object.name === namesOf(name).set('server') ? '. Servers share a host only with --share-hosts' : '';
+    throw k3s.refusal(`nothing was created, because ${homeless.name} has no place: ${homeless.summary}${orShare}`);
+  }
+}
+
+/** A token is never replaced: k3s encrypts its data with it. */
+async function makeTokens({ context, name }: K3s): Promise<void> {
+  const { items } = await context.call('listSecrets', FRESH);
+  for (const secret of ROLES.map(namesOf(name).secret)) {
+    if (items.some((one) => one.name === secret)) continue;
+    const body = { value: randomBytes(32).toString('hex'), follow: 'none' } as const;
+    await context.call('setSecret', { params: { name: secret }, body });
+  }
+}
+
+/** `k3s create NAME` */
+export async function create(context: Context, args: readonly string[], flags: CreateFlags): Promise<void> {
+  context.refuseStale();
+  const k3s = new K3s(context, args, flags);
+  const { collection, network, set } = namesOf(k3s.name);
+  const counts = { server: parseCount('server', flags.servers), agent: parseCount('agent', flags.agents) };
+  const minor = parseMinor('--version', flags.version);
+  for (const [what, subnet] of Object.entries(INNER)) {
+    if (!collide(subnet, flags.ipv4)) continue;
+    throw new UsageError(
+      `--ipv4: ${flags.ipv4} overlaps ${subnet}, which k3s gives to its ${what}: choose another subnet`,
+    );
+  }
+  const ipv4 = flags.ipv4 ?? (await subnetFor(context, network));
+  const request = await networkRequest(network, { ipv4, vxlan: 'auto', hold: '0' });
+  const objects = [declarationSchema.parse({ kind: 'network', ...request })];
+  const { items: sets } = await context.call('listSets', FRESH);
+  for (const role of ROLES) {
+    const template = withK3s(await templateOf(k3s, role, flags, sets), k3s.name, role, minor);
+    objects.push({
+      kind: 'vmset',
+      name: set(role),
+      replicas: counts[role],
+      maxUnavailable: 1,
+      onFailure: 'keep',
+      template,
+    });
+  }
+  await check(
+    k3s,
+    objects,
+    ROLES.some((role) => setOf(sets, k3s.name, role) !== undefined),
+  );
+  if (flags.dryRun) {
+    const all = [{ collection }, ...objects];
+    return await context.show(all, { names: objects.map(({ name }) => name), text: () => stringify(all) });
+  }
+  await makeTokens(k3s);
+  const { changed } = await context.call('applyCollection', { params: { name: collection }, body: { objects } });
+  await k3s.finish((await foundIfNew(k3s)) || changed ? 'created' : 'unchanged');
+}

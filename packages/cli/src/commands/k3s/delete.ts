@@ -1,0 +1,43 @@
+/** `k3s delete`. It deletes whatever is left, so it can follow a broken `create` or `delete`. */
+
+import type { Context } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
+import { FRESH, K3s, type K3sFlags, unknownK3s } from './cluster.ts';
+import { namesOf, ROLES, setOf } from './parts.ts';
+
+/** `k3s delete NAME` */
+export async function remove(
+  context: Context,
+  args: readonly string[],
+  flags: K3sFlags & { readonly yes?: true },
+): Promise<void> {
+  context.refuseStale();
+  const k3s = new K3s(context, args, flags);
+  const { name } = k3s;
+  const names = namesOf(name);
+  const findSets = async () => {
+    const { items } = await context.call('listSets', FRESH);
+    return ROLES.flatMap((role) => setOf(items, name, role) ?? []);
+  };
+  const sets = await findSets();
+  const secrets = (await context.call('listSecrets', FRESH)).items.filter((one) =>
+    ROLES.map(names.secret).includes(one.name),
+  );
+  const network = (await context.call('listNetworks', FRESH)).items.find(
+    (one) => one.name === names.network && one.collection?.name === names.collection,
+  );
+  if (sets.length + secrets.length === 0 && network === undefined) throw unknownK3s(name);
+  const { items: vms } = await context.call('listVms', FRESH);
+  const guarded = vms.find((vm) => vm.protected && sets.some(({ uid }) => uid === vm.memberOf?.uid));
+  if (guarded) throw k3s.refusal(`${guarded.name} is protected: first run \`n3xctl vm unprotect ${guarded.name}\``);
+  const warning = `this deletes k3s ${name} with all its data, and the tokens that its backups need`;
+  await agree(context, warning, name, flags.yes === true);
+  for (const set of sets) await context.call('deleteSet', { params: { name: set.name }, query: {} });
+  const show = (text: string) => context.show({ name }, { names: [name], text: () => `k3s ${name}: ${text}\n` });
+  if (flags.wait === false && sets.length > 0)
+    return await show('its VMs are going; then run this again for its network and tokens');
+  await k3s.until(async () => (await findSets()).map((set) => `set ${set.name} (${set.waitsFor})`)[0]);
+  for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret.name } });
+  if (network !== undefined) await context.call('deleteNetwork', { params: { name: network.name } });
+  await show('deleted');
+}

@@ -1,0 +1,35 @@
+/** Founds the etcd of a cluster. No template allows that, so a server that has lost its disk can only join. */
+
+import { ERROR_CODES } from '@n3x/core/base/errors';
+import { CommandFailure } from '../../output/error-report.ts';
+import { type K3s, onItsWay } from './cluster.ts';
+import { dnsName } from './parts.ts';
+
+/** Attempts of the first server to reach all others, whose names and ports may come a little after their logins. */
+const ATTEMPTS = 15;
+
+/** Founds the cluster if all servers answer and none has ever had data. Gives whether it has done so. */
+export async function foundIfNew(k3s: K3s): Promise<boolean> {
+  let [isFounded, failures] = [false, 0];
+  await k3s.until(async () => {
+    const { replicas, revisions, waitsFor } = await k3s.set('server');
+    if (revisions.some(({ outcome }) => outcome === 'ready')) return undefined;
+    const servers = await k3s.nodes(['server']);
+    const [first] = servers;
+    if (first === undefined || servers.length < replicas) return `the servers (${waitsFor})`;
+    for (const server of servers) {
+      const state = await k3s.state(server);
+      if (state !== 'empty') return state === 'silent' ? onItsWay(server) : undefined;
+    }
+    try {
+      await k3s.run(first, ['init', ...servers.map(({ vm }) => dnsName(k3s.name, vm.name))]);
+    } catch (error) {
+      if (!(error instanceof CommandFailure) || error.code !== ERROR_CODES.driver || ++failures === ATTEMPTS)
+        throw error;
+      return `the servers to reach each other (${error.message})`;
+    }
+    isFounded = true;
+    return undefined;
+  });
+  return isFounded;
+}

@@ -1,0 +1,56 @@
+/** `k3s kubeconfig`. */
+
+import { z } from 'zod';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { stringify } from '../../output/yaml.ts';
+import { K3s, type K3sFlags, type K3sNode } from './cluster.ts';
+import { API_PORT } from './parts.ts';
+
+/** Only certificates are taken from the guest. Other fields of a kubeconfig can run programs on the user's computer. */
+const guestSchema = z.object({
+  clusters: z.tuple([z.object({ cluster: z.object({ 'certificate-authority-data': z.base64() }) })]),
+  users: z.tuple([
+    z.object({ user: z.object({ 'client-certificate-data': z.base64(), 'client-key-data': z.base64() }) }),
+  ]),
+});
+
+async function addressOf(k3s: K3s, { vm }: K3sNode): Promise<string> {
+  const {
+    template: { source },
+    reachedAt,
+  } = await k3s.set('server');
+  const port = source.kind === 'inline' && source.forwards.find(({ guestPort }) => guestPort === API_PORT)?.clusterPort;
+  const shared = reachedAt?.find((one) => one.endsWith(`:${port}/tcp`));
+  if (shared !== undefined) return shared.slice(0, -'/tcp'.length);
+  k3s.context.tell(
+    `only hosts reach this address, which is ${vm.name}'s. Elsewhere run \`n3xctl vm port-forward ${vm.name} ${API_PORT}\`, and add --server https://127.0.0.1:${API_PORT}`,
+  );
+  return `${vm.allocation.addresses?.[0]?.ipv4?.address}:${API_PORT}`;
+}
+
+/** `k3s kubeconfig NAME` */
+export async function kubeconfig(
+  context: Context,
+  args: readonly string[],
+  flags: K3sFlags & { readonly server?: string },
+): Promise<void> {
+  if (flags.server !== undefined && !/^https:\/\/\S+$/.test(flags.server)) {
+    throw new UsageError(`--server: "${flags.server}" is not a URL such as https://127.0.0.1:${API_PORT}`);
+  }
+  const k3s = new K3s(context, args, flags);
+  const { name } = k3s;
+  const node = await k3s.server();
+  const found = guestSchema.safeParse(JSON.parse(await k3s.run(node, ['kubeconfig']))).data;
+  if (found === undefined) throw k3s.refusal(`somebody has changed the kubeconfig of ${node.name}: restart k3s there`);
+  const server = flags.server ?? `https://${await addressOf(k3s, node)}`;
+  const config = {
+    ...{ apiVersion: 'v1', kind: 'Config', 'current-context': name },
+    // Each server's certificate has this name, so any address may lead there.
+    clusters: [{ name, cluster: { server, 'tls-server-name': 'kubernetes', ...found.clusters[0].cluster } }],
+    users: [{ name, ...found.users[0] }],
+    contexts: [{ name, context: { cluster: name, user: name } }],
+  };
+  if (context.structured) await context.showStructured(config);
+  else context.write(stringify(config));
+}

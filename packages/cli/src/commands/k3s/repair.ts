@@ -1,0 +1,63 @@
+/** `k3s repair`. k3s refuses a node that comes back empty under a known name, so the old record must go first. */
+
+import { nameInProject } from '../../arguments/project-name.ts';
+import type { Context } from '../../context.ts';
+import { K3s, type K3sFlags, type K3sNode, onItsWay } from './cluster.ts';
+import { foundIfNew } from './found.ts';
+import { namesOf, ROLES } from './parts.ts';
+
+/** Forgets nodes that `vm scale` has deleted. etcd would go on counting their votes. */
+async function forgetDeleted(k3s: K3s, server: K3sNode, known: readonly string[]): Promise<string[]> {
+  const gone: string[] = [];
+  for (const role of ROLES) {
+    const { replicas } = await k3s.set(role);
+    const member = new RegExp(`^${nameInProject(namesOf(k3s.name).set(role))}-(\\d+)$`);
+    gone.push(...known.filter((name) => Number(member.exec(name)?.[1]) >= replicas));
+  }
+  for (const name of gone) await k3s.run(server, ['forget', name]);
+  return gone;
+}
+
+/** `k3s repair NAME` */
+export async function repair(context: Context, args: readonly string[], flags: K3sFlags): Promise<void> {
+  context.refuseStale();
+  const k3s = new K3s(context, args, flags);
+  if (await foundIfNew(k3s)) return await k3s.finish('founded');
+  const server = await k3s.server();
+  // The records come before the states. Otherwise a node that has just joined would look like its own remains.
+  const known = [...(await k3s.records(server)).keys()];
+  const repaired = await forgetDeleted(k3s, server, known);
+  const seen = new Set<string>();
+  await k3s.until(async () => {
+    let silent: K3sNode | undefined;
+    for (const node of (await k3s.nodes()).filter(({ name }) => !seen.has(name))) {
+      const { name } = node;
+      const state = await k3s.state(node);
+      if (state === 'silent') {
+        silent ??= node;
+        continue;
+      }
+      if (state === 'member') {
+        // It may have lost only its password. k3s stores the next one that it shows.
+        await k3s.run(server, [
+          'kubectl',
+          '-n',
+          'kube-system',
+          'delete',
+          'secret',
+          `${name}.node-password.k3s`,
+          '--ignore-not-found',
+        ]);
+        // A kubelet registers only when it starts.
+        if (!known.includes(name)) await k3s.run(node, ['rejoin']);
+      } else if (state !== 'ready') {
+        if (known.includes(name)) await k3s.run(server, ['forget', name]);
+        if (state === 'removed') await k3s.run(node, ['rejoin']);
+      }
+      if (state !== 'ready') repaired.push(name);
+      seen.add(name);
+    }
+    return silent && onItsWay(silent);
+  });
+  await k3s.finish(repaired.length === 0 ? 'nothing to repair' : `repaired ${repaired.join(', ')}`);
+}

@@ -1,0 +1,96 @@
+/** `k3s scale`. Nodes go one by one: first their pods, then their record with its vote, and last their VM. */
+
+import type { SetView } from '@n3x/core/api/set-routes';
+import { firstFew } from '@n3x/core/base/first-few';
+import { UsageError } from '../../arguments/usage-error.ts';
+import type { Context } from '../../context.ts';
+import { agree } from '../../output/consent.ts';
+import { K3s, type K3sFlags, type K3sNode } from './cluster.ts';
+import { parseCount, ROLES, type Role } from './parts.ts';
+
+/** Longest time in ms for the pods of one node to leave. */
+const DRAIN_MS = 300_000;
+
+interface ScaleFlags extends K3sFlags {
+  readonly servers?: string;
+  readonly agents?: string;
+  readonly yes?: true;
+}
+
+function ordinalOf({ vm }: K3sNode): number {
+  return vm.memberOf?.ordinal ?? 0;
+}
+
+/** Rejects unless the new VMs would all get a host. Otherwise etcd could be left with an even number of members. */
+async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: number): Promise<void> {
+  const source = template.source.kind === 'inline' ? { ...template.source, forwards: [] } : template.source;
+  const body = { name: `${name}-new`, template: { ...template, source }, replicas: count - replicas };
+  const homeless = (await k3s.context.call('planSet', { body })).members.find(({ choice }) => choice === null);
+  if (homeless !== undefined)
+    throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${homeless.summary}`);
+}
+
+async function takeOut(k3s: K3s, server: K3sNode, node: K3sNode): Promise<void> {
+  const record = (await k3s.records(server)).get(node.name);
+  // Only a kubelet that runs can end its pods.
+  if (record !== undefined && (await k3s.state(node)) === 'ready') {
+    k3s.context.tell(`draining ${node.name}`);
+    const seconds = Math.ceil(Math.min(DRAIN_MS, k3s.deadline.remainingMs() / 2) / 1000) + 1;
+    const flags = ['--ignore-daemonsets', '--delete-emptydir-data', `--timeout=${seconds}s`];
+    await k3s.run(server, ['kubectl', 'drain', node.name, ...flags]).catch(async (error: unknown) => {
+      if (!record.isCordoned) await k3s.run(server, ['kubectl', 'uncordon', node.name]);
+      throw error;
+    });
+  }
+  await k3s.run(server, ['forget', node.name]);
+}
+
+async function resize(k3s: K3s, role: Role, replicas: number): Promise<void> {
+  const { name } = await k3s.set(role);
+  await k3s.context.call('scaleSet', { params: { name }, body: { replicas } });
+}
+
+/** `k3s scale NAME` */
+export async function scale(context: Context, args: readonly string[], flags: ScaleFlags): Promise<void> {
+  context.refuseStale();
+  const k3s = new K3s(context, args, flags);
+  const wanted = new Map<Role, number>();
+  for (const role of ROLES) {
+    const text = flags[`${role}s`];
+    if (text !== undefined) wanted.set(role, parseCount(role, text));
+  }
+  if (wanted.size === 0) throw new UsageError('give the new number with --servers, --agents or both');
+  const growing = new Map<Role, number>();
+  for (const [role, count] of wanted) {
+    const set = await k3s.set(role);
+    if (count <= set.replicas) continue;
+    await needRoom(k3s, set, count);
+    growing.set(role, count);
+  }
+  const nodes = await k3s.nodes();
+  const going = nodes.filter((node) => ordinalOf(node) >= (wanted.get(node.role) ?? Infinity)).reverse();
+  const names = firstFew(
+    going.map(({ name }) => name),
+    8,
+  );
+  const guarded = going.find(({ vm }) => vm.protected);
+  if (guarded) throw k3s.refusal(`${guarded.name} is protected: first run \`n3xctl vm unprotect ${guarded.vm.name}\``);
+  if (going.length > 0)
+    await agree(context, `this deletes ${names} with the data of their pods`, k3s.name, flags.yes === true);
+  // Each step must leave etcd a majority that works.
+  if (going.some(({ role }) => role === 'server'))
+    await k3s.needReady(nodes.filter(({ role }) => role === 'server').slice(0, -1));
+  for (const [role, count] of growing) {
+    await resize(k3s, role, count);
+    // The pods of the others need a place.
+    if (going.length > 0) await k3s.settled(role);
+  }
+  for (const node of going) {
+    await takeOut(k3s, await k3s.server(), node);
+    await resize(k3s, node.role, ordinalOf(node));
+    // etcd may have lost its leader with that server.
+    await k3s.until(async () => ((await k3s.readyServer())?.name === undefined ? 'a ready server' : undefined));
+  }
+  for (const [role, count] of wanted) await resize(k3s, role, count);
+  await k3s.finish(growing.size + going.length === 0 ? 'unchanged' : 'scaled');
+}

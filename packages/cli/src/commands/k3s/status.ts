@@ -1,0 +1,84 @@
+/** `k3s list` and `k3s status`. */
+
+import type { SetView } from '@n3x/core/api/set-routes';
+import type { Context } from '../../context.ts';
+import { type Column, renderTable } from '../../output/table.ts';
+import { showList } from '../listing.ts';
+import { K3s, type K3sFlags, type NodeState } from './cluster.ts';
+import { minorOf, roleLabel, setOf } from './parts.ts';
+
+const WORDS: Readonly<Record<NodeState, string>> = {
+  ready: 'ready',
+  member: 'not ready',
+  empty: 'has no data',
+  removed: 'removed from etcd',
+  silent: 'no answer',
+};
+
+interface Row {
+  readonly name: string;
+  readonly host: string | null;
+  readonly phase: string;
+  readonly state: NodeState;
+  readonly version?: string;
+  readonly isCordoned?: boolean;
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  { head: 'NODE', cell: ({ name }) => name },
+  { head: 'HOST', cell: ({ host }) => host ?? '-' },
+  { head: 'VM', cell: ({ phase }) => phase },
+  { head: 'K3S', cell: ({ state, isCordoned }) => `${WORDS[state]}${isCordoned ? ', cordoned' : ''}` },
+  { head: 'VERSION', cell: ({ version }) => version ?? '-' },
+];
+
+/** `k3s list` */
+export async function list(context: Context): Promise<void> {
+  const answer = await context.call('listSets', { query: context.consistency });
+  const counts = (set: SetView | undefined) => ({ ready: set?.ready ?? 0, replicas: set?.replicas ?? 0 });
+  const items = answer.items.flatMap((set) => {
+    const name = set.template.labels[roleLabel('server')] ?? '';
+    if (setOf([set], name, 'server') === undefined) return [];
+    const { template } = set.revisions.find(({ number }) => number === set.good) ?? set;
+    return {
+      name,
+      version: `1.${minorOf(template)}`,
+      servers: counts(set),
+      agents: counts(setOf(answer.items, name, 'agent')),
+    };
+  });
+  const columns: Column<(typeof items)[number]>[] = [
+    { head: 'NAME', cell: ({ name }) => name },
+    { head: 'VERSION', cell: ({ version }) => version },
+    { head: 'SERVERS', cell: ({ servers }) => `${servers.ready}/${servers.replicas}` },
+    { head: 'AGENTS', cell: ({ agents }) => `${agents.ready}/${agents.replicas}` },
+  ];
+  await showList(
+    context,
+    { ...answer, items },
+    { name: ({ name }) => name, table: (rows) => renderTable(columns, rows, false) },
+  );
+}
+
+/** `k3s status NAME` */
+export async function status(context: Context, args: readonly string[], flags: K3sFlags): Promise<void> {
+  const k3s = new K3s(context, args, flags);
+  const server = await k3s.readyServer();
+  const records = server && (await k3s.records(server));
+  const nodes: Row[] = [];
+  for (const node of await k3s.nodes()) {
+    const { name, hostName: host, phase } = node.vm;
+    nodes.push({ name, host, phase, state: await k3s.state(node), ...records?.get(node.name) });
+    records?.delete(node.name);
+  }
+  for (const [name, record] of records ?? [])
+    nodes.push({ name, host: null, phase: 'none', state: 'silent', ...record });
+  await context.show(
+    { name: k3s.name, nodes },
+    { names: nodes.map(({ name }) => name), text: () => renderTable(COLUMNS, nodes, false) },
+  );
+  const odd = nodes.find(({ state }) => state !== 'ready');
+  if (odd === undefined) return;
+  const log = odd.state === 'silent' ? '' : `, and read \`n3xctl vm exec ${odd.name} -- journalctl -u k3s\``;
+  context.tell(`if that lasts, run \`n3xctl k3s repair ${k3s.name}\`${log}`);
+}
