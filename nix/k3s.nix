@@ -72,6 +72,8 @@ in
           before = ''n3x-k3s before "$1"'';
           after = "n3x-k3s after";
         };
+        # It would take ports 80 and 443 on every address of the host, past the firewall.
+        services.k3s.disable = lib.mkDefault [ "servicelb" ];
         # A kubelet may cordon its node and evict its pods. `kubectl drain` also needs these two reads.
         services.k3s.manifests = lib.mkIf (cfg.role == "server") { n3x-drain.source = ./k3s-drain.json; };
       }

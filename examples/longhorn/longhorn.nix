@@ -2,8 +2,10 @@
 # every node. It evaluates, and has never run.
 { config, lib, pkgs, ... }:
 let
-  inherit (config.services.n3x.hostNetwork.interfaces) storage;
-  link = lib.findFirst (name: name != null) (lib.head config.services.n3x.hostNetwork.links) [
+  network = config.services.n3x.hostNetwork;
+  inherit (network.interfaces) storage;
+  main = if network.profile == "bonding-vlans" then "trunk" else lib.head network.links;
+  link = lib.findFirst (name: name != null) main [
     storage.bridge
     (lib.mapNullable (_: "storage") storage.vlan)
     storage.link
@@ -34,7 +36,7 @@ in
   };
   environment.systemPackages = [ pkgs.nfs-utils ];
   # Longhorn looks for the host's programs in the usual folders, which NixOS does not have.
-  systemd.tmpfiles.settings.longhorn."/usr/local/bin"."L+".argument = "/run/current-system/sw/bin";
+  systemd.tmpfiles.settings.longhorn."/usr/local/bin".L.argument = "/run/current-system/sw/bin";
 
   services.k3s.manifests = lib.mkIf (config.services.n3x.k3s.role == "server") {
     # Multus gives pods a second interface, and Whereabouts its address.

@@ -32,8 +32,20 @@ function node(profile: keyof typeof PROFILES): string {
 /** What tests/hosts/k3s takes for granted about the unit of NixOS. */
 function checkUnit(text: unknown, role: string): void {
   const unit = String(text).replaceAll(' \\\n', '');
-  match(unit, new RegExp(`^ExecStart=\\S+/bin/k3s ${role} --config /run/n3x-k3s/config.yaml$`, 'm'));
-  for (const line of [/^ExecStartPre=\S+ prepare$/m, /^TimeoutStartSec=0$/m, /^Restart=always$/m]) match(unit, line);
+  match(
+    unit,
+    new RegExp(
+      `^ExecStart=\\S+/bin/k3s ${role} --config /run/n3x-k3s/config.yaml${role === 'server' ? '( --disable=servicelb)?' : ''}$`,
+      'm',
+    ),
+  );
+  for (const line of [
+    /^ExecStartPre=\S+ prepare$/m,
+    /^TimeoutStartSec=0$/m,
+    /^Restart=always$/m,
+    /^X-RestartIfChanged=false$/m,
+  ])
+    match(unit, line);
 }
 
 /** Evaluates examples/longhorn on a server. */

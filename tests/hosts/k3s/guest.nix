@@ -11,7 +11,11 @@ let
   '';
 in
 {
-  microvm.binScripts.microvm-shutdown = "#!/bin/sh\n";
+  microvm.binScripts.microvm-shutdown = ''
+    #!/bin/sh
+    [ ! -p button ] || echo 1<>button
+    while [ -p button ]; do /bin/sleep 0.2; done
+  '';
   microvm.declaredRunner = config.microvm.runner.qemu.overrideAttrs (before: {
     buildCommand = before.buildCommand + ''
       ln -s ${commands} $out/commands

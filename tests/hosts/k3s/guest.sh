@@ -15,10 +15,13 @@ if [ "$1" = host ]; then
   socat -b 65536 "UNIX-LISTEN:$wire,socktype=5,unlink-early" "TUN,tun-name=$(cat current/share/microvm/tap-interfaces),$tun" &
   unshare --net --uts --mount --pid --mount-proc --kill-child sh "$0" guest "$name" "$disk" "$wire" &
   guest=$!
-  trap 'kill -KILL $(cat /proc/$guest/task/$guest/children)' TERM
-  wait $guest || wait $guest || true
+  rm -f button
+  mkfifo -m 666 button
+  read -r _ <button
+  kill -KILL $(cat /proc/$guest/task/$guest/children)
+  wait $guest || true
   tar -cSC "$disk" . | dd of=root.img bs=1M seek=200 conv=notrunc 2>/dev/null
-  rm -rf "$disk"
+  rm -rf "$disk" button
   exit
 fi
 

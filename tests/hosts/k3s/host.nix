@@ -15,11 +15,13 @@ let
   };
   inherit (node.systemd) services;
   unit = settings: lib.concatStringsSep "\n" ([ "[Service]" ] ++ lib.mapAttrsToList (key: value: "${key}=${toString value}") settings);
+  wanted = service: unit service.serviceConfig + "\n[Install]\nWantedBy=multi-user.target\n";
 in
 pkgs.writeText "host.json" (
   builtins.toJSON {
     program = "${lib.head node.environment.systemPackages}/bin/n3x-k3s";
-    units."n3x-k3s-state.service" = unit services.n3x-k3s-state.serviceConfig + "\n[Install]\nWantedBy=multi-user.target\n";
+    units."n3x-k3s-state.service" = wanted services.n3x-k3s-state;
+    units."n3x-k3s-start.service" = wanted services.n3x-k3s-start;
     units."k3s.service" = unit (
       services.k3s.serviceConfig
       // {

@@ -89,7 +89,7 @@ await t.test('a server reboots only if etcd can spare it', async (t) => {
   };
   await n1.write({ 'srv/gone.json': JSON.stringify(gone) });
   await kubectl('create --validate=false -f /srv/gone.json');
-  t.match(await n1.run(['/srv/n3x-k3s', 'before']), { code: 1, stderr: /the server gone is not ready/ });
+  t.match(await n1.run(['/srv/n3x-k3s', 'before', 'live']), { code: 1, stderr: /the server gone is not ready/ });
   await sh(n1, '/srv/n3x-k3s after; /srv/n3x-k3s forget gone');
   await reboot('server', 'n1');
   t.same(await rollouts.ended(t, 'server'), { n1: 'updated' });

@@ -20,10 +20,12 @@ export function sh(host: Host, line: string): Promise<string> {
 /** Starts three hosts in one cluster. Each has a nixpkgs with k3s in /srv/nixpkgs. */
 export async function startLab(t: Test): Promise<Lab> {
   t.setTimeout(4 * STEP_MS);
-  // guest.sh needs root, and saves its disk after the signal.
-  const own = { 'etc/systemd/system/microvm@.service.d/k3s.conf': '[Service]\nUser=root\nKillMode=mixed\n' };
+  // guest.sh needs root.
+  const own = { 'etc/systemd/system/microvm@.service.d/k3s.conf': '[Service]\nUser=root\n' };
   const lab = await Lab.start({ nixos: true, files: { n1: own, n2: own, n3: own } });
   t.teardown(() => lab.destroy());
+  // It looks only for QEMU.
+  await lab.watch.stop();
   for (const host of lab.hosts) {
     await sh(
       host,

@@ -41,6 +41,9 @@ await retry(async () => {
   return (await api('PATCH', `nodes/${NAME}/status`, { status })).metadata.name;
 });
 await retry(async () => {
+  const leases = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
+  const lease = { metadata: { name: NAME }, spec: { renewTime: new Date().toISOString().replace('Z', '000Z') } };
+  if ((await api('PATCH', `${leases}/${NAME}`, lease)).code === 404) await api('POST', leases, lease);
   for (const { metadata } of (await api('GET', `pods?fieldSelector=spec.nodeName=${NAME}`)).items ?? []) {
     if (metadata.deletionTimestamp)
       await api('DELETE', `namespaces/${metadata.namespace}/pods/${metadata.name}?gracePeriodSeconds=0`);

@@ -94,7 +94,7 @@ export function client(path: string, port: number, ca: string, pem: string): Api
     new Promise((resolve, reject) => {
       const headers = { 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' };
       const options = { method, headers, ca, cert: pem, key: pem, signal: AbortSignal.timeout(15_000) };
-      request(`${server}/api/v1/${target}`, options, (answer) => resolve(json(answer) as Promise<Answer>))
+      request(new URL(target, `${server}/api/v1/`), options, (answer) => resolve(json(answer) as Promise<Answer>))
         .on('error', reject)
         .end(body && JSON.stringify(body));
     });

@@ -10,7 +10,7 @@ let
     node = config.services.k3s.nodeName or null;
     token = "/run/n3x/secrets/${if isServer then serverSecret else agentSecret}";
     agent_token = lib.optionalString isServer "/run/n3x/secrets/${agentSecret}";
-    PATH = lib.makeBinPath [ pkgs.coreutils pkgs.curl pkgs.gnused pkgs.iproute2 pkgs.socat config.systemd.package ];
+    PATH = lib.makeBinPath [ pkgs.coreutils pkgs.curl pkgs.findutils pkgs.gnused pkgs.iproute2 pkgs.socat config.systemd.package ];
   };
   lines = lib.mapAttrsToList (name: value: "${name}=${lib.escapeShellArg (toString value)}") variables;
   program = pkgs.writeShellScriptBin "n3x-k3s" (lib.concatStringsSep "\n" (lines ++ [ script ]));
@@ -29,14 +29,28 @@ in
     enable = true;
     inherit role;
     configPath = "/run/n3x-k3s/config.yaml";
+    # NixOS would pass this flag to agents too, which do not know it.
+    disable = lib.mkIf (!isServer) (lib.mkForce [ ]);
   };
   environment.systemPackages = [ program ];
 
   systemd.services.k3s = {
     inherit unitConfig;
     wantedBy = lib.mkForce [ ];
+    restartIfChanged = false;
     serviceConfig.ExecStartPre = [ (call "prepare") ];
     serviceConfig.ExecStartPost = [ (call "started") ];
+  };
+  # k3s may wait long for its peers. Neither a boot nor a switch should wait with it.
+  systemd.services.n3x-k3s-start = {
+    description = "n3x: start of k3s";
+    wantedBy = [ "multi-user.target" ];
+    restartTriggers = [ config.systemd.units."k3s.service".unit ];
+    serviceConfig = {
+      Type = "oneshot";
+      RemainAfterExit = true;
+      ExecStart = "${config.systemd.package}/bin/systemctl restart --no-block k3s.service";
+    };
   };
   systemd.services.n3x-k3s-state = {
     inherit unitConfig;
@@ -44,8 +58,6 @@ in
     wantedBy = [ "multi-user.target" ];
     serviceConfig = {
       ExecStart = call "serve";
-      # k3s may wait long for its peers. Neither a boot nor a switch should wait with it.
-      ExecStartPost = "-${config.systemd.package}/bin/systemctl start --no-block k3s.service";
       Restart = "always";
       RestartSec = 2;
       SuccessExitStatus = 143;
@@ -53,6 +65,8 @@ in
   };
 
   networking.firewall = lib.mkMerge [
+    # Only counts with `filterForward`.
+    { extraForwardRules = lib.mkIf config.networking.nftables.enable ''iifname { "cni0", "flannel.1" } accept''; }
     (lib.mkIf (interface == "") forNodes)
     (lib.mkIf (interface != "") {
       interfaces.${interface} = forNodes;

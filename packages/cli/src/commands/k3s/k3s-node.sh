@@ -49,7 +49,8 @@ state() {
 plan() {
   why= peer= now=$(stored)
   link=${interface:-$(ip -4 route show default | sed -n '1s/.* dev \([^ ]*\).*/\1/p')}
-  address=$(ip -4 -o address show dev "$link" scope global 2>/dev/null | sed -n '1s/.* inet \([0-9.]*\).*/\1/p')
+  # n3xd marks the floating address of its cluster as deprecated.
+  address=$(ip -4 -o address show dev "$link" scope global -deprecated 2>/dev/null | sed -n '1s/.* inet \([0-9.]*\).*/\1/p')
   [ -n "$address" ] || why="an IPv4 address on ${link:-a link with a default route}"
   for file in $token $agent_token; do [ -s "$file" ] || why="the secret $file"; done
   [ "$now" != removed ] || why='"n3x-k3s rejoin", because this server was removed from etcd'
@@ -72,6 +73,8 @@ prepare() {
     told=$why
     sleep 2
   done
+  # NixOS leaves the links of removed manifests behind, and one that dangles keeps k3s from applying any.
+  [ ! -d $data/server/manifests ] || find $data/server/manifests -xtype l -lname '/nix/store/*' -delete
   mkdir -p $run
   {
     printf '%s: "%s"\n' node-ip "$address" flannel-iface "$link" token-file "$token"
@@ -102,16 +105,17 @@ init() {
 before() {
   # The way out for a host whose k3s is broken.
   systemctl --quiet is-active k3s && [ "$(stored)" = member ] || return 0
-  if works; then
-    : >$served
-  elif [ "$1" = reboot ]; then
-    fail "$node is not ready, so it cannot be drained. To reboot it anyway, first run: systemctl stop k3s"
+  if ! works; then
+    [ "$1" = live ] || fail "$node is not ready, so it cannot be drained. To reboot it anyway, first run: systemctl stop k3s"
+    return
   fi
-  # Pods outlive a restart of k3s.
-  [ "$1" = reboot ] || return 0
-  was=$(as_node get node "$node" -o 'jsonpath={.spec.unschedulable}')
-  [ "$was" = true ] || { : >$cordoned && sync -f $cordoned; }
-  as_node drain "$node" --ignore-daemonsets --delete-emptydir-data
+  : >$served
+  # Pods outlive a restart of k3s, and etcd does not.
+  if [ "$1" != live ]; then
+    was=$(as_node get node "$node" -o 'jsonpath={.spec.unschedulable}')
+    [ "$was" = true ] || { : >$cordoned && sync -f $cordoned; }
+    as_node drain "$node" --ignore-daemonsets --delete-emptydir-data
+  fi
   [ "$role" = server ] || return 0
   all=$(as_admin get nodes -l node-role.kubernetes.io/etcd -o "jsonpath={range .items[*]}{.metadata.name}=$is_ready {end}")
   for one in $all; do
@@ -119,10 +123,15 @@ before() {
   done
 }
 
+heartbeat() { as_node --request-timeout=4s -n kube-node-lease get lease "$node" -o 'jsonpath={.spec.renewTime}' 2>/dev/null; }
+
 # A node that an admin has cordoned stays so.
 after() {
   [ -e $served ] || [ -e $cordoned ] || return 0
   echo "n3x-k3s: waiting until $node is ready" >&2
+  # After a live switch the record is still Ready, so only a new heartbeat shows that the kubelet runs.
+  until systemctl --quiet is-active k3s && first=$(heartbeat); do sleep 2; done
+  until last=$(heartbeat) && [ "$last" != "$first" ]; do sleep 2; done
   until works && { [ ! -e $cordoned ] || as_node uncordon "$node"; }; do sleep 2; done
   rm -f $served $cordoned
 }
